@@ -28,6 +28,12 @@ const LOOK: Duration = Duration::from_secs(1);
 /// How long a node may take to end that was told to.
 const END_MAX: Duration = Duration::from_secs(20);
 
+/// How long a node may take to answer reads after it has ended.
+const RESTART_MAX: Duration = Duration::from_secs(20);
+
+/// What clients get from a node that ends or starts.
+const RESTARTING: [&str; 3] = ["connection_broken", "no_connection", "not_ready"];
+
 pub(super) const FULL: Fault = Fault {
     name: "full",
     about: "the disk of the node that leads most shards is full to the last byte, then all disks are",
@@ -72,22 +78,36 @@ fn fill(scene: &mut Scene<'_>, nodes: &[usize]) -> Result<(), ChaosError> {
         gives_up(scene, *node)?;
     }
     let ends = keep_running(scene)?;
-    let (mut answers, call) = (Vec::new(), Call::get("/v1/operator/probes/1"));
-    for url in scene.cluster.urls() {
-        answers.push(scene.ask(scene.operator.ask(url, &call)));
-    }
+    let read = (1..=NODES).try_for_each(|node| read_at(scene, node));
     for node in nodes {
         scene.disks[node - 1].free()?;
     }
     scene.phase(format!("{} full no more, after {ends} ends", nodes.len()));
-    if let Some(told) = answers.iter().find(|it| !matches!(it, Told::Done(_))) {
-        return Err(ChaosError::broken(format!("with disks of {nodes:?} full: {told:?}")));
-    }
+    read?;
     let ends = keep_running(scene)?;
     if ends > 0 {
         scene.note(format!("{ends} ended later"));
     }
     scene.served().map(drop)
+}
+
+/// Reads through a node. It may have been started a moment ago, or end at any moment: only then is it asked again.
+fn read_at(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
+    let call = Call::get("/v1/operator/probes/1");
+    let what = format!("node {node} reads while disks are full");
+    let read = scene.until(&what, RESTART_MAX, |scene| {
+        if scene.cluster.ended(node)?.is_some() {
+            scene.cluster.start(node)?;
+        }
+        match scene.ask(scene.operator.ask(scene.cluster.url(node), &call)) {
+            Told::Done(_) => Ok(Ok(())),
+            Told::Again(code) if RESTARTING.contains(&code.as_str()) => Ok(Err(code)),
+            told @ (Told::Again(_) | Told::Refused(..)) => {
+                Err(ChaosError::broken(format!("{what}: {told:?}")))
+            }
+        }
+    });
+    read.map(drop)
 }
 
 /// Starts nodes again that end, for a while, as whoever runs them does. Yields how many ended.
