@@ -42,6 +42,16 @@ pub trait Channel: 'static {
         items: &[<Self::Stream as Stream>::Item],
         cx: &mut Operating<'_>,
     ) -> Result<Vec<Self::Shown>, Stop>;
+
+    /// Whether the calling account may follow the channel of an entity, with [`Audience::Authorized`]. It runs when a
+    /// client subscribes or reads the history, and every second while it follows: use cached answers.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`] until everything is known.
+    fn authorizes(_key: &<Self::Kind as Kind>::Key, _cx: &mut Operating<'_>) -> Result<bool, Stop> {
+        Ok(false)
+    }
 }
 
 /// Who may follow a channel.
@@ -53,6 +63,8 @@ pub enum Audience {
     Accounts,
     /// Everyone, without an account.
     Everyone,
+    /// Accounts for as long as [`Channel::authorizes`] says so, and operators.
+    Authorized,
 }
 
 /// Most items that are shown at once.
@@ -85,6 +97,7 @@ pub struct ChannelType {
     /// Schema of what clients get.
     pub shown: fn(&mut SchemaGenerator) -> Schema,
     find: fn(&str) -> Option<Address>,
+    authorizes: fn(&Address, &mut Operating<'_>) -> Result<bool, Stop>,
     show: Box<Show>,
 }
 
@@ -102,6 +115,7 @@ impl ChannelType {
             keyed: <<C::Kind as Kind>::Key as JsonSchema>::json_schema,
             shown: C::Shown::json_schema,
             find: find::<C>,
+            authorizes: authorizes::<C>,
             show: Box::new(show::<C>),
         }
     }
@@ -111,7 +125,7 @@ impl ChannelType {
         (self.find)(key)
     }
 
-    /// Whether a client may follow the stream of an entity.
+    /// Whether a client may follow the stream of an entity without asking [`ChannelType::authorizes`].
     pub fn admits(&self, caller: &Caller, entity: &Address) -> bool {
         match (self.audience, caller) {
             (Audience::Everyone, _)
@@ -120,8 +134,18 @@ impl ChannelType {
             (Audience::Owner, Caller::Account(account)) => {
                 self.find(&account.to_string()).as_ref() == Some(entity)
             }
-            (_, Caller::Anyone | Caller::Entity(_) | Caller::Itself) => false,
+            (Audience::Authorized, Caller::Account(_))
+            | (_, Caller::Anyone | Caller::Entity(_) | Caller::Itself) => false,
         }
+    }
+
+    /// Whether the service lets the calling account follow the stream of an entity.
+    ///
+    /// # Errors
+    ///
+    /// As [`Channel::authorizes`].
+    pub fn authorizes(&self, entity: &Address, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+        (self.authorizes)(entity, cx)
     }
 
     /// Shows items as JSON, at most [`SHOWN_MAX`]. What cannot be read is shown as `null`.
@@ -151,6 +175,11 @@ fn find<C: Channel>(text: &str) -> Option<Address> {
     };
     let key: <C::Kind as Kind>::Key = text.parse().ok()?;
     Some(Address { kind: C::Kind::TAG, key: key.to_bytes() })
+}
+
+fn authorizes<C: Channel>(entity: &Address, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    let key = <C::Kind as Kind>::Key::from_bytes(&entity.key).expect("encoded by `find`");
+    C::authorizes(&key, cx)
 }
 
 fn show<C: Channel>(

@@ -60,5 +60,6 @@ fn audience(audience: Audience) -> &'static str {
         Audience::Owner => "The account whose id is the key, and operators.",
         Audience::Accounts => "Every account, and operators.",
         Audience::Everyone => "Everyone, without an account.",
+        Audience::Authorized => "Accounts that the service authorizes, and operators.",
     }
 }
