@@ -11,6 +11,8 @@ use crate::source::{Source, Track};
 pub(crate) struct Decoding {
     decoder: decoder::Opened,
     track: Track,
+    /// Whether the decoder has had a packet.
+    is_fed: bool,
     /// Packets and frames that could not be decoded.
     pub(crate) damaged: u64,
 }
@@ -18,7 +20,7 @@ pub(crate) struct Decoding {
 impl Decoding {
     /// Begins to decode a track wherever its file is read.
     pub(crate) fn begin(source: &Source, track: Track) -> Result<Self, Failure> {
-        Ok(Self { decoder: codecs::open(source, &track)?, track, damaged: 0 })
+        Ok(Self { decoder: codecs::open(source, &track)?, track, is_fed: false, damaged: 0 })
     }
 
     /// Puts the next frame into `frame`. False at the end.
@@ -33,7 +35,20 @@ impl Decoding {
         }
     }
 
+    /// Goes on at a key frame that is shown at `target` or before.
+    ///
+    /// The first packet of the file is never skipped: it alone names the encoder, whose known defects the decoder makes
+    /// up for.
+    pub(crate) fn seek(&mut self, source: &mut Source, target: i64) -> Result<(), Failure> {
+        if !self.is_fed {
+            self.feed(source)?;
+        }
+        self.decoder.flush();
+        source.seek(&self.track, target)
+    }
+
     fn feed(&mut self, source: &mut Source) -> Result<(), Failure> {
+        self.is_fed = true;
         let sent = match source.read(&self.track)? {
             Some(packet) => self.decoder.send_packet(&packet),
             None => self.decoder.send_eof(),

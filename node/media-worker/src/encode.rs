@@ -51,10 +51,11 @@ impl Pictures {
     /// Goes to where the first frame can be decoded.
     fn open(mut source: Source, track: Track, order: &EncodeOrder) -> Result<Self, Failure> {
         source.read_only(track.index);
+        let mut decoding = Decoding::begin(&source, track)?;
         if order.from_frame > 0 {
             let from = i64::try_from(order.from_frame).unwrap_or(i64::MAX);
             let after = from.rescale(frame_length(order.rate), track.time_base);
-            source.seek(&track, track.starts_at.saturating_add(after))?;
+            decoding.seek(&mut source, track.starts_at.saturating_add(after))?;
         }
         let stream = source.input.stream(track.index).ok_or(Refusal::NoPicture)?;
         let look = Look {
@@ -64,7 +65,6 @@ impl Pictures {
             is_hdr: order.is_hdr,
             pixel: Pixel::YUV420P,
         };
-        let decoding = Decoding::begin(&source, track)?;
         Ok(Self { source, track, decoding, filters: Filters::new(look), order: *order })
     }
 

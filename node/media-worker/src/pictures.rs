@@ -79,8 +79,7 @@ impl Pictures {
         let after = milliseconds.rescale((1, 1_000), self.track.time_base);
         let target = self.track.starts_at.saturating_add(after);
         if self.latest.as_ref().is_some_and(|(at, _)| target.saturating_sub(*at) > far) {
-            self.source.seek(&self.track, target)?;
-            self.decoding = Decoding::begin(&self.source, self.track)?;
+            self.decoding.seek(&mut self.source, target)?;
             self.next()?;
         }
         while self
