@@ -18,9 +18,10 @@ const PAGE: usize = 250;
 pub(super) fn parts_of(upload: UploadId, cx: &Cx<'_>) -> Vec<(PartKey, PartRow)> {
     let (mut parts, mut from) = (Vec::new(), PartKey::first(upload));
     loop {
-        let rows = cx.scan::<Parts>(&from, LISTED_MAX as usize);
+        let mut rows = cx.scan::<Parts>(&from, LISTED_MAX as usize);
+        rows.retain(|(key, _)| key.upload == upload);
         let read = rows.len();
-        parts.extend(rows.into_iter().filter(|(key, _)| key.upload == upload));
+        parts.extend(rows);
         let Some((last, _)) = parts.last().filter(|_| read == LISTED_MAX as usize) else {
             return parts;
         };

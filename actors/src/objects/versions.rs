@@ -201,6 +201,13 @@ impl Answer<ListVersions> for Storage {
         let is_whole = |key: &VersionKey| cut.as_ref().is_none_or(|it| key.object < *it);
         if versions.first().is_some_and(|(key, _)| is_whole(key)) {
             versions.retain(|(key, _)| is_whole(key));
+        } else if let Some((first, _)) = versions.first() {
+            // The page ends within its first key: it has all versions of that one, and no other key.
+            let only = first.object.clone();
+            let earlier =
+                view.scan::<Versions>(&VersionKey::first(only.clone()), LISTED_MAX as usize);
+            versions = merge(view.scan::<Objects>(&only, 1), earlier);
+            versions.retain(|(key, _)| key.object == only);
         }
         let reached = versions.last().map(|(key, _)| key.object.key.clone());
         let next = reached.filter(|_| cut.is_some());
