@@ -168,6 +168,9 @@ pub struct NoteTask {
     pub node: u32,
     /// What became of it.
     pub outcome: Outcome,
+    /// Names the object that it has stored, if any: see [`TaskId::object_key`]. Later attempts have larger ids.
+    #[serde(default)]
+    pub attempt: Option<Id>,
 }
 
 /// What a report has changed.
@@ -176,7 +179,7 @@ pub struct NoteTask {
 pub enum TaskNoted {
     /// It counts, or did so before.
     Taken,
-    /// The video was deleted or cancelled: what was stored for it has to be deleted.
+    /// The video was deleted or cancelled, or another attempt counts: what this one has stored has to be deleted.
     Obsolete,
     /// It was encoded by another version than the chunks before, and does not fit them: another node should try.
     OtherEncoder,
@@ -394,6 +397,8 @@ pub struct LocatedPart {
     pub owner: UserId,
     /// Which task has made it. [`TaskId::object_key`] names the object.
     pub task: TaskId,
+    /// Which attempt at the task counts.
+    pub attempt: Option<Id>,
     /// Its first byte.
     pub from: u64,
     /// Its length in bytes.

@@ -25,7 +25,10 @@ impl Handle<RetryVideo> for Video {
                 return Err(ChangeVideoError::Rendition);
             }
             video.make_anew(rendition, cx);
-            // Its parts keep their addresses.
+        }
+        // Parts keep their addresses, and playlists of a ready video are cached for ever, also those that lack a track.
+        if retry.rendition.is_some() || (video.state == VideoState::Ready && video.reason.is_some())
+        {
             cx.send(&PurgeLogId::ONLY, &OrderPurge::tag(cache_tag(cx.key().0)));
         }
         video.retry(retry.rendition, cx);

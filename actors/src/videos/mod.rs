@@ -32,6 +32,6 @@ pub mod workload;
 pub use channel::{VideoChannel, VideoProgress};
 pub use rendering::Rendering;
 pub use service::service;
-pub use video::{BegunTask, Changes, Details, Plans, Results, Tasks, Video, Waiting};
+pub use video::{Attempts, BegunTask, Changes, Details, Plans, Results, Tasks, Video, Waiting};
 pub use viewers::Viewers;
 pub use watcher::{ByTime, NotedPosition, Positions, Watcher};

@@ -11,7 +11,7 @@ use crate::videos::api::{
     TrackList, UnknownVideoError, VideoTrack, VideoView,
 };
 use crate::videos::plan::CHUNKS_MAX;
-use crate::videos::video::{Cx, Details, Plans, Results, Tasks, Video, Waiting};
+use crate::videos::video::{Attempts, Cx, Details, Plans, Results, Tasks, Video, Waiting};
 
 impl Answer<ReadVideo> for Video {
     fn answer(&self, _: ReadVideo, cx: &Cx<'_>) -> Result<VideoView, UnknownVideoError> {
@@ -104,7 +104,8 @@ impl Answer<LocatePart> for Video {
                 (0, bytes)
             }
         };
-        Ok(LocatedPart { owner, task, from, bytes: bytes.into() })
+        let attempt = cx.get::<Attempts>(&task);
+        Ok(LocatedPart { owner, task, attempt, from, bytes: bytes.into() })
     }
 }
 

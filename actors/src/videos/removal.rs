@@ -7,7 +7,7 @@ use crate::jobs::api::{JobId, NewJob};
 use crate::media::api::cache_tag;
 use crate::purges::api::{OrderPurge, PurgeLogId};
 use crate::videos::api::{DeleteVideo, VideoJob, Work, queue};
-use crate::videos::video::{Changes, Cx, Plans, Results, Tasks, Video, Waiting};
+use crate::videos::video::{Attempts, Changes, Cx, Plans, Results, Tasks, Video, Waiting};
 use crate::videos::viewers::Viewers;
 
 /// Most rows of each table removed by one command.
@@ -28,6 +28,7 @@ impl Handle<DeleteVideo> for Video {
             remove_page::<Waiting>(cx),
             remove_page::<Tasks>(cx),
             remove_page::<Results>(cx),
+            remove_page::<Attempts>(cx),
             remove_page::<Viewers>(cx),
             cx.forget::<Changes>(PAGE),
         ];

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use entity::{Key, data};
+use entity::{Id, Key, data};
 
 use crate::videos::api::{Source, VideoId};
 
@@ -101,16 +101,22 @@ pub struct Previews {
 }
 
 impl TaskId {
-    /// Key of the object with what the task has made, in the bucket of the owner's files. Another attempt replaces it.
-    pub fn object_key(self, video: VideoId) -> String {
-        match self {
+    /// Key of the object with what an attempt has made, in the bucket of the owner's files. Each attempt has its own, so
+    /// a late one replaces nothing. The keys of a task sort by attempt, and begin with that of no attempt.
+    pub fn object_key(self, video: VideoId, attempt: Option<Id>) -> String {
+        let task = match self {
             Self::Probe => format!("{video}/video/probe"),
             Self::Pictures => format!("{video}/video/pictures"),
             Self::Sound(track) => format!("{video}/video/sound-{track}"),
             Self::Encode(rendition, chunk) => format!("{video}/video/{rendition}-{chunk}"),
             Self::Captions(track) => format!("{video}/video/captions-{track}"),
+        };
+        match attempt {
+            Some(attempt) => format!("{task}.{attempt}"),
+            None => task,
         }
     }
+
     /// Its place in the order in which tasks begin. No two tasks of a video share one.
     ///
     /// What the first rendition needs comes first. Sound comes before its chunks: a track is one long task.

@@ -1,7 +1,7 @@
 //! Video entity: enqueues the tasks of one video, and counts what workers report.
 
 use entity::registry::{Items, Rows};
-use entity::{Context, Entity, Handle, Never, Stream, Table, Time, data};
+use entity::{Context, Entity, Handle, Id, Never, Stream, Table, Time, data};
 
 use crate::accounts::api::UserId;
 use crate::jobs::api::{JobId, NewJob, Priority};
@@ -50,8 +50,15 @@ pub struct Details {
 
 impl Entity for Video {
     type Kind = Videos;
-    type Tables =
-        (Rows<Plans>, Rows<Waiting>, Rows<Tasks>, Rows<Results>, Rows<Viewers>, Items<Changes>);
+    type Tables = (
+        Rows<Plans>,
+        Rows<Waiting>,
+        Rows<Tasks>,
+        Rows<Results>,
+        Rows<Viewers>,
+        Items<Changes>,
+        Rows<Attempts>,
+    );
 }
 
 /// The plan, once the file was looked at.
@@ -104,6 +111,17 @@ impl Stream for Changes {
     type Item = VideoProgress;
 }
 
+/// The latest attempt at each task that has counted. It stays when the task is made anew: its worker deletes the objects of
+/// earlier attempts, so none of those may count later.
+pub enum Attempts {}
+
+impl Table for Attempts {
+    const NAME: &'static str = "attempts";
+    const TAG: u8 = 7;
+    type Key = TaskId;
+    type Row = Id;
+}
+
 /// A task that was enqueued.
 #[data]
 #[derive(Copy)]
@@ -131,12 +149,17 @@ impl Handle<StartVideo> for Video {
 
 impl Handle<NoteTask> for Video {
     fn handle(&mut self, note: NoteTask, cx: &mut Cx<'_>) -> Result<TaskNoted, Never> {
-        let NoteTask { task, node, outcome } = note;
+        let NoteTask { task, node, outcome, attempt } = note;
         let Some(video) = &mut self.details else { return Ok(TaskNoted::Obsolete) };
+        let counted = cx.get::<Attempts>(&task);
         match cx.get::<Tasks>(&task).map(|it| it.state) {
-            Some(TaskState::Enqueued) => {}
-            Some(TaskState::Done | TaskState::Failed) => return Ok(TaskNoted::Taken),
-            Some(TaskState::Waiting) | None => return Ok(TaskNoted::Obsolete),
+            Some(TaskState::Enqueued) if attempt.is_none() || attempt > counted => {}
+            Some(TaskState::Done | TaskState::Failed)
+                if attempt.is_none() || attempt == counted =>
+            {
+                return Ok(TaskNoted::Taken);
+            }
+            Some(_) | None => return Ok(TaskNoted::Obsolete),
         }
         if !video.fits(task, &outcome, cx) {
             return Ok(TaskNoted::OtherEncoder);
@@ -147,6 +170,9 @@ impl Handle<NoteTask> for Video {
         let kept = video.keep(task, outcome, cx);
         let state = if kept.is_ok() { TaskState::Done } else { TaskState::Failed };
         cx.put::<Tasks>(&task, &BegunTask { state, node: Some(node) });
+        if let Some(attempt) = attempt {
+            cx.put::<Attempts>(&task, &attempt);
+        }
         match kept {
             Ok(()) => video.tasks_done += 1,
             Err(reason) => video.fail(task, reason, cx),
@@ -263,8 +289,7 @@ impl Details {
             cx.publish(&VideoPlayable { owner: self.owner, video: cx.key() });
         }
         if self.tasks_enqueued == 0 {
-            let is_ready =
-                !self.renditions.is_empty() && self.renditions.iter().all(Rendering::is_whole);
+            let is_ready = self.is_playable() && self.renditions.iter().all(Rendering::is_whole);
             let state = match self.reason {
                 _ if is_ready => VideoState::Ready,
                 Some(_) => VideoState::Failed,
@@ -308,5 +333,5 @@ impl Details {
 /// The job of a task: the same each time within a round. The lower half of a file's id is random, so no other video has it.
 fn job_id(video: VideoId, round: u16, task: TaskId) -> JobId {
     let name = u128::from(round) << 32 | u128::from(task.place());
-    JobId(entity::Id(video.id().0 ^ name))
+    JobId(Id(video.id().0 ^ name))
 }

@@ -141,7 +141,7 @@ impl Transcoding {
         self.pending.begin(client, Doing::Reporting(video, task, is_deleted));
         let outcome = if has_failed { Outcome::Failed("no".to_owned()) } else { outcome(task) };
         let node = client.try_into().expect("a few");
-        Call::command(&video, &NoteTask { task, node, outcome })
+        Call::command(&video, &NoteTask { task, node, outcome, attempt: None })
     }
 }
 

@@ -11,7 +11,7 @@ use actors::objects::api::{
 };
 use blobs::{ByteStream, ObjectClient, Received};
 use bytes::Bytes;
-use entity::{Problem, Refusal};
+use entity::{Id, Problem, Refusal};
 use futures::Stream;
 
 /// Stores and reads the objects of files. Clones are the same.
@@ -57,6 +57,11 @@ impl FileStorage {
     /// The storage behind a client.
     pub fn new(objects: ObjectClient) -> Self {
         Self { objects }
+    }
+
+    /// Draws an id, for the key of a new object.
+    pub fn id(&self) -> Id {
+        self.objects.id()
     }
 
     /// Refuses bytes for which an account has no room.
@@ -165,12 +170,17 @@ impl FileStorage {
         }
     }
 
-    /// Deletes all objects whose keys begin so, page by page.
+    /// Deletes all objects whose keys begin so, page by page: with `before`, those that sort before this key.
     ///
     /// # Errors
     ///
     /// The storage does not answer.
-    pub async fn delete_prefix(&self, owner: UserId, prefix: &str) -> Result<(), Problem> {
+    pub async fn delete_prefix(
+        &self,
+        owner: UserId,
+        prefix: &str,
+        before: Option<&str>,
+    ) -> Result<(), Problem> {
         let mut after = None;
         loop {
             let list = ListObjects {
@@ -180,11 +190,12 @@ impl FileStorage {
                 after,
                 limit: u32::try_from(DELETED_MAX).expect("a few"),
             };
-            let page = match self.objects.ask(StorageId(owner), &list).await {
+            let mut page = match self.objects.ask(StorageId(owner), &list).await {
                 // Without a bucket there are no objects.
                 Err(problem) if problem.class.status == 404 => return Ok(()),
                 page => page?,
             };
+            page.objects.retain(|it| before.is_none_or(|before| *it.key < *before));
             if !page.objects.is_empty() {
                 self.delete_objects(owner, page.objects.into_iter().map(|it| it.key)).await?;
             }

@@ -26,6 +26,8 @@ pub(crate) enum AttemptError {
     NoTask,
     /// Another version of the encoder has made the chunks before.
     OtherEncoder,
+    /// The task is to be made anew, and a later attempt than this one has counted before.
+    Superseded,
 }
 
 impl AttemptError {
@@ -39,7 +41,8 @@ impl AttemptError {
             | Self::DiskFull(_)
             | Self::NoFile
             | Self::NoTask
-            | Self::OtherEncoder => false,
+            | Self::OtherEncoder
+            | Self::Superseded => false,
         }
     }
 
@@ -59,7 +62,8 @@ impl AttemptError {
             | Self::DiskFull(_)
             | Self::NoFile
             | Self::NoTask
-            | Self::OtherEncoder => "The server could not process the video. Try again later.",
+            | Self::OtherEncoder
+            | Self::Superseded => "The server could not process the video. Try again later.",
         }
     }
 }
@@ -76,6 +80,7 @@ impl fmt::Display for AttemptError {
             }
             Self::NoFile => f.write_str("the uploaded file is not there"),
             Self::NoTask => f.write_str("the plan has no such task"),
+            Self::Superseded => f.write_str("a later attempt has counted before"),
             Self::OtherEncoder => f.write_str("the chunks before have another encoder version"),
         }
     }

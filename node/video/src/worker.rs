@@ -1,8 +1,10 @@
 //! Worker of the queue `videos.process`.
 
+use std::io;
 use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use actors::accounts::api::UserId;
@@ -12,10 +14,13 @@ use actors::videos::api::{
     NoteTask, Outcome, ReadPlan, TaskId, TaskNoted, UnknownVideoError, VideoId, VideoJob, Work,
     queue,
 };
-use entity::Problem;
+use entity::{Id, Problem};
+use futures::stream::poll_fn;
+use futures::{FutureExt, StreamExt};
 use media::FileStorage;
 use media::storage::is_quota;
 use tasks::NodeContext;
+use tokio::time::sleep;
 use workers::calls::{ask, call};
 use workers::{Failure, Job, JobHandle, Worker};
 
@@ -38,6 +43,9 @@ const COPY_KEPT: Duration = Duration::from_secs(30);
 
 /// Before what was made of a deleted video is deleted again: the attempts last longer than most disturbances.
 const DELETE_RETRY: Duration = Duration::from_mins(10);
+
+/// How often an attempt asks whether its task is still wanted.
+const WANTED_PERIOD: Duration = Duration::from_secs(2);
 
 /// What progress is counted in.
 const THOUSANDTHS: u64 = 1_000;
@@ -76,7 +84,7 @@ impl VideoWorker {
         let is_hopeless = error.is_of_file() && job.attempt >= FILE_ATTEMPTS_MAX;
         if job.is_last || is_hopeless {
             tracing::warn!(video = %video.video, ?task, %error, "video task failed for good");
-            self.note(video, task, failed(error.advice().to_owned()), &handle).await?;
+            note(video.video, task, failed(error.advice().to_owned()), None, &handle).await?;
             return Ok(());
         }
         Err(error.into())
@@ -95,41 +103,70 @@ impl VideoWorker {
             Ok(_) | Err(UnknownVideoError::Unknown) => return Ok(()),
         };
         let limited = order(task, planned.plan.as_ref()).ok_or(AttemptError::NoTask)?;
-        let made = self.make(video, task, limited, handle).await?;
-        match self.note(video, task, made, handle).await? {
-            TaskNoted::Taken => Ok(()),
-            TaskNoted::Obsolete => {
-                let key = task.object_key(video.video);
-                let deleted = self.storage.delete_objects(video.owner, [key]).await;
-                deleted.map_err(AttemptError::Storage)
+        let attempt = self.storage.id();
+        let Some(outcome) = self.make(video, (task, attempt), limited, handle).await? else {
+            return Ok(());
+        };
+        let VideoJob { owner, video, .. } = video;
+        if !matches!(outcome, Outcome::Made(_)) {
+            return note(video, task, outcome, None, handle).await.map(drop);
+        }
+
+        let noted = note(video, task, outcome, Some(attempt), handle).await?;
+        let own = task.object_key(video, Some(attempt));
+        let deleted = if noted == TaskNoted::Taken {
+            // What earlier attempts have left can never count.
+            self.storage.delete_prefix(owner, &task.object_key(video, None), Some(&own)).await
+        } else {
+            self.storage.delete_objects(owner, [own]).await
+        };
+        deleted.map_err(AttemptError::Storage)?;
+        match noted {
+            TaskNoted::Obsolete if is_wanted(video, task, handle).await? => {
+                Err(AttemptError::Superseded)
             }
+            TaskNoted::Taken | TaskNoted::Obsolete => Ok(()),
             TaskNoted::OtherEncoder => Err(AttemptError::OtherEncoder),
         }
     }
 
-    /// Runs the process of a task, and stores what it makes.
+    /// Runs the process of a task, and stores what it makes. None if the task is not wanted any more: the process is
+    /// killed then.
     async fn make(
         &self,
         VideoJob { owner, video, .. }: VideoJob,
-        task: TaskId,
+        (task, attempt): (TaskId, Id),
         limited: Limited,
         handle: &JobHandle,
-    ) -> Result<Outcome, AttemptError> {
+    ) -> Result<Option<Outcome>, AttemptError> {
         let copy = self.copies.copy(video, self.upload(owner, video)).await?;
         let progress = |done: u16| handle.progress(done.into(), Some(THOUSANDTHS));
         let output = Output::start(&self.program, limited, copy.read()?, progress);
         let mut output = output.map_err(AttemptError::Process)?;
+        let mut is_stopped = false;
         let stored = {
-            let mut made = pin!(output.stream());
-            self.storage.write_object(owner, task.object_key(video), &mut made).await
+            let (mut made, mut unwanted) =
+                (pin!(output.stream()), pin!(unwanted(video, task, handle)));
+            // An error in the stream has the storage remove what it has written.
+            let mut made = poll_fn(|cx| {
+                is_stopped = is_stopped || unwanted.poll_unpin(cx).is_ready();
+                if is_stopped {
+                    return Poll::Ready(Some(Err(io::Error::other("the task was stopped"))));
+                }
+                made.poll_next_unpin(cx)
+            });
+            self.storage.write_object(owner, task.object_key(video, Some(attempt)), &mut made).await
         };
+        if is_stopped {
+            return Ok(None);
+        }
         let ended = output.ended();
         if let Some(Err(error)) = &ended {
             let said = output.said();
             tracing::info!(%video, ?task, %error, said, "video task failed");
         }
         keep(copy, handle);
-        outcome(ended, stored)
+        outcome(ended, stored).map(Some)
     }
 
     /// The file as it was uploaded.
@@ -141,26 +178,41 @@ impl VideoWorker {
         Ok(Source { size, bytes: self.storage.read(&found, 0..size) })
     }
 
-    async fn note(
-        &self,
-        video: VideoJob,
-        task: TaskId,
-        outcome: Outcome,
-        handle: &JobHandle,
-    ) -> Result<TaskNoted, AttemptError> {
-        let node = handle.client().router().peers().me().0;
-        let report = NoteTask { task, node, outcome };
-        let noted = call(handle.client(), &video.video, &report).await;
-        noted.map_err(AttemptError::NoAnswer)?.map_err(|never| match never {})
-    }
-
     async fn delete_all(&self, VideoJob { owner, video, .. }: VideoJob) -> Result<(), Failure> {
-        let deleted = self.storage.delete_prefix(owner, &format!("{video}/video/")).await;
+        let deleted = self.storage.delete_prefix(owner, &format!("{video}/video/"), None).await;
         let retry = |problem: Problem| Failure::Retry {
             error: AttemptError::Storage(problem).to_string(),
             after: Some(DELETE_RETRY),
         };
         deleted.map_err(retry)
+    }
+}
+
+async fn note(
+    video: VideoId,
+    task: TaskId,
+    outcome: Outcome,
+    attempt: Option<Id>,
+    handle: &JobHandle,
+) -> Result<TaskNoted, AttemptError> {
+    let node = handle.client().router().peers().me().0;
+    let noted = call(handle.client(), &video, &NoteTask { task, node, outcome, attempt }).await;
+    noted.map_err(AttemptError::NoAnswer)?.map_err(|never| match never {})
+}
+
+async fn is_wanted(video: VideoId, task: TaskId, handle: &JobHandle) -> Result<bool, AttemptError> {
+    let planned = ask(handle.client(), &video, &ReadPlan { task }).await;
+    Ok(planned.map_err(AttemptError::NoAnswer)?.is_ok_and(|it| it.is_wanted))
+}
+
+/// Waits until a video is cancelled or deleted, or another attempt has done the task. Work goes on while the video does
+/// not answer.
+async fn unwanted(video: VideoId, task: TaskId, handle: &JobHandle) {
+    loop {
+        sleep(WANTED_PERIOD).await;
+        if matches!(is_wanted(video, task, handle).await, Ok(false)) {
+            return;
+        }
     }
 }
 

@@ -20,6 +20,17 @@ track() {
         \"segments\":[{\"bytes\":13,\"ticks\":120000},{\"bytes\":14,\"ticks\":120000}],\"frames_damaged\":0}}"
 }
 
+# A chunk of 1.2 MB. It adds its process to the file `starts` of a folder, and does not end while `hold` is there.
+held() {
+    echo $$ >>"$1/starts"
+    data header
+    piece=$(printf %060000d 0)
+    while [ $((pieces += 1)) -le 20 ]; do data "$piece"; done
+    while [ -e "$1/hold" ] && [ $((looks += 1)) -le 1800 ]; do sleep 0.1; done
+    report '{"track":{"codec":"avc1.64001e","timescale":30000,"header_bytes":6,"starts_at":30000,
+        "segments":[{"bytes":1200000,"ticks":120000}],"frames_damaged":0}}'
+}
+
 if [ "$1" = check ]; then
     echo '{"version":"none","missing":null,"unconfined":[]}'
     exit
@@ -27,6 +38,7 @@ fi
 
 read -r behaviour
 case $behaviour in
+*"held in "*) case $1 in *'"from_frame":0,'*) held "${behaviour#*held in }" && exit ;; esac ;;
 *crash*) data header && kill -SEGV $$ ;;
 *quit*) echo "out of luck" >&2 && exit 3 ;;
 *hang*)

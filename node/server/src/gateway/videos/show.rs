@@ -175,9 +175,9 @@ async fn stored(
 ) -> Result<Response, Problem> {
     let located = run(gateway, arrival, |cx| Ok(cx.ask(&video, &LocatePart { part })??)).await?;
     let storage = storage(gateway)?;
-    let found = storage.find(located.owner, located.task.object_key(video)).await?;
+    let found =
+        storage.find(located.owner, located.task.object_key(video, located.attempt)).await?;
     let range = located.from..located.from + located.bytes;
-    // Another attempt may have replaced it, or it is deleted already.
     let found = found.filter(|it| range.end <= it.size());
     let found = found.ok_or_else(|| NOT_FOUND.because("This part of the video was deleted."))?;
     Ok(ObjectBytes::of(storage, found, range, described).respond(asked, arrival.trace))
