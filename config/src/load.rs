@@ -56,7 +56,7 @@ const UPSTREAMS_EXPECTED: &str =
 const TABLE_VARIABLES: [&str; 3] = [LIMITS_VARIABLE, SETTINGS_VARIABLE, UPSTREAMS_VARIABLE];
 
 /// Variables that begin as ours do but belong to the tests of roost.
-const FOREIGN: [&str; 13] = [
+const FOREIGN: [&str; 15] = [
     "ROOST_TEST_DATA",
     "ROOST_NIGHTLY",
     "ROOST_FUZZ_SECONDS",
@@ -68,6 +68,8 @@ const FOREIGN: [&str; 13] = [
     "ROOST_CENTRIFUGE_PYTHON",
     "ROOST_SQS_PYTHON",
     "ROOST_RCLONE",
+    "ROOST_S3CMD",
+    "ROOST_CLIPS",
     "ROOST_SENDERS_PYTHON",
     "ROOST_HTTP_CACHE_TESTS",
 ];

@@ -114,7 +114,7 @@ impl FileId {
 pub const BUCKET: &str = ".media";
 
 /// Largest file, in bytes: a long video of a phone.
-pub const FILE_BYTES_MAX: u64 = 1_000_000_000;
+pub const FILE_BYTES_MAX: u64 = 1 << 30;
 
 /// Most files of an account. Their rows take about 40 MB then.
 pub const FILES_MAX: u32 = 100_000;

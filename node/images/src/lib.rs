@@ -4,6 +4,7 @@
 //! - [`limits`]: what is refused before pixels are allocated
 //! - [`ImageError`]: why bytes are not read as a picture
 //! - `format`: recognises formats by content
+//! - `markers`: finds JPEG files that are cut off
 //! - `frames`: counts and decodes the frames of animations
 //! - `canvas`: pixels; sizes, turns, flattening
 //! - `colours`: conversion to sRGB
@@ -19,9 +20,10 @@ mod error;
 mod format;
 mod frames;
 pub mod limits;
+mod markers;
 mod picture;
 mod webp;
 
 pub use error::ImageError;
 pub use format::{Format, Output};
-pub use picture::{Facts, Picture, Shape};
+pub use picture::{Facts, Picture, Pixels, Shape};

@@ -9,6 +9,7 @@ use crate::canvas::{Canvas, Channels};
 use crate::colours::ToSrgb;
 use crate::frames::{self, Extent};
 use crate::limits::{DECODED_BYTES_MAX, FILE_BYTES_MAX, PIXELS_MAX, SHOWN_PIXELS_MAX, SIDE_MAX};
+use crate::markers::has_end;
 use crate::webp::{self, Animation};
 use crate::{Format, ImageError, Output};
 
@@ -49,6 +50,17 @@ pub struct Facts {
     pub blurhash: String,
 }
 
+/// A picture for an encoder elsewhere.
+#[derive(Debug)]
+pub struct Pixels {
+    /// Width in pixels.
+    pub width: u32,
+    /// Height in pixels.
+    pub height: u32,
+    /// Row by row, three bytes each.
+    pub rgb: Vec<u8>,
+}
+
 /// Size of a picture that is encoded. None enlarges it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
@@ -84,6 +96,9 @@ impl<'a> Picture<'a> {
         let area = u64::from(width) * u64::from(height);
         if !(1..=PIXELS_MAX).contains(&area) || decoder.total_bytes() > DECODED_BYTES_MAX {
             return Err(ImageError::Pixels { width, height });
+        }
+        if format == Format::Jpeg && !has_end(bytes) {
+            return Err(ImageError::damaged("the file is cut off"));
         }
         let extent = Extent::of(bytes, format, area);
         extent.check()?;
@@ -138,6 +153,16 @@ impl<'a> Picture<'a> {
             (Output::Webp, None) => webp::still(&shape.cut(&self.still)?),
             (Output::Webp, Some(source)) => self.animated(shape, source),
         }
+    }
+
+    /// Its pixels in a size: what is transparent becomes white, and an animation its first frame.
+    ///
+    /// # Errors
+    ///
+    /// When scaling fails.
+    pub fn pixels(&self, shape: Shape) -> Result<Pixels, ImageError> {
+        let Canvas { width, height, pixels, .. } = shape.cut(&self.still)?.flattened();
+        Ok(Pixels { width, height, rgb: pixels })
     }
 
     fn animated(&self, shape: Shape, source: &Source<'_>) -> Result<Vec<u8>, ImageError> {

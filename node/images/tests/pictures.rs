@@ -238,13 +238,12 @@ fn an_animation_that_is_cut_off_ends_earlier() {
 }
 
 #[test]
-fn a_jpeg_that_is_cut_off_is_shown_as_far_as_it_goes() {
+fn a_jpeg_that_is_cut_off_is_refused() {
     let file = jpeg(&flag(), None, None);
-    let cut = &file[..file.len() - 200];
-    let shown = Picture::read(cut).unwrap().render(Shape::Whole, Output::Jpeg).unwrap();
-    assert_near(*decode(&shown).to_rgb8().get_pixel(50, 4), RED, 12);
-    // Not even its header is complete.
-    assert!(matches!(Picture::read(&file[..100]), Err(ImageError::Damaged { .. })));
+    for length in [100, file.len() - 200, file.len() - 3] {
+        let read = Picture::read(&file[..length]);
+        assert!(matches!(read, Err(ImageError::Damaged { .. })), "{length}: {read:?}");
+    }
 }
 
 #[test]

@@ -12,6 +12,9 @@ pub(crate) const H264: &str = "libx264";
 /// Encoder of AAC.
 pub(crate) const AAC: &str = "aac";
 
+/// Encoder of AV1, for AVIF. Videos do not need it.
+pub(crate) const AV1: &str = "libaom-av1";
+
 /// Encoder of JPEG.
 pub(crate) const JPEG: &str = "mjpeg";
 

@@ -122,6 +122,14 @@ pub(crate) fn caption_lines(
     }
 }
 
+/// Has the kernel kill the process when the thread that has started it ends.
+pub(crate) fn end_with_parent() -> io::Result<()> {
+    let signal = libc::c_ulong::from(libc::SIGKILL.unsigned_abs());
+    // SAFETY: this operation takes the number of a signal, and no pointer.
+    let done = unsafe { libc::prctl(libc::PR_SET_PDEATHSIG, signal) };
+    if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}
+
 /// Limits what the process may take: memory, time, and no file or process.
 pub(crate) fn limit_resources() -> io::Result<()> {
     let limits = [

@@ -9,11 +9,13 @@
 //! - `encode`, `h264`, `filters`: its picture
 //! - `sound`, `aac`: its sound
 //! - `captions`; `pictures`, `jpeg`: its captions, the poster, and the pictures for the time line
+//! - `avif`: still pictures that a node has decoded
 //! - `mp4`, `fragments`: what is written
 //! - `codecs`, `limits`, `failure`: what may run, how much of it, and what goes wrong
 //! - `foreign`: all calls of C, and all `unsafe` code
 
 mod aac;
+mod avif;
 mod captions;
 mod codecs;
 mod confine;

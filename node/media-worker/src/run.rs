@@ -9,11 +9,13 @@ use std::sync::Arc;
 use ffmpeg_next::log;
 use transcode::{CHECK, Checked, Frame, Order, Refused, Report, write_frame};
 
+use crate::avif::avif;
 use crate::captions::captions;
 use crate::codecs;
 use crate::confine::confine;
 use crate::encode::encode;
 use crate::failure::Failure;
+use crate::foreign::end_with_parent;
 use crate::pictures::pictures;
 use crate::probe::probe;
 use crate::sound::sound;
@@ -49,11 +51,15 @@ fn check() -> Result<(), Failure> {
 fn carry_out(order: &str) -> Result<(), Failure> {
     let order = serde_json::from_str(order).map_err(Failure::Order)?;
     let file = File::from(io::stdin().as_fd().try_clone_to_owned()?);
+    let mut out = BufWriter::new(io::stdout().lock());
+    end_with_parent()?;
+    // Fails if the node has ended before that.
+    write_frame(&mut out, &Frame::Progress(0))?;
+    out.flush()?;
     start()?;
     for lacking in confine()? {
         eprintln!("media-worker: not confined by {lacking}, which this kernel does not have");
     }
-    let mut out = BufWriter::new(io::stdout().lock());
     let report = match made(&order, file, &mut out) {
         Err(Failure::Refused(refusal)) => Report::Refused(Refused { reason: refusal.to_string() }),
         report => report?,
@@ -71,12 +77,14 @@ fn start() -> Result<(), Failure> {
 }
 
 fn made(order: &Order, file: File, out: &mut dyn Write) -> Result<Report, Failure> {
-    let source = Source::open(Arc::new(file))?;
+    let file = Arc::new(file);
+    let source = || Source::open(Arc::clone(&file));
     match order {
-        Order::Probe => probe(source).map(Report::Probed),
-        Order::Encode(order) => encode(source, order, out).map(Report::Track),
-        Order::Sound(order) => sound(source, *order, out).map(Report::Track),
-        Order::Pictures(order) => pictures(source, order, out).map(Report::Pictures),
-        Order::Captions { stream } => captions(source, *stream, out).map(|()| Report::Captions),
+        Order::Probe => probe(source()?).map(Report::Probed),
+        Order::Encode(order) => encode(source()?, order, out).map(Report::Track),
+        Order::Sound(order) => sound(source()?, *order, out).map(Report::Track),
+        Order::Pictures(order) => pictures(source()?, order, out).map(Report::Pictures),
+        Order::Captions { stream } => captions(source()?, *stream, out).map(|()| Report::Captions),
+        Order::Avif { width, height } => avif(&file, *width, *height, out).map(|()| Report::Avif),
     }
 }

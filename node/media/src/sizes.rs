@@ -1,10 +1,10 @@
 //! Sizes of a picture: all named ones, which are made ahead, or one that is asked for.
 
-use actors::media::api::{CustomSize, Picture as PictureView, PictureShape, Size, Stored};
+use actors::media::api::{AnySize, CustomSize, Picture as PictureView, PictureShape, Size, Stored};
 use actors::media::size::AVATAR_SIDE;
 use bytes::Bytes;
-pub use images::Output;
-use images::{ImageError, Picture, Shape};
+pub use images::{ImageError, Output, Pixels};
+use images::{Picture, Shape};
 
 /// A picture in all its sizes.
 #[derive(Debug)]
@@ -49,11 +49,26 @@ pub fn make(file: &[u8]) -> Result<Made, ImageError> {
 ///
 /// [`ImageError`]
 pub fn resize(stored: &[u8], size: CustomSize, output: Output) -> Result<Vec<u8>, ImageError> {
-    let shape = match size.shape {
+    Picture::read(stored)?.into_still().render(custom_shape(size), output)
+}
+
+/// The pixels of a picture in a size, of a stored one that is at least as large.
+///
+/// # Errors
+///
+/// [`ImageError`]
+pub fn pixels(stored: &[u8], size: AnySize) -> Result<Pixels, ImageError> {
+    Picture::read(stored)?.pixels(match size {
+        AnySize::Named(size) => shape(size),
+        AnySize::Custom(size) => custom_shape(size),
+    })
+}
+
+fn custom_shape(size: CustomSize) -> Shape {
+    match size.shape {
         PictureShape::Whole => Shape::Within { width: size.width },
         PictureShape::Square => Shape::Square { side: size.width },
-    };
-    Picture::read(stored)?.into_still().render(shape, output)
+    }
 }
 
 fn shape(size: Size) -> Shape {

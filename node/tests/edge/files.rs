@@ -3,13 +3,14 @@
 use std::io::Cursor;
 use std::time::Duration;
 
+use config::Config;
 use image::{DynamicImage, GenericImageView, ImageFormat, Rgb, RgbImage};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-use crate::rig::{Answer, Rig, User, ask, rig};
+use crate::rig::{Answer, Rig, User, ask, quick, rig};
 
 /// Longest time until a small file is processed.
 const PROCESSED_MAX: Duration = Duration::from_secs(30);
@@ -42,7 +43,7 @@ pub(crate) async fn fetch(rig: &Rig, line: &str, headers: &[&str]) -> Served {
     Served { status, head, body: answer[end + 4..].to_vec() }
 }
 
-fn photo(width: u32, height: u32) -> Vec<u8> {
+pub(crate) fn photo(width: u32, height: u32) -> Vec<u8> {
     let image = RgbImage::from_fn(width, height, |x, _| Rgb([x.to_le_bytes()[0], 90, 200]));
     let mut file = Cursor::new(Vec::new());
     DynamicImage::from(image).write_to(&mut file, ImageFormat::Jpeg).expect("memory takes all");
@@ -72,7 +73,7 @@ pub(crate) async fn processed(rig: &Rig, user: &User, name: &str, bytes: &[u8]) 
     timeout(PROCESSED_MAX, wait).await.expect("it is processed")
 }
 
-fn address(file: &Value, size: &str) -> String {
+pub(crate) fn address(file: &Value, size: &str) -> String {
     let part = |name: &str| file[name].as_str().expect("an id").to_owned();
     format!("/media/{}/{}/{size}", part("owner"), part("file"))
 }
@@ -212,6 +213,56 @@ async fn other_files_are_saved_and_not_opened() {
     for (answer, status, code) in refused {
         assert_eq!((answer.status, &*answer.code()), (status, code), "{answer:?}");
     }
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn an_upload_that_is_repeated_under_its_key_is_stored_once() {
+    let settings = [("objects.quota_mib".to_owned(), 1)].into();
+    let rig = Rig::start(&Config { settings, ..quick() }).await;
+    let ann = rig.register("ann").await;
+    let send = async |key: &str, name: &str, bytes: &[u8]| {
+        let line = format!("POST /files/upload?name={name}");
+        rig.send(ask(&line).token(&ann.token).key(key).bytes(bytes)).await
+    };
+    let (one, other) = tokio::join!(send("both", "a", b"at once"), send("both", "a", b"at once"));
+    assert_eq!((one.status, one.json()), (201, other.json()));
+    // There is no room for it twice.
+    let large = vec![7; 700_000];
+    let first = send("k", "b", &large).await;
+    assert_eq!((first.status, first.json()), (201, send("k", "b", &large).await.json()));
+
+    assert_eq!(send("k", "c", &large).await.code(), "idempotency_key_reused");
+    assert_eq!(send("k", "b", &vec![8; large.len()]).await.code(), "idempotency_key_reused");
+    assert_eq!(send("a b", "b", b"a").await.code(), "idempotency_key_invalid");
+    let usage = rig.send(ask("GET /v1/me/storage").token(&ann.token)).await.json();
+    assert_eq!(usage["objects"], 2, "{usage}");
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn uploads_are_joined_only_when_all_are_complete() {
+    let rig = rig().await;
+    let ann = rig.register("ann").await;
+    let tus = |line: &str| {
+        ask(line).token(&ann.token).header("Content-Type: application/offset+octet-stream")
+    };
+    let partial = async |bytes: &str| {
+        let create =
+            tus("POST /files/tus").header("Upload-Concat: partial").header("Upload-Length: 5");
+        rig.send(create.bytes(bytes)).await.header("location").expect("it is created").to_owned()
+    };
+    let (first, second) = (partial("first").await, partial("12").await);
+    let join = tus("POST /files/tus").header(format!("Upload-Concat: final;{first} {second}"));
+    assert_eq!(rig.send(join.clone()).await.code(), "upload_header");
+
+    let rest = tus(&format!("PATCH {second}")).header("Upload-Offset: 2");
+    let rest = rest.header("Upload-Checksum: sha1 qZk+NkcGgWq6PiVxeFDCbJzQ2J0=");
+    assert_eq!(rig.send(rest.clone().bytes("abd")).await.code(), "upload_checksum");
+    assert_eq!(rig.send(rest.bytes("abc")).await.status, 204);
+    assert_eq!(rig.send(join).await.status, 201);
+    let files = rig.send(ask("GET /v1/me/files").token(&ann.token)).await.json();
+    assert_eq!(files["files"][0]["bytes"], 10, "{files}");
     rig.stop().await;
 }
 

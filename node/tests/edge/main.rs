@@ -42,6 +42,7 @@ mod socket;
 mod sqs;
 mod streams;
 mod tokens;
+mod transcoded;
 mod trends;
 mod upstreams;
 mod videos;

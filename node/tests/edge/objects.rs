@@ -5,8 +5,16 @@ use std::io::{Write as _, stderr};
 use std::path::Path;
 use std::process::Command;
 
+use actors::accounts::api::UserId;
+use actors::objects::api::{
+    BeginUpload, Blob, BlobForm, BlobId, CompleteUpload, Condition, ContentHash, ObjectHeaders,
+    ObjectPlace, Part, PutPart, StorageId, StoredBlob, UploadId,
+};
+use entity::Id;
+use futures::future::join_all;
 use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
+use workers::calls::call;
 
 use crate::rig::{Rig, ask, folder, rig, variable};
 
@@ -94,6 +102,34 @@ async fn rclone_synchronises_a_folder() {
     assert_eq!(listed, ["large.bin", "sub/", "sub/empty", "sub/ü ñ.txt"]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn s3cmd_stores_a_file_in_parts() {
+    let Some(program) = variable("ROOST_S3CMD") else {
+        writeln!(stderr(), "SKIP s3cmd: ROOST_S3CMD names none").ok();
+        return;
+    };
+    let rig = rig().await;
+    let [key, secret] = create_key(&rig, &rig.register("ann").await.token, json!({})).await;
+    let (home, host, content) = (folder("s3cmd"), rig.address, vec![7; 6 << 20]);
+    let settings = format!(
+        "[default]\naccess_key = {key}\nsecret_key = {secret}\nhost_base = {host}\nhost_bucket = {host}\n\
+         use_https = False\nbucket_location = us-east-1\nmultipart_chunk_size_mb = 5\n"
+    );
+    fs::write(home.join("settings"), settings).unwrap();
+    fs::write(home.join("sent"), &content).unwrap();
+    for line in [
+        "mb s3://backup",
+        "put sent s3://backup/a",
+        "get s3://backup/a back",
+        "rb --recursive s3://backup",
+    ] {
+        let mut command = Command::new(&program);
+        command.current_dir(&home).args(["--config", "settings"]).args(line.split(' '));
+        run(command).await;
+    }
+    assert!(fs::read(home.join("back")).unwrap() == content);
+}
+
 #[tokio::test]
 async fn usage_and_keys_are_shown() {
     let rig = rig().await;
@@ -109,4 +145,41 @@ async fn usage_and_keys_are_shown() {
     assert_eq!(rig.send(ask(&path).token(&token)).await.status, 204);
     let keys = rig.send(ask("GET /v1/me/access-keys").token(&token)).await.json();
     assert_eq!(keys, json!({"access_keys": []}));
+}
+
+#[tokio::test]
+async fn an_upload_is_completed_while_a_later_one_has_a_thousand_parts() {
+    let rig = rig().await;
+    let owner = StorageId(UserId(rig.register("ann").await.id.parse().unwrap()));
+    let blob = Blob { id: BlobId(Id(1)), size: 1, form: BlobForm::Plain };
+    let part = Part {
+        stored: StoredBlob { blob, hash: ContentHash([0; 32]) },
+        md5: [0; 16],
+        checksum: None,
+    };
+    let (first, later) = (UploadId(Id(1)), UploadId(Id(2)));
+    for (upload, parts) in [(first, 1), (later, 1_000)] {
+        let place = ObjectPlace { bucket: ".test".to_owned(), key: upload.to_string() };
+        let (headers, (metadata, tags, checksum, length)) =
+            (ObjectHeaders::default(), Default::default());
+        let begin = BeginUpload { upload, place, headers, metadata, tags, checksum, length };
+        call(&rig.client, &owner, &begin).await.unwrap().unwrap();
+        let put = async |number: &u16| {
+            let put = PutPart { upload, number: *number, part: part.clone() };
+            call(&rig.client, &owner, &put).await.unwrap().unwrap();
+        };
+        for numbers in (1..=parts).collect::<Vec<_>>().chunks(50) {
+            join_all(numbers.iter().map(&put)).await;
+        }
+    }
+    let (parts, etag, checksum) = Default::default();
+    let complete = CompleteUpload {
+        upload: first,
+        changes: 1,
+        parts,
+        etag,
+        checksum,
+        condition: Condition::Any,
+    };
+    call(&rig.client, &owner, &complete).await.unwrap().unwrap();
 }

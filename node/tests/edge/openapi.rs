@@ -53,6 +53,8 @@ async fn every_route_is_described() {
     for path in pages.into_iter().chain(lists) {
         assert!(document["paths"][path]["get"].is_object(), "{path}");
     }
+    assert!(document["paths"]["/files/upload"]["post"]["responses"]["201"].is_object());
+    assert!(document["paths"]["/media/{owner}/{file}/{size}"]["get"].is_object());
 }
 
 #[tokio::test]

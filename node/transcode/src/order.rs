@@ -19,6 +19,13 @@ pub enum Order {
         /// Which stream of the file.
         stream: u32,
     },
+    /// Encode it as AVIF. It is the pixels of a still picture in sRGB, row by row, three bytes each.
+    Avif {
+        /// Width in pixels.
+        width: u32,
+        /// Height in pixels.
+        height: u32,
+    },
 }
 
 /// Frames per second, as a fraction.

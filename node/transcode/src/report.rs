@@ -16,6 +16,8 @@ pub enum Report {
     Pictures(MadePictures),
     /// Captions were written.
     Captions,
+    /// A picture was written as AVIF.
+    Avif,
     /// The file cannot be used, and another attempt would not help.
     Refused(Refused),
 }

@@ -11,7 +11,9 @@
 //! - `output`: what it makes, as a stream into the storage
 //! - `outcome`: its report, checked
 //! - `failure`: why an attempt fails, for operators and for people
+//! - [`avif`]: still pictures, which `media-worker` encodes as well
 
+pub mod avif;
 mod copies;
 mod failure;
 mod order;
@@ -22,6 +24,7 @@ pub mod settings;
 pub mod start;
 mod worker;
 
+pub use process::NICENESS;
 pub use settings::Settings;
 pub use start::{Scratch, open};
 pub use transcode::PROGRAM;

@@ -6,7 +6,7 @@ use std::pin::{Pin, pin};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process_group, setpriority_process};
+use rustix::process::{Pid, Signal, getpriority_process, kill_process_group, setpriority_process};
 use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::process::{Child, ChildStderr, ChildStdout, Command};
 use tokio::time::{Sleep, sleep};
@@ -14,7 +14,7 @@ use transcode::Frame;
 use transcode::frame::{FRAME_BYTES_MAX, decode};
 
 /// How much a process gives way to the node, as `nice` counts it: 0 is not at all, 19 is most.
-const NICENESS: i32 = 10;
+pub const NICENESS: i32 = 10;
 
 /// What is kept of its standard error, in bytes: the end.
 const SAID_BYTES_MAX: usize = 2_000;
@@ -44,6 +44,8 @@ pub(crate) enum ProcessError {
 
 impl Process {
     /// Starts a program with an argument, an empty environment and a file as standard input. It has so long.
+    ///
+    /// `media-worker` ends with the thread that has started it: call this from a task, not from a blocking thread.
     pub(crate) fn start(
         program: &Path,
         argument: &str,
@@ -60,8 +62,8 @@ impl Process {
             .kill_on_drop(true)
             .spawn()?;
         let group = Group(child.id().and_then(|it| Pid::from_raw(it.cast_signed())));
-        // Threads that it starts later inherit it.
-        setpriority_process(group.0, NICENESS)?;
+        // Threads that it starts later inherit it. A node that is nicer still may not ask for less.
+        setpriority_process(group.0, getpriority_process(None)?.max(NICENESS))?;
         let output = BufReader::new(child.stdout.take().expect("it is piped"));
         let said = Said { from: child.stderr.take(), last: Vec::new() };
         Ok(Self { group, child, output, said, deadline: Box::pin(sleep(lasting_max)) })

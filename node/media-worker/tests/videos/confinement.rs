@@ -1,9 +1,10 @@
 //! The program gives up what it does not need before it reads a file.
 
 use std::fs;
+use std::os::unix::process::ExitStatusExt;
 use std::process::Command;
 
-use transcode::{CHECK, Checked, Order, SoundOrder};
+use transcode::{CHECK, Checked, Order, SoundOrder, read_frame};
 
 use crate::rig::{Clip, numbered, start};
 
@@ -46,4 +47,23 @@ fn a_process_that_works_gets_at_nothing() {
         ["Max open files", "Max address space", "Max cpu time"].into_iter().all(is_limited),
         "{limits}"
     );
+}
+
+#[test]
+fn a_process_is_killed_when_its_parent_ends() {
+    let arguments = format!("{} -f lavfi -i anoisesrc=d=20 -c:v libx264", numbered("30", 1));
+    let Some(clip) = Clip::make("orphan.mp4", &arguments) else { return };
+    // For the kernel, the parent is a thread. The pipe stays open, and too small for the sound: no write fails.
+    let parent = || {
+        let mut process =
+            start(&clip.path, &Order::Sound(SoundOrder { stream: 1, segment_seconds: 4 }));
+        read_frame(process.stdout.as_mut().unwrap()).unwrap();
+        process
+    };
+    let mut process = std::thread::scope(|scope| scope.spawn(parent).join().unwrap());
+    let ended = (0..3_000).find_map(|_| {
+        std::thread::sleep(std::time::Duration::from_millis(10));
+        process.try_wait().unwrap()
+    });
+    assert_eq!(ended.and_then(|it| it.signal()), Some(libc::SIGKILL));
 }

@@ -8,6 +8,7 @@ mod captions;
 mod chunks;
 mod confinement;
 mod pictures;
+mod recorded;
 mod rig;
 mod shapes;
 mod sounds;

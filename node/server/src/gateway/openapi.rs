@@ -11,6 +11,7 @@ use serde_json::{Map, Value, json};
 use super::answered::open_definitions;
 use super::endpoint::{CURSOR, Endpoint};
 use super::idempotency::KEY_CHARS_MAX;
+use super::media;
 use super::pages::Page;
 use super::responses::{of_page, of_route, problem_schema};
 
@@ -32,6 +33,9 @@ pub(crate) fn document(
         let method = endpoint.route.method.name().to_lowercase();
         let path = paths.entry(endpoint.route.path).or_default();
         path.insert(method, operation(endpoint, endpoints));
+    }
+    for (path, method, operation) in media::operations() {
+        paths.entry(path).or_default().insert(method.into(), operation);
     }
     let fields = endpoints.iter().flat_map(|it| it.fields.properties.values());
     open_definitions(&mut definitions, fields);
@@ -107,7 +111,7 @@ fn tag(route: &Route) -> &'static str {
     }
 }
 
-fn security(access: Access) -> Value {
+pub(crate) fn security(access: Access) -> Value {
     match access {
         Access::Anyone => json!([]),
         Access::Account => json!([{ "account": [] }]),
@@ -149,7 +153,7 @@ fn parameters(endpoint: &Endpoint) -> Vec<Value> {
     parameters
 }
 
-fn idempotency_key() -> Value {
+pub(crate) fn idempotency_key() -> Value {
     json!({
         "name": "Idempotency-Key",
         "in": "header",

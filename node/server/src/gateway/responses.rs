@@ -80,6 +80,17 @@ pub(crate) fn of_route(endpoint: &Endpoint) -> Value {
     Value::Object(responses)
 }
 
+/// The problems of an adapter that asks entities: its own, and those of all routes with this method.
+pub(crate) fn of_adapter(method: Method, own: &[ProblemClass]) -> Value {
+    let mut classes = [&ALWAYS[..], own].concat();
+    classes.extend(FAILURES.iter().map(Failure::class));
+    if method != Method::Get {
+        classes.push(IDEMPOTENCY_KEY_INVALID);
+        classes.extend(FAILURES_OF_CHANGES.iter().map(Failure::class));
+    }
+    Value::Object(of_problems(classes))
+}
+
 fn successes(endpoint: &Endpoint) -> Vec<(String, Value)> {
     let (route, empty) = (&endpoint.route, |it: &str| json!({ "description": it }));
     match (route.form, &endpoint.reply) {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use actors::media::api::FileView;
 use axum::Router;
 use axum::extract::{Extension, Request, State};
 use axum::http::{HeaderValue, header};
@@ -123,6 +124,7 @@ impl Gateway {
             .map(|route| Arc::new(Endpoint::new(route, &mut generator)))
             .collect();
         generator.subschema_for::<ConsumerStatus>();
+        generator.subschema_for::<FileView>();
         generator.subschema_for::<NodeStatus>();
         generator.subschema_for::<ShardStatus>();
         let described = described(&channels, &mut generator);
@@ -150,7 +152,7 @@ impl Gateway {
             watchlist: Watchlist::new(authenticator.clone()),
             polls: Polls::default(),
             authenticator,
-            resizer: Resizer::new(driver.ports.clone()),
+            resizer: Resizer::new(driver.ports.clone(), config),
             driver,
             limiter,
             body_bytes_max: config.body_bytes_max,

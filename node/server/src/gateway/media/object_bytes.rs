@@ -5,6 +5,7 @@ use std::ops::Range;
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::Response;
+use bytes::Bytes;
 use cluster::request::Trace;
 use http_range_header::parse_range_header;
 use media::FileStorage;
@@ -47,6 +48,14 @@ impl ObjectBytes {
             Body::from_stream(storage.read(&found, from + it.start..from + it.end))
         };
         Self { size: range.end - from, tag, read: Box::new(read), described }
+    }
+
+    /// Bytes that were made for a request.
+    pub(crate) fn made(bytes: Bytes, tag: String, described: HeaderMap) -> Self {
+        let place = |it: u64| usize::try_from(it).expect("it is in memory");
+        let size = bytes.len() as u64;
+        let read = move |it: Range<u64>| Body::from(bytes.slice(place(it.start)..place(it.end)));
+        Self { size, tag, read: Box::new(read), described }
     }
 
     /// The response to a request of this trace with these headers.

@@ -1,13 +1,15 @@
-//! Makes pictures in sizes that are asked for: a few at once, on threads that give way to others.
+//! Makes pictures in sizes and formats that are asked for: a few at once, on threads that give way to others.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
-use actors::media::api::CustomSize;
+use actors::media::api::{AnySize, CustomSize};
 use bytes::{Bytes, BytesMut};
+use config::{Config, find_program};
 use entity::Problem;
 use futures::TryStreamExt;
-use media::sizes::{Output, resize};
-use tokio::sync::Semaphore;
+use media::sizes::{ImageError, Output, pixels, resize};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
 use super::super::ports::Ports;
@@ -21,6 +23,8 @@ const AT_ONCE: usize = 2;
 pub(crate) struct Resizer {
     ports: Ports,
     permits: Arc<Semaphore>,
+    /// The path of `media-worker`, if AVIF is served.
+    avif: Option<PathBuf>,
 }
 
 /// What is made.
@@ -31,32 +35,72 @@ pub(super) struct Made {
 }
 
 impl Resizer {
-    pub(crate) fn new(ports: Ports) -> Self {
-        Self { ports, permits: Arc::new(Semaphore::new(AT_ONCE)) }
+    pub(crate) fn new(ports: Ports, config: &Config) -> Self {
+        Self { ports, permits: Arc::new(Semaphore::new(AT_ONCE)), avif: avif_encoder(config) }
     }
 
-    /// Makes a picture of a larger one, which is read when it is its turn.
+    /// Whether clients that accept AVIF get it.
+    pub(super) fn has_avif(&self) -> bool {
+        self.avif.is_some()
+    }
+
+    /// Makes a picture as AVIF, of one that is at least as large.
+    pub(super) async fn avif(
+        &self,
+        source: blobs::ByteStream,
+        size: AnySize,
+        deadline: Instant,
+    ) -> Result<Bytes, Problem> {
+        let program = self.avif.as_deref().ok_or_else(|| failed(&"there is no encoder"))?;
+        let (pixels, _permit) = self.run(source, deadline, move |it| pixels(it, size)).await?;
+        let left = deadline.saturating_duration_since(Instant::now());
+        let encoded = video::avif::encode(program, &pixels, left).await;
+        Ok(encoded.map_err(|error| failed(&error))?.into())
+    }
+
+    /// Makes a picture of a larger one.
     pub(super) async fn resize(
         &self,
         source: blobs::ByteStream,
         made: Made,
         deadline: Instant,
     ) -> Result<Bytes, Problem> {
+        let (resized, _permit) =
+            self.run(source, deadline, move |it| resize(it, made.size, made.output)).await?;
+        Ok(resized.into())
+    }
+
+    /// Works on a picture, which is read when it is its turn. The turn lasts as long as the permit.
+    async fn run<T: Send + 'static>(
+        &self,
+        source: blobs::ByteStream,
+        deadline: Instant,
+        work: impl FnOnce(&[u8]) -> Result<T, ImageError> + Send + 'static,
+    ) -> Result<(T, OwnedSemaphorePermit), Problem> {
         let waiting = timeout_at(deadline, Arc::clone(&self.permits).acquire_owned()).await;
         let overloaded = || OVERLOADED.because("Too many pictures are being made. Try again.");
         let permit = waiting.ok().ok_or_else(overloaded)?;
         let permit = permit.expect("the semaphore is never closed");
-        let failed = |why: &dyn std::fmt::Display| {
-            INTERNAL.because(format!("The picture was not made: {why}. Try again."))
-        };
         let source: BytesMut = source.try_collect().await.map_err(|error| failed(&error))?;
         // A client that has gone leaves the permit with the work.
-        let resizing = self.ports.offload.run(move || {
-            let resized = resize(&source, made.size, made.output);
-            drop(permit);
-            resized
-        });
-        let resized = resizing.await.map_err(|error| failed(&error))?;
-        Ok(resized.map_err(|error| failed(&error))?.into())
+        let working = self.ports.offload.run(move || (work(&source), permit));
+        let (made, permit) = working.await.map_err(|error| failed(&error))?;
+        Ok((made.map_err(|error| failed(&error))?, permit))
     }
+}
+
+fn avif_encoder(config: &Config) -> Option<PathBuf> {
+    if !media::Settings::read(&config.media).expect("checked before").avif {
+        return None;
+    }
+    let named = video::Settings::read(&config.video).expect("checked before").worker;
+    let program = named.or_else(|| find_program(video::PROGRAM));
+    if program.is_none() {
+        tracing::warn!("no media-worker beside roost or in the PATH; this node serves no AVIF");
+    }
+    program
+}
+
+fn failed(why: &dyn std::fmt::Display) -> Problem {
+    INTERNAL.because(format!("The picture was not made: {why}. Try again."))
 }

@@ -1,11 +1,10 @@
 //! `GET /media/{owner}/{file}/{size}`: the bytes of a file, for everyone who has its address.
 
 use std::fmt::Write;
-use std::ops::Range;
 use std::sync::Arc;
 
 use actors::accounts::api::UserId;
-use actors::media::api::{AnySize, FileId, Located, cache_tag};
+use actors::media::api::{AnySize, FileId, Located, Size, cache_tag};
 use actors::media::find_file::FindFile;
 use axum::body::Body;
 use axum::extract::Request;
@@ -13,6 +12,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
+use entity::digest::{hex, sha256};
 use entity::{Caller, Operation, Problem};
 use futures::FutureExt;
 use media::FileStorage;
@@ -51,6 +51,10 @@ pub(crate) const FOR_EVER: HeaderValue =
 const SANDBOX: HeaderValue =
     HeaderValue::from_static("default-src 'none'; style-src 'unsafe-inline'; sandbox");
 
+/// Media types that only those clients get that name them.
+const AVIF: &str = "image/avif";
+const WEBP: &str = "image/webp";
+
 async fn serve(request: AdapterRequest) -> Response {
     let AdapterRequest { gateway, arrival, head, .. } = request;
     let origin = Arc::clone(&gateway);
@@ -62,15 +66,15 @@ async fn serve(request: AdapterRequest) -> Response {
             shown.unwrap_or_else(|problem| respond(&problem, arrival.trace))
         }
     };
-    let served = gateway.edge.serve(cached(&head), fetch).await;
+    let served = gateway.edge.serve(cached(&head, gateway.resizer.has_avif()), fetch).await;
     served.unwrap_or_else(|error| {
         respond(&INTERNAL.because(format!("The file was not read: {error}")), arrival.trace)
     })
 }
 
-/// A request as the cache sees it: without a query string, and `Accept` only says whether the client takes WebP. So a file
-/// is stored, and made, twice at most.
-fn cached(head: &Parts) -> Request {
+/// A request as the cache sees it: without a query string, and `Accept` only names the formats that are offered. So all
+/// browsers share a few copies of a file.
+fn cached(head: &Parts, has_avif: bool) -> Request {
     let mut request = Request::new(Body::empty());
     request.method_mut().clone_from(&head.method);
     *request.uri_mut() = head.uri.path().parse().expect("it is a path");
@@ -78,8 +82,10 @@ fn cached(head: &Parts) -> Request {
     for name in [header::IF_NONE_MATCH, header::IF_RANGE, header::RANGE] {
         headers.extend(head.headers.get(&name).map(|it| (name, it.clone())));
     }
-    if takes_webp(&head.headers) {
-        headers.insert(header::ACCEPT, HeaderValue::from_static("image/webp"));
+    let offered = has_avif.then_some(AVIF).into_iter().chain([WEBP]);
+    let taken: Vec<&str> = offered.filter(|it| takes(&head.headers, it)).collect();
+    if !taken.is_empty() {
+        headers.insert(header::ACCEPT, ascii(&taken.join(",")));
     }
     request
 }
@@ -90,7 +96,7 @@ async fn attempt(gateway: &Gateway, arrival: Arrival, head: &Parts) -> Result<Re
     let (deadline, trace) = (arrival.deadline, arrival.trace);
     let drive = Drive { caller: Caller::Anyone, key: None, deadline, trace, is_counted: true };
     let located = gateway.driver.run(&drive, |cx| find.run(cx)).await?;
-    let shown = open(gateway, &find, &located, deadline).await?;
+    let shown = open(gateway, &find, &located, takes(headers, AVIF), deadline).await?;
     Ok(shown.respond(headers, trace))
 }
 
@@ -99,6 +105,7 @@ async fn open(
     gateway: &Gateway,
     find: &FindFile,
     located: &Located,
+    takes_avif: bool,
     deadline: Instant,
 ) -> Result<ObjectBytes, Problem> {
     let storage = storage(gateway)?;
@@ -108,6 +115,25 @@ async fn open(
     let mut described = description(located);
     // The cache drops it when the file is deleted.
     described.insert(CACHE_TAG, ascii(&cache_tag(find.file)));
+    let is_photo = located.picture.as_ref().is_some_and(|it| it.is_opaque && !it.is_animated);
+    if takes_avif && is_photo && find.size != AnySize::Named(Size::Original) {
+        // The other half of the time is left for another format.
+        let half = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
+        match gateway.resizer.avif(storage.read(&found, 0..bytes), find.size, half).await {
+            Ok(made) => {
+                described.insert(header::CONTENT_TYPE, HeaderValue::from_static(AVIF));
+                // Nodes may have other versions of the encoder.
+                let tag = hex(&sha256(&made));
+                return Ok(ObjectBytes::made(made, tag, described));
+            }
+            Err(problem) => {
+                tracing::warn!(
+                    error = problem.detail,
+                    "encoding AVIF failed; serving another format"
+                );
+            }
+        }
+    }
     let AnySize::Custom(size) = find.size else {
         return Ok(ObjectBytes::of(storage, found, 0..bytes, described));
     };
@@ -115,10 +141,7 @@ async fn open(
     let source = storage.read(&found, 0..bytes);
     let made = gateway.resizer.resize(source, Made { size, output }, deadline).await?;
     let tag = format!("{version}-{size}-{}", located.content_type);
-    let place = |it: u64| usize::try_from(it).expect("it is in memory");
-    let size = made.len() as u64;
-    let read = move |it: Range<u64>| Body::from(made.slice(place(it.start)..place(it.end)));
-    Ok(ObjectBytes { size, tag, read: Box::new(read), described })
+    Ok(ObjectBytes::made(made, tag, described))
 }
 
 /// Where the bytes of files are.
@@ -147,20 +170,20 @@ fn parse(path: &str, headers: &HeaderMap) -> Option<FindFile> {
         Some((size, _signature)) => AnySize::Custom(size.parse().ok()?),
     };
     let (owner, file) = (UserId(owner.parse().ok()?), FileId(file.parse().ok()?));
-    Some(FindFile { owner, file, size, takes_webp: takes_webp(headers) })
+    Some(FindFile { owner, file, size, takes_webp: takes(headers, WEBP) })
 }
 
-/// Whether `Accept` names WebP. `image/*` does not: it is from clients that are older than WebP.
-fn takes_webp(headers: &HeaderMap) -> bool {
+/// Whether `Accept` names a media type. `image/*` does not: it is from clients that are older than WebP.
+fn takes(headers: &HeaderMap, media_type: &str) -> bool {
     let accepted = headers.get_all(header::ACCEPT).iter().filter_map(|it| it.to_str().ok());
     accepted.flat_map(|it| it.split(',')).any(|range| {
         let mut parts = range.split(';').map(str::trim);
-        let is_webp = parts.next().is_some_and(|it| it.eq_ignore_ascii_case("image/webp"));
+        let is_named = parts.next().is_some_and(|it| it.eq_ignore_ascii_case(media_type));
         let is_refused = |it: &str| {
             let quality = it.strip_prefix("q=").or_else(|| it.strip_prefix("Q="));
             quality.is_some_and(|it| it.parse::<f32>().is_ok_and(|it| it <= 0.0))
         };
-        is_webp && !parts.any(is_refused)
+        is_named && !parts.any(is_refused)
     })
 }
 
@@ -210,7 +233,7 @@ mod tests {
             ("", false),
         ];
         for (accept, expected) in cases {
-            assert_eq!(takes_webp(&headers(&[(header::ACCEPT, accept)])), expected, "{accept}");
+            assert_eq!(takes(&headers(&[(header::ACCEPT, accept)]), WEBP), expected, "{accept}");
         }
     }
 

@@ -16,13 +16,15 @@ use bytes::Bytes;
 use entity::route::Access;
 use entity::{Caller, Operating, Problem, Stop};
 use futures::stream::{BoxStream, try_unfold};
-use futures::{FutureExt, StreamExt};
+use futures::{FutureExt, StreamExt, TryStreamExt};
 use media::FileName;
+use ring::digest::{Context, SHA256};
 use tokio::time::{Instant, timeout};
 
 use super::super::adapter::{Adapter, AdapterRequest};
 use super::super::driver::Drive;
-use super::super::problem::{Effect, INVALID_INPUT, UNAUTHENTICATED, respond};
+use super::super::idempotency::{IdempotencyKey, fingerprint, sent_key};
+use super::super::problem::{BODY_INCOMPLETE, Effect, INVALID_INPUT, UNAUTHENTICATED, respond};
 use super::super::query::parameters;
 use super::show::storage;
 
@@ -35,7 +37,7 @@ pub(crate) const UPLOAD: Adapter = Adapter {
 };
 
 /// What a file is called whose client does not say.
-const NAME: &str = "file";
+pub(super) const NAME: &str = "file";
 
 /// Longest pause between two pieces of a body. A phone that changes its network takes some seconds.
 const PAUSE_MAX: Duration = Duration::from_secs(30);
@@ -65,22 +67,52 @@ async fn attempt(request: &AdapterRequest, body: Body) -> Result<FileView, Probl
     };
     let owner = UserId(owner);
     let name = name(head.uri.query().unwrap_or_default())?;
-    let (storage, length) = (storage(gateway)?, length(&head.headers));
-    let check = CheckUpload { name: name.clone(), bytes: length };
-    drive(request, &caller, |cx| Ok(cx.ask(&LibraryId(owner), &check)??)).await?;
-    storage.check_room(owner, length.unwrap_or(0)).await?;
-
-    let file = FileId(gateway.driver.ports.id());
     let content_type = head.headers.get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok());
     let content_type = content_type.unwrap_or_default().to_owned();
-    let stored = FileName { owner, file };
-    let bytes = storage.write(stored, Stored::Upload, &mut pieces(body)).await?;
-    let add = AddFile { file, name, content_type, bytes };
-    let added = drive(request, &caller, |cx| Ok(cx.call(&LibraryId(owner), &add)??)).await;
-    // The library may have the file although its answer was lost: then it needs its bytes.
-    let is_refused = added.as_ref().is_err_and(|it| Effect::of(it.class) == Effect::None);
-    if is_refused && let Err(error) = storage.delete(stored, [Stored::Upload]).await {
-        tracing::warn!(trace = %arrival.trace, error = error.detail, "deleting a refused upload failed");
+    let file = FileId(gateway.driver.ports.id());
+    let mut add = AddFile { file, name, content_type, bytes: 0 };
+    let (storage, stored) = (storage(gateway)?, FileName { owner, file });
+    let (mut key, mut is_repeat) = (None, false);
+    if let Some(sent) = sent_key(&head.headers)? {
+        // Its fingerprint is known when the body has come.
+        let sent = sent.of(&gateway.driver, &caller, Default::default()).await?;
+        is_repeat = gateway.driver.knows(&caller, &sent).await?;
+        key = Some(sent);
+    }
+
+    let mut digest = Context::new(&SHA256);
+    let mut body = pieces(body).inspect_ok(|piece| {
+        if key.is_some() {
+            digest.update(piece);
+        }
+    });
+    if is_repeat {
+        // It is only compared: the first may have taken the last room. If the key expires meanwhile, the library refuses
+        // a file without bytes.
+        let broken = |error| BODY_INCOMPLETE.because(format!("The body was not read: {error}."));
+        while body.try_next().await.map_err(broken)?.is_some() {}
+    } else {
+        let check = CheckUpload { name: add.name.clone(), bytes: length(&head.headers) };
+        drive(request, &caller, None, |cx| Ok(cx.ask(&LibraryId(owner), &check)??)).await?;
+        storage.check_room(owner, check.bytes.unwrap_or(0)).await?;
+        add.bytes = storage.write(stored, Stored::Upload, &mut body).await?;
+    }
+    drop(body);
+
+    let fingerprint = fingerprint(&head.method, &head.uri, digest.finish().as_ref());
+    let key = key.map(|it| IdempotencyKey { fingerprint, ..it });
+    let added = drive(request, &caller, key, |cx| Ok(cx.call(&LibraryId(owner), &add)??)).await;
+    let is_unused = match &added {
+        // Another request with the same key was quicker.
+        Ok(view) => view.file != file,
+        // The library may have the file although its answer was lost: then it needs its bytes.
+        Err(problem) => Effect::of(problem.class) == Effect::None,
+    };
+    if is_unused
+        && !is_repeat
+        && let Err(error) = storage.delete(stored, [Stored::Upload]).await
+    {
+        tracing::warn!(trace = %arrival.trace, error = error.detail, "deleting an unused upload failed");
     }
     added
 }
@@ -89,12 +121,13 @@ async fn attempt(request: &AdapterRequest, body: Body) -> Result<FileView, Probl
 async fn drive<T>(
     request: &AdapterRequest,
     caller: &Caller,
+    key: Option<IdempotencyKey>,
     operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
 ) -> Result<T, Problem> {
     let AdapterRequest { gateway, arrival, .. } = request;
     let deadline = Instant::now() + gateway.request_timeout;
     let (caller, trace) = (caller.clone(), arrival.trace);
-    let drive = Drive { caller, key: None, deadline, trace, is_counted: true };
+    let drive = Drive { caller, key, deadline, trace, is_counted: true };
     gateway.driver.run(&drive, operation).await
 }
 
@@ -115,7 +148,7 @@ fn length(headers: &HeaderMap) -> Option<u64> {
 }
 
 /// The pieces of a body. It fails if it pauses for too long, and with the first byte that is too much.
-fn pieces(body: Body) -> BoxStream<'static, io::Result<Bytes>> {
+pub(crate) fn pieces(body: Body) -> BoxStream<'static, io::Result<Bytes>> {
     let next = async |(mut body, taken): (BodyDataStream, u64)| {
         let late = |_| io::Error::new(io::ErrorKind::TimedOut, "the body pauses for too long");
         let piece = timeout(PAUSE_MAX, body.next()).await.map_err(late)?;

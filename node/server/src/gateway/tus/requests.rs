@@ -152,7 +152,11 @@ impl Uploader {
         }
         let [name, kind] = metadata(headers)?;
         let name = name.unwrap_or_else(|| "file".to_owned());
-        self.ask_library(&CheckUpload { name: name.clone(), bytes: length }).await?;
+        let bytes = match &concat {
+            Concat::Final(parts) => Some(self.joined_bytes(parts).await?),
+            Concat::None | Concat::Partial => length,
+        };
+        self.ask_library(&CheckUpload { name: name.clone(), bytes }).await?;
         let upload = UploadId(self.objects.id());
         let key = match concat {
             Concat::Partial => format!("{upload}/partial"),
@@ -186,13 +190,22 @@ impl Uploader {
         Ok(answer(StatusCode::CREATED, [location, offset, expiry(view.expires_at)]))
     }
 
+    /// How long uploads are together. All have to be complete.
+    async fn joined_bytes(&self, parts: &[UploadId]) -> Result<u64, Problem> {
+        let mut bytes = 0;
+        for &upload in parts {
+            let part = self.objects.ask(self.storage(), &FindUpload { upload }).await?;
+            if part.length != Some(part.offset) {
+                return Err(HEADER.because(format!("The upload {upload} is not complete.")));
+            }
+            bytes += part.offset;
+        }
+        Ok(bytes)
+    }
+
     /// Makes one file of several uploads.
     async fn join(&self, upload: UploadId, parts: Vec<UploadId>) -> Result<Response, Problem> {
         for from in parts {
-            let part = self.objects.ask(self.storage(), &FindUpload { upload: from }).await?;
-            if part.length != Some(part.offset) {
-                return Err(HEADER.because(format!("The upload {from} is not complete.")));
-            }
             self.objects.call(self.storage(), &JoinUpload { upload, from }).await?;
         }
         let view = self.objects.ask(self.storage(), &FindUpload { upload }).await?;
@@ -212,6 +225,10 @@ impl Uploader {
                 ));
             }
         };
+        // A client sends nothing more when all bytes are there, also if a node ended before it had made a file of them.
+        if let Err(problem) = self.finish_at(view.offset, &view).await {
+            self.finished(upload).await?.ok_or(problem)?;
+        }
         let mut headers = vec![(UPLOAD_OFFSET, view.offset.to_string()), expiry(view.expires_at)];
         headers.extend(view.length.map(|it| (UPLOAD_LENGTH, it.to_string())));
         if view.place.key.ends_with("/partial") {

@@ -11,11 +11,12 @@ use base64::prelude::BASE64_STANDARD;
 use blobs::ObjectClient;
 use bytes::Bytes;
 use entity::Problem;
-use futures::{Stream, StreamExt, TryStreamExt, stream};
+use futures::{Stream, StreamExt, stream};
 use ring::digest::{Algorithm, Context, SHA1_FOR_LEGACY_USE_ONLY, SHA256};
 use tokio::time::timeout;
 
 use super::protocol::{CHECKSUM, HEADER};
+use crate::gateway::media::pieces;
 
 /// Bytes of a part. A client that is cut off loses no more of what it has sent.
 const PART_BYTES: usize = 8 << 20;
@@ -66,7 +67,7 @@ pub(super) async fn append_checked(
     let (algorithm, sum) =
         stated.ok_or_else(|| HEADER.because("The header upload-checksum is malformed."))?;
     let mut digest = Context::new(algorithm);
-    let mut body = body.into_data_stream().map_err(io::Error::other);
+    let mut body = pieces(body);
     let stored = objects.receive_blob(owner, &mut body, &mut |piece| digest.update(piece)).await?;
     if digest.finish().as_ref() != sum {
         objects.discard(owner, stored, None).await;
