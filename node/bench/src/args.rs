@@ -26,6 +26,7 @@ use super::served::restart::Restart;
 use super::served::sockets::Sockets;
 use super::served::video::Video;
 use super::stopping::unless_stopped;
+use super::thumbnails::Thumbnails;
 use super::{cluster, recovery, warnings};
 use server::world::Cores;
 
@@ -59,6 +60,7 @@ Examples:
   roost bench restart --spawn 3 --data 1024
   roost bench sockets --spawn 3
   roost bench sockets --spawn 1 --count 10000 --tls
+  roost bench thumbnails photo.jpg
   roost bench video --spawn 3
   roost bench recovery";
 
@@ -99,7 +101,7 @@ enum What {
     /// running cluster, or starts a temporary one with `--spawn`.
     #[command(after_help = OF_FEED)]
     Feed(Feed),
-    /// Object storage over S3: large uploads and downloads, small objects, lists.
+    /// Object storage: large uploads over S3 and tus with the memory that they take, downloads, small objects, lists.
     #[command(after_help = OF_FILES)]
     Files(Files),
     /// Rate of small jobs, and time from enqueueing to start.
@@ -117,6 +119,9 @@ enum What {
     /// Memory and CPU time of idle WebSocket connections.
     #[command(after_help = OF_SOCKETS)]
     Sockets(Sockets),
+    /// CPU time of a thumbnail, compared with `vipsthumbnail`.
+    #[command(after_help = OF_THUMBNAILS)]
+    Thumbnails(Thumbnails),
     /// Time until an uploaded video can be watched, compared with one `ffmpeg` process.
     #[command(after_help = OF_VIDEO)]
     Video(Video),
@@ -166,6 +171,8 @@ Examples:
 const OF_FILES: &str = "\
 Examples:
   roost bench files --spawn 1
+  roost bench files --spawn 1 --large 1024
+  roost bench files --spawn 1 --listed 1000000 --in-flight 128
   roost bench files --spawn 1 --rival http://127.0.0.1:9000 --rival-key key --rival-secret secret";
 
 const OF_JOBS: &str = "\
@@ -191,6 +198,11 @@ const OF_SOCKETS: &str = "\
 Examples:
   roost bench sockets --spawn 3
   roost bench sockets --spawn 1 --count 10000 --tls";
+
+const OF_THUMBNAILS: &str = "\
+Examples:
+  roost bench thumbnails photo.jpg
+  roost bench thumbnails photo.jpg --count 100";
 
 const OF_VIDEO: &str = "\
 Examples:
@@ -310,6 +322,7 @@ impl What {
                 return Ok(figures);
             }
             Self::Push(push) => return push.run(progress).await,
+            Self::Thumbnails(thumbnails) => return thumbnails.run(progress),
             Self::Recovery { size } => return Ok(recovery::run(size << 20)?),
         };
         Ok(unless_stopped(served, progress).await??)

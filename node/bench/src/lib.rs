@@ -12,6 +12,7 @@
 //! - [`served`]: a running cluster, as its clients see it
 //! - `push`: messages to browsers
 //! - `recovery`: the start of a node that has stored much
+//! - `thumbnails`: small sizes of a photo
 
 mod args;
 pub mod cluster;
@@ -24,6 +25,7 @@ pub mod recovery;
 mod scratch;
 pub mod served;
 mod stopping;
+mod thumbnails;
 mod warnings;
 
 pub use args::Bench;

@@ -26,6 +26,7 @@ const TRAILER: &str = "x-amz-trailer";
 pub(crate) struct Digests {
     md5: Md5,
     sums: ChecksumHasher,
+    /// Which checksum the client sends.
     kind: Option<ChecksumKind>,
 }
 
@@ -37,21 +38,13 @@ pub(crate) struct Verified {
 }
 
 impl Digests {
-    /// The digests that a request needs.
-    pub(crate) fn of(headers: &HeaderMap) -> Self {
+    /// The digests that a request needs. If it sends no checksum, that of the kind `otherwise` is computed.
+    pub(crate) fn of(headers: &HeaderMap, otherwise: Option<ChecksumKind>) -> Self {
         let announced = headers.get(TRAILER).and_then(|it| it.to_str().ok()).unwrap_or_default();
         let is_sent =
             |name: &str| headers.contains_key(name) || announced.eq_ignore_ascii_case(name);
         let kind = HEADERS.iter().find(|(name, _)| is_sent(name)).map(|(_, kind)| *kind);
-        let mut sums = ChecksumHasher::default();
-        match kind {
-            None => {}
-            Some(ChecksumKind::Crc32) => sums.crc32 = Some(Crc32::new()),
-            Some(ChecksumKind::Crc32c) => sums.crc32c = Some(Crc32c::new()),
-            Some(ChecksumKind::Crc64Nvme) => sums.crc64nvme = Some(Crc64Nvme::new()),
-            Some(ChecksumKind::Sha1) => sums.sha1 = Some(Sha1::new()),
-            Some(ChecksumKind::Sha256) => sums.sha256 = Some(Sha256::new()),
-        }
+        let sums = kind.or(otherwise).map(hasher).unwrap_or_default();
         Self { md5: Md5::new(), sums, kind }
     }
 
@@ -69,17 +62,36 @@ impl Digests {
         if stated.is_some_and(|it| it != BASE64_STANDARD.encode(md5)) {
             return Err(s3_error!(BadDigest, "The Content-MD5 is not that of the content."));
         }
-        let Some(kind) = self.kind else { return Ok(Verified { md5, checksum: None }) };
+        let checksum = read(&self.sums.finalize());
+        let Some(kind) = self.kind else { return Ok(Verified { md5, checksum }) };
         let (name, _) = HEADERS.iter().find(|it| it.1 == kind).expect("it has a header");
         let trailer = || request.trailing_headers.as_ref()?.read(|it| text(it, name)).flatten();
         let stated = text(&request.headers, name).or_else(trailer);
-        let computed = read(&self.sums.finalize()).map(|it| it.text);
-        if stated.is_none() || stated != computed {
+        if stated.as_ref() != checksum.as_ref().map(|it| &it.text) {
             return Err(s3_error!(BadDigest, "The {name} is not that of the content."));
         }
-        let checksum = computed.map(|text| Checksum { kind, text, is_of_whole: true });
         Ok(Verified { md5, checksum })
     }
+}
+
+pub(crate) fn hasher(kind: ChecksumKind) -> ChecksumHasher {
+    let mut sums = ChecksumHasher::default();
+    match kind {
+        ChecksumKind::Crc32 => sums.crc32 = Some(Crc32::new()),
+        ChecksumKind::Crc32c => sums.crc32c = Some(Crc32c::new()),
+        ChecksumKind::Crc64Nvme => sums.crc64nvme = Some(Crc64Nvme::new()),
+        ChecksumKind::Sha1 => sums.sha1 = Some(Sha1::new()),
+        ChecksumKind::Sha256 => sums.sha256 = Some(Sha256::new()),
+    }
+    sums
+}
+
+pub(crate) fn type_of(checksum: &Checksum) -> dto::ChecksumType {
+    dto::ChecksumType::from_static(if checksum.is_of_whole {
+        dto::ChecksumType::FULL_OBJECT
+    } else {
+        dto::ChecksumType::COMPOSITE
+    })
 }
 
 /// The `ETag` of an object that was uploaded in parts.
@@ -108,7 +120,7 @@ pub(crate) fn algorithm_of(kind: ChecksumKind) -> dto::ChecksumAlgorithm {
 }
 
 /// The checksum among the fields of the protocol.
-fn read(sums: &dto::Checksum) -> Option<Checksum> {
+pub(crate) fn read(sums: &dto::Checksum) -> Option<Checksum> {
     let fields = [
         (&sums.checksum_crc32, ChecksumKind::Crc32),
         (&sums.checksum_crc32c, ChecksumKind::Crc32c),

@@ -14,6 +14,14 @@ pub(crate) fn failed(problem: Problem) -> S3Error {
     error
 }
 
+/// What a client is told that reads a part behind the last one.
+pub(crate) fn no_part(last: usize) -> S3Error {
+    let code = S3ErrorCode::Custom("InvalidPartNumber".into());
+    let mut error = S3Error::with_message(code, format!("The last part of the object is {last}."));
+    error.set_status_code(StatusCode::RANGE_NOT_SATISFIABLE);
+    error
+}
+
 fn code(problem: &Problem) -> S3ErrorCode {
     match problem.class.code {
         "access_key_unknown" => S3ErrorCode::InvalidAccessKeyId,

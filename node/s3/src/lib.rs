@@ -12,6 +12,7 @@
 //! | `cors`       | cross-origin requests of pages                                              |
 //! | `errors`     | errors as clients of S3 know them                                           |
 //! | `checksums`  | `ETag`s and checksums of content                                            |
+//! | `combined`   | checksums of objects that are uploaded in parts                             |
 //! | `text`       | texts of the protocol: versions, times, URL encoding                        |
 //! | `backend`    | the operations, one line each                                               |
 //! | `buckets`    | buckets and their rules                                                     |
@@ -24,6 +25,7 @@ mod access;
 mod backend;
 mod buckets;
 mod checksums;
+mod combined;
 mod cors;
 mod errors;
 mod lists;

@@ -1,8 +1,8 @@
 //! Lists of objects and versions.
 
 use actors::objects::api::{
-    LISTED_MAX, ListObjects, ListVersions, ListedObject, ListedVersion, ObjectList as Page,
-    StorageId,
+    KEY_BYTES_MAX, LISTED_MAX, ListObjects, ListVersions, ListedObject, ListedVersion,
+    ObjectList as Page, StorageId,
 };
 use s3s::dto::{
     CommonPrefix, CommonPrefixList, DeleteMarkerEntry, ListObjectVersionsInput,
@@ -18,6 +18,33 @@ use crate::text::{Encoding, decode, encode, etag, timestamp, write_version};
 
 /// The only storage class.
 const STANDARD: &str = "STANDARD";
+
+/// Most queries for one page of versions. Each folder that has more versions than a query reads costs one.
+const VERSION_QUERIES_MAX: usize = 16;
+
+/// Some versions of a bucket.
+#[derive(Default)]
+struct VersionPage {
+    versions: Vec<ListedVersion>,
+    folders: Vec<String>,
+    /// The last key or folder, when there is more.
+    next: Option<String>,
+}
+
+/// The folder that a key belongs to: up to the first delimiter behind the prefix.
+fn folder_of(key: &str, prefix: &str, delimiter: Option<&str>) -> Option<String> {
+    let delimiter = delimiter.filter(|it| !it.is_empty())?;
+    let (name, _) = key.strip_prefix(prefix)?.split_once(delimiter)?;
+    Some([prefix, name, delimiter].concat())
+}
+
+/// The last key that a folder can have, or a text between that and all keys behind the folder.
+fn end_of(mut folder: String) -> String {
+    while folder.len() < KEY_BYTES_MAX {
+        folder.push(char::MAX);
+    }
+    folder
+}
 
 /// How many entries a client wants.
 fn limit(wanted: Option<i32>) -> S3Result<u32> {
@@ -131,14 +158,41 @@ impl Backend {
         })
     }
 
+    /// Reads a page of versions, with those in a folder as one entry.
+    async fn version_page(
+        &self,
+        owner: StorageId,
+        mut list: ListVersions,
+        delimiter: Option<&str>,
+    ) -> S3Result<VersionPage> {
+        let (prefix, limit) = (list.prefix.clone(), list.limit);
+        let folder = |key: &str| folder_of(key, &prefix, delimiter);
+        let mut page = VersionPage { next: list.after.take(), ..VersionPage::default() };
+        for _ in 0..VERSION_QUERIES_MAX {
+            list.after = page.next.map(|it| folder(&it).map_or(it, end_of));
+            let found = self.objects.ask(owner, &list).await.map_err(failed)?;
+            for version in found.versions {
+                match folder(&version.object.key) {
+                    Some(folder) => page.folders.push(folder),
+                    None => page.versions.push(version),
+                }
+            }
+            page.folders.dedup();
+            page.next = found.next.map(|it| folder(&it).unwrap_or(it));
+            let entries = u32::try_from(page.versions.len() + page.folders.len());
+            list.limit = limit.saturating_sub(entries.expect("a few pages"));
+            if page.next.is_none() || list.limit == 0 {
+                break;
+            }
+        }
+        Ok(page)
+    }
+
     pub(crate) async fn list_object_versions(
         &self,
         request: S3Request<ListObjectVersionsInput>,
     ) -> S3Result<ListObjectVersionsOutput> {
         let (owner, input) = (owner(&request)?, request.input);
-        if input.delimiter.as_ref().is_some_and(|it| !it.is_empty()) {
-            return Err(s3_error!(NotImplemented, "Versions are listed without a delimiter."));
-        }
         let encoding = Encoding::of(input.encoding_type.as_ref());
         let limit = limit(input.max_keys)?;
         let list = ListVersions {
@@ -147,7 +201,7 @@ impl Backend {
             after: input.key_marker.clone().filter(|it| !it.is_empty()),
             limit,
         };
-        let page = self.objects.ask(owner, &list).await.map_err(failed)?;
+        let page = self.version_page(owner, list, input.delimiter.as_deref()).await?;
         let (markers, versions): (Vec<_>, Vec<_>) =
             page.versions.into_iter().partition(|it| it.is_marker);
         let marker = |it: ListedVersion| DeleteMarkerEntry {
@@ -175,6 +229,8 @@ impl Backend {
             is_truncated: Some(page.next.is_some()),
             next_key_marker: page.next.map(|it| encoding.write(it)),
             versions: Some(versions.into_iter().map(version).collect()),
+            common_prefixes: Some(folders(page.folders, encoding)),
+            delimiter: input.delimiter.map(|it| encoding.write(it)),
             delete_markers: Some(markers.into_iter().map(marker).collect()),
             encoding_type: input.encoding_type,
             ..ListObjectVersionsOutput::default()

@@ -100,7 +100,7 @@ impl Backend {
         owner: StorageId,
         request: &mut S3Request<PutObjectInput>,
     ) -> S3Result<(Received, Verified)> {
-        let mut digests = Digests::of(&request.headers);
+        let mut digests = Digests::of(&request.headers, None);
         let mut inspect = |piece: &Bytes| digests.update(piece);
         let received = match request.input.body.take() {
             Some(body) => {

@@ -2,7 +2,9 @@
 
 use std::ops;
 
-use actors::objects::api::{FindObject, FoundObject, Object, ObjectPlace, TextPair};
+use actors::objects::api::{
+    Checksum, Content, FindObject, FoundObject, Object, ObjectPlace, StorageId, TextPair,
+};
 use s3s::dto::{
     ETagCondition, GetObjectInput, GetObjectOutput, HeadObjectInput, HeadObjectOutput, Metadata,
     Range, StreamingBlob, Timestamp, TimestampFormat,
@@ -12,8 +14,8 @@ use sync_wrapper::SyncStream;
 
 use crate::access::owner;
 use crate::backend::Backend;
-use crate::checksums::set_checksum;
-use crate::errors::failed;
+use crate::checksums::{set_checksum, type_of};
+use crate::errors::{failed, no_part};
 use crate::text::{etag, read_version, timestamp, write_version};
 
 /// What a client already has, or wants to go on with.
@@ -57,14 +59,22 @@ fn whole_second(object: &Object) -> entity::Time {
 struct Slice {
     range: ops::Range<u64>,
     header: Option<String>,
+    /// The checksum of these bytes, if there is one.
+    checksum: Option<Checksum>,
+    /// How many parts the object has, if one of them is read.
+    parts_count: Option<i32>,
 }
 
 impl Slice {
-    fn of(range: Option<&Range>, size: u64) -> S3Result<Self> {
-        let Some(range) = range else { return Ok(Self { range: 0..size, header: None }) };
-        let range = range.check(size)?;
-        let header = Some(format!("bytes {}-{}/{size}", range.start, range.end - 1));
-        Ok(Self { range, header })
+    fn whole(object: &Object) -> Self {
+        let checksum = object.checksum.clone();
+        Self { range: 0..object.size, header: None, checksum, parts_count: None }
+    }
+
+    fn of(range: ops::Range<u64>, size: u64) -> Self {
+        let header =
+            (!range.is_empty()).then(|| format!("bytes {}-{}/{size}", range.start, range.end - 1));
+        Self { range, header, checksum: None, parts_count: None }
     }
 
     fn length(&self) -> Option<i64> {
@@ -79,9 +89,6 @@ fn write_metadata(metadata: Vec<TextPair>) -> Metadata {
 /// Reads the conditions of a request, and finds its object.
 macro_rules! found {
     ($backend:expr, $owner:expr, $input:expr) => {{
-        if $input.part_number.is_some_and(|it| it != 1) {
-            return Err(s3_error!(NotImplemented, "Read a range instead of a part."));
-        }
         let conditions = Conditions {
             matches: $input.if_match.take(),
             differs: $input.if_none_match.take(),
@@ -118,21 +125,53 @@ macro_rules! describe {
             headers.expires.and_then(|it| Timestamp::parse(TimestampFormat::HttpDate, &it).ok());
         $output.expires = $input.response_expires.or(expires);
         $output.metadata = Some(write_metadata(object.metadata));
-        // It is that of the whole object.
-        if $slice.header.is_none() && $input.checksum_mode.is_some() {
-            set_checksum!($output, object.checksum.as_ref());
+        $output.parts_count = $slice.parts_count;
+        if $input.checksum_mode.is_some() && $slice.checksum.is_some() {
+            set_checksum!($output, $slice.checksum.as_ref());
+            $output.checksum_type = object.checksum.as_ref().map(type_of);
         }
     }};
 }
 
 impl Backend {
+    /// What a client wants of an object: a range, a part counted from 1, or all.
+    async fn slice(
+        &self,
+        owner: StorageId,
+        object: &Object,
+        range: Option<Range>,
+        part: Option<i32>,
+    ) -> S3Result<Slice> {
+        let number = match (range, part) {
+            (None, None) => return Ok(Slice::whole(object)),
+            (Some(range), None) => return Ok(Slice::of(range.check(object.size)?, object.size)),
+            (Some(_), Some(_)) => {
+                return Err(s3_error!(InvalidRequest, "Ask for a range or a part, not both."));
+            }
+            (None, Some(number)) => number,
+        };
+        let before = usize::try_from(number).ok().and_then(|it| it.checked_sub(1));
+        let before =
+            before.ok_or_else(|| s3_error!(InvalidArgument, "Parts are counted from 1."))?;
+        let Content::Parts(upload) = object.content else {
+            let checksum = object.checksum.clone();
+            let only = Slice { checksum, ..Slice::of(0..object.size, object.size) };
+            return if before == 0 { Ok(only) } else { Err(no_part(1)) };
+        };
+        let parts = self.parts(owner, upload).await?;
+        let part = parts.get(before).ok_or_else(|| no_part(parts.len()))?;
+        let from: u64 = parts[..before].iter().map(|it| it.blob.size).sum();
+        let (checksum, parts_count) = (part.checksum.clone(), parts.len().try_into().ok());
+        Ok(Slice { checksum, parts_count, ..Slice::of(from..from + part.blob.size, object.size) })
+    }
+
     pub(crate) async fn get_object(
         &self,
         request: S3Request<GetObjectInput>,
     ) -> S3Result<GetObjectOutput> {
         let (owner, mut input) = (owner(&request)?, request.input);
         let found: FoundObject = found!(self, owner, input);
-        let slice = Slice::of(input.range.as_ref(), found.object.size)?;
+        let slice = self.slice(owner, &found.object, input.range, input.part_number).await?;
         let bytes = self.objects.read(owner, &found, slice.range.clone());
         let mut output = GetObjectOutput {
             body: Some(StreamingBlob::wrap(SyncStream::new(bytes))),
@@ -149,7 +188,7 @@ impl Backend {
     ) -> S3Result<HeadObjectOutput> {
         let (owner, mut input) = (owner(&request)?, request.input);
         let found: FoundObject = found!(self, owner, input);
-        let slice = Slice::of(input.range.as_ref(), found.object.size)?;
+        let slice = self.slice(owner, &found.object, input.range, input.part_number).await?;
         let mut output = HeadObjectOutput::default();
         describe!(output, input, found.object, slice);
         Ok(output)

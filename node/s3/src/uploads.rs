@@ -21,7 +21,10 @@ use s3s::{S3Request, S3Result, s3_error};
 
 use crate::access::owner;
 use crate::backend::Backend;
-use crate::checksums::{Digests, Verified, algorithm_of, etag_of_parts, kind_of, set_checksum};
+use crate::checksums::{
+    Digests, Verified, algorithm_of, etag_of_parts, kind_of, set_checksum, type_of,
+};
+use crate::combined::combined;
 use crate::errors::failed;
 use crate::objects::{condition, notes, read_source};
 use crate::text::{Encoding, etag, read_tags, read_upload, timestamp};
@@ -67,10 +70,12 @@ impl Backend {
     async fn store_part<T: Sync>(
         &self,
         owner: StorageId,
+        upload: UploadId,
         request: &S3Request<T>,
         body: &mut (impl Stream<Item = io::Result<Bytes>> + Unpin + Send),
     ) -> S3Result<NewPart> {
-        let mut digests = Digests::of(&request.headers);
+        let view = self.objects.ask(owner, &FindUpload { upload }).await.map_err(failed)?;
+        let mut digests = Digests::of(&request.headers, view.checksum);
         let mut inspect = |piece: &Bytes| digests.update(piece);
         let stored = self.objects.receive_blob(owner, body, &mut inspect).await.map_err(failed)?;
         match digests.verify(request) {
@@ -93,14 +98,13 @@ impl Backend {
         let owner = owner(&request)?;
         let upload = read_upload(&request.input.upload_id)?;
         let number = part_number(request.input.part_number)?;
-        self.objects.ask(owner, &FindUpload { upload }).await.map_err(failed)?;
         self.check_room(owner, request.input.content_length).await?;
         let part = match request.input.body.take() {
             Some(body) => {
                 let mut body = body.map_err(io::Error::other);
-                self.store_part(owner, &request, &mut body).await?
+                self.store_part(owner, upload, &request, &mut body).await?
             }
-            None => self.store_part(owner, &request, &mut stream::empty()).await?,
+            None => self.store_part(owner, upload, &request, &mut stream::empty()).await?,
         };
         let put = PutPart { upload, number, part };
         self.put_part(owner, &put).await?;
@@ -132,14 +136,15 @@ impl Backend {
             None => 0..found.object.size,
         };
         let mut body = self.objects.read(owner, &found, range);
-        let part = self.store_part(owner, &request, &mut body).await?;
+        let part = self.store_part(owner, upload, &request, &mut body).await?;
         let put = PutPart { upload, number, part };
         self.put_part(owner, &put).await?;
-        let result = CopyPartResult {
+        let mut result = CopyPartResult {
             e_tag: Some(etag(&hex(&put.part.md5))),
             last_modified: Some(timestamp(found.object.modified_at)),
             ..CopyPartResult::default()
         };
+        set_checksum!(result, put.part.checksum.as_ref());
         Ok(UploadPartCopyOutput {
             copy_part_result: Some(result),
             ..UploadPartCopyOutput::default()
@@ -147,7 +152,11 @@ impl Backend {
     }
 
     /// All parts of an upload.
-    async fn parts(&self, owner: StorageId, upload: UploadId) -> S3Result<Vec<PartView>> {
+    pub(crate) async fn parts(
+        &self,
+        owner: StorageId,
+        upload: UploadId,
+    ) -> S3Result<Vec<PartView>> {
         let (mut parts, mut after) = (Vec::<PartView>::new(), 0);
         loop {
             let list = ListParts { upload, after, limit: LISTED_MAX };
@@ -175,18 +184,21 @@ impl Backend {
             changes: view.changes,
             parts: ranges(chosen.iter().map(|it| it.number)),
             etag: etag_of_parts(chosen.iter().map(|it| &it.md5)),
-            checksum: None,
+            checksum: combined(view.checksum, &chosen, &input)?,
             condition: condition(input.if_match.take(), input.if_none_match.take())?,
         };
         let done = self.objects.call(owner, &complete).await.map_err(failed)?;
-        Ok(CompleteMultipartUploadOutput {
+        let mut output = CompleteMultipartUploadOutput {
             location: Some(format!("/{}/{}", input.bucket, input.key)),
             bucket: Some(input.bucket),
             key: Some(input.key),
             e_tag: Some(etag(&complete.etag)),
             version_id: done.version.map(|it| it.to_string()),
+            checksum_type: complete.checksum.as_ref().map(type_of),
             ..CompleteMultipartUploadOutput::default()
-        })
+        };
+        set_checksum!(output, complete.checksum.as_ref());
+        Ok(output)
     }
 
     pub(crate) async fn abort_multipart_upload(

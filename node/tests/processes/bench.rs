@@ -156,13 +156,19 @@ fn a_bench_prints_a_line_of_json_per_figure_and_tells_routings_apart() {
 
 #[test]
 fn files_are_measured() {
-    let arguments = ["files", "--spawn", "1", "--large", "9", "--small", "20", "--json"];
+    let arguments = [
+        "files", "--spawn", "1", "--large", "9", "--small", "20", "--listed", "2000", "--rounds",
+        "1", "--json",
+    ];
     let mut bench = Bench::start("bench-files", &arguments);
     let (status, out, error) = bench.end();
     assert!(status.success(), "{status}: {error}");
     let figures = out.lines().map(|it| serde_json::from_str::<Figure>(it).expect(it));
     let rates: Vec<_> = figures.filter(|it| it.metric != "stolen").collect();
     assert!(!rates.is_empty() && rates.iter().all(|it| it.value > 0.0), "{rates:?}");
+    for metric in ["peak_memory", "last_pages"] {
+        assert!(rates.iter().any(|it| it.metric == metric), "{metric}: {rates:?}");
+    }
 }
 
 #[test]

@@ -1,23 +1,26 @@
-//! Objects over S3: large uploads and downloads, small objects, and lists. Another service can be measured in turns.
+//! Objects: large uploads over S3 and tus, downloads, small objects, and lists. Another S3 service can be measured in turns.
 
 use std::fs::File;
 use std::io::Write;
+use std::pin::pin;
 use std::time::Duration;
 
 use axum::http::Method;
 use blobs::s3_client;
 use bytes::Bytes;
 use clap::Args;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use object_store::aws::AmazonS3;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt, PutPayload, WriteMultipart};
 use serde_json::json;
 use server::api::{Api, Call};
-use server::world::{self, Used};
-use tokio::time::Instant;
+use server::world;
+use tokio::time::{Instant, timeout};
 
-use super::target::{Cluster, ServedError, Target, register};
+use super::spawned::Spawned;
+use super::target::{ServedError, Target, register};
+use super::tus;
 use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
 use crate::scratch::Scratch;
@@ -34,15 +37,24 @@ const PART_BYTES: usize = 8 << 20;
 /// Parts on their way at once.
 const PARTS_AHEAD: usize = 4;
 
-/// How often each case is measured, in turns.
-const ROUNDS: u32 = 3;
+/// Largest file that tus takes, in MiB.
+const TUS_MIB_MAX: u64 = 1_024;
+
+/// Objects of a page of a list. Source: S3.
+const PAGE_OBJECTS: u64 = 1_000;
+
+/// Pages at each end of a list whose median is told.
+const END_PAGES: usize = 20;
+
+/// Between two looks at the memory of the nodes.
+const MEMORY_PERIOD: Duration = Duration::from_millis(5);
 
 /// Stores and reads objects with a client of S3.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Files {
     #[command(flatten)]
     target: Target,
-    /// Size of the large object, in MiB.
+    /// Size of the large object, in MiB. At most 1024 of them go through tus.
     #[arg(long, value_name = "MIB", default_value_t = 256,
           value_parser = clap::value_parser!(u64).range(1..=1_048_576))]
     large: u64,
@@ -50,6 +62,13 @@ pub(crate) struct Files {
     #[arg(long, value_name = "NUMBER", default_value_t = 2_000,
           value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     small: u64,
+    /// Stores so many empty objects in the end, and compares the first pages of their list with the last.
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(2 * PAGE_OBJECTS..=10_000_000))]
+    listed: Option<u64>,
+    /// How often each case is measured, in turns.
+    #[arg(long, value_name = "NUMBER", default_value_t = 3,
+          value_parser = clap::value_parser!(u32).range(1..=100))]
+    rounds: u32,
     /// Concurrent requests for small objects.
     #[arg(long, value_name = "NUMBER", default_value_t = 16,
           value_parser = clap::value_parser!(u16).range(1..=1_024))]
@@ -90,25 +109,40 @@ impl Files {
     /// Measures each case in turns.
     pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
         let cluster = self.target.open(progress).await?;
-        let mut services = vec![open(&cluster).await?];
+        let url = cluster.map.urls.values().next().expect("a cluster has nodes");
+        let token = open(url).await?;
+        let mut services = vec![service("roost", url, &token, &token)?];
         if let (Some(url), Some(key), Some(secret)) =
             (&self.rival, &self.rival_key, &self.rival_secret)
         {
             services.push(service("rival", url, key, secret)?);
         }
-        let mut figures = Vec::new();
-        for round in 1..=ROUNDS {
+        let idle = cluster.spawned.as_ref().map(Spawned::resident_bytes);
+        let mut figures = Vec::from_iter(idle.map(|it| memory("roost", "idle_memory", it)));
+        for round in 1..=self.rounds {
             progress.begin(format!("round {round}: writing to the disk"));
-            figures.push(figure(
-                "disk",
-                "write",
-                rate(self.write().map_err(ServedError::Io)?, self.large),
-                "MiB/s",
-            ));
-            for service in &services {
-                progress.begin(format!("round {round}: {}", service.name));
-                figures.extend(self.measure(service, round).await?);
+            figures.push(figure("disk", "write", rate(self.write()?, self.large), "MiB/s"));
+            progress.begin(format!("round {round}: tus"));
+            let mebibytes = self.large.min(TUS_MIB_MAX);
+            let upload =
+                tus::upload(url, &token, mebibytes << 20, parts(mebibytes)).map_err(failed);
+            figures
+                .extend(measure_upload("tus", mebibytes, cluster.spawned.as_ref(), upload).await?);
+            for (service, nodes) in services.iter().zip([cluster.spawned.as_ref(), None]) {
+                progress.begin(format!("round {round}: a large object, {}", service.name));
+                figures.extend(self.measure_large(service, nodes, round).await?);
             }
+        }
+        // Behind all uploads: rows of small objects stay in memory.
+        for round in 1..=self.rounds {
+            for service in &services {
+                progress.begin(format!("round {round}: small objects, {}", service.name));
+                figures.extend(self.measure_small(service, round).await?);
+            }
+        }
+        if let Some(count) = self.listed {
+            progress.begin(format!("storing and listing {count} objects"));
+            figures.extend(self.measure_pages(&services[0], count).await?);
         }
         Ok(figures)
     }
@@ -117,9 +151,9 @@ impl Files {
     fn write(&self) -> std::io::Result<Duration> {
         let scratch = Scratch::new()?;
         let mut file = File::create(scratch.path().join("large"))?;
-        let began = Instant::now();
+        let (parts, began) = (parts(self.large), Instant::now());
         let mut hash = blake3::Hasher::new();
-        for part in parts(self.large) {
+        for part in parts {
             hash.update(&part);
             file.write_all(&part)?;
         }
@@ -127,25 +161,72 @@ impl Files {
         Ok(began.elapsed())
     }
 
-    async fn measure(&self, service: &Service, round: u32) -> Result<Vec<Figure>, ServedError> {
+    async fn measure_large(
+        &self,
+        service: &Service,
+        nodes: Option<&Spawned>,
+        round: u32,
+    ) -> Result<Vec<Figure>, ServedError> {
         let Service { name, store } = service;
-        let path = Path::from(format!("large-{round}"));
-        let began = Instant::now();
-        let upload = store.put_multipart(&path).await.map_err(failed)?;
-        let mut upload = WriteMultipart::new_with_chunk_size(upload, PART_BYTES);
-        for part in parts(self.large) {
-            upload.wait_for_capacity(PARTS_AHEAD).await.map_err(failed)?;
-            upload.put(part);
-        }
-        upload.finish().await.map_err(failed)?;
-        let put = began.elapsed();
+        let (path, parts) = (Path::from(format!("large-{round}")), parts(self.large));
+        let upload = async {
+            let upload = store.put_multipart(&path).await?;
+            let mut upload = WriteMultipart::new_with_chunk_size(upload, PART_BYTES);
+            for part in parts {
+                upload.wait_for_capacity(PARTS_AHEAD).await?;
+                upload.put(part);
+            }
+            upload.finish().await.map(drop)
+        };
+        let mut figures = measure_upload(name, self.large, nodes, upload.map_err(failed)).await?;
 
         let began = Instant::now();
         let mut read = store.get(&path).await.map_err(failed)?.into_stream();
         while read.try_next().await.map_err(failed)?.is_some() {}
-        let get = began.elapsed();
+        figures.push(figure(name, "get", rate(began.elapsed(), self.large), "MiB/s"));
+        Ok(figures)
+    }
 
-        let before = Used::by_process();
+    async fn measure_pages(
+        &self,
+        service: &Service,
+        count: u64,
+    ) -> Result<Vec<Figure>, ServedError> {
+        let Service { name, store } = service;
+        let puts = stream::iter(0..count).map(|number| async move {
+            store.put(&Path::from(format!("listed/{number:08}")), PutPayload::new()).await.map(drop)
+        });
+        puts.buffer_unordered(self.in_flight.into()).try_collect::<()>().await.map_err(failed)?;
+
+        let mut figures = Vec::new();
+        for _ in 0..self.rounds {
+            let mut objects = store.list(Some(&Path::from("listed")));
+            let (mut pages, mut listed, mut began) = (Vec::new(), 0, Instant::now());
+            while objects.try_next().await.map_err(failed)?.is_some() {
+                listed += 1;
+                if listed % PAGE_OBJECTS == 0 {
+                    pages.push(began.elapsed());
+                    began = Instant::now();
+                }
+            }
+            if listed != count {
+                return Err(failed(format!("{listed} of {count} objects were listed")));
+            }
+            let end = END_PAGES.min(pages.len() / 2);
+            for (metric, from) in [("first_pages", 0), ("last_pages", pages.len() - end)] {
+                let (_, median, _) = pages[from..from + end].select_nth_unstable(end / 2);
+                figures.push(figure(name, metric, median.as_secs_f64() * 1e3, "ms"));
+            }
+        }
+        Ok(figures)
+    }
+
+    async fn measure_small(
+        &self,
+        service: &Service,
+        round: u32,
+    ) -> Result<Vec<Figure>, ServedError> {
+        let Service { name, store } = service;
         let small_puts = self.small(round, |path, content| async move {
             store.put(&path, PutPayload::from(content)).await.map(drop).map_err(failed)
         });
@@ -154,15 +235,12 @@ impl Files {
             store.get(&path).await.map_err(failed)?.bytes().await.map(drop).map_err(failed)
         });
         let small_gets = small_gets.await?;
-        tracing::debug!(cpu = ?Used::by_process().since(before).cpu, "the client took");
 
         let began = Instant::now();
         let prefix = Path::from(format!("small-{round}"));
         let listed: Vec<_> = store.list(Some(&prefix)).try_collect().await.map_err(failed)?;
         let (listed, listing) = (as_float(listed.len() as u64), began.elapsed());
         Ok(vec![
-            figure(name, "put", rate(put, self.large), "MiB/s"),
-            figure(name, "get", rate(get, self.large), "MiB/s"),
             figure(name, "small_puts", as_float(self.small) / small_puts.as_secs_f64(), "1/s"),
             figure(name, "small_gets", as_float(self.small) / small_gets.as_secs_f64(), "1/s"),
             figure(name, "listed", listed / listing.as_secs_f64(), "1/s"),
@@ -186,30 +264,53 @@ impl Files {
     }
 }
 
-/// The cluster with a new account, whose token is its access key.
-async fn open(cluster: &Cluster) -> Result<Service, ServedError> {
-    let url = cluster.map.urls.values().next().expect("a cluster has nodes");
+/// The rate of an upload, and the most memory that the nodes had in use meanwhile, if they were started for this.
+async fn measure_upload(
+    case: &str,
+    mebibytes: u64,
+    nodes: Option<&Spawned>,
+    upload: impl Future<Output = Result<(), ServedError>>,
+) -> Result<Vec<Figure>, ServedError> {
+    let (mut upload, mut peak, began) = (pin!(upload), None, Instant::now());
+    loop {
+        peak = peak.max(nodes.map(Spawned::resident_bytes));
+        if let Ok(ended) = timeout(MEMORY_PERIOD, &mut upload).await {
+            ended?;
+            break;
+        }
+    }
+    let mut figures = vec![figure(case, "put", rate(began.elapsed(), mebibytes), "MiB/s")];
+    figures.extend(peak.map(|it| memory(case, "peak_memory", it)));
+    Ok(figures)
+}
+
+/// Registers an account with a bucket. Yields its token, which is its access key.
+async fn open(url: &str) -> Result<String, ServedError> {
     let api = Api::new(url)?;
     let token = register(&api).await?;
     let (path, key) = (format!("/v1/me/buckets/{BUCKET}"), world::id().to_string());
     let (bucket, by) = (Some(json!({})), Some(token.clone()));
     api.send(&Call { method: Method::PUT, path, token: by, key, body: bucket }).await?;
-    service("roost", url, &token, &token)
+    Ok(token)
 }
 
 /// Parts of so many MiB, each with other bytes: equal ones would be stored once.
 fn parts(mebibytes: u64) -> impl Iterator<Item = Bytes> {
-    let count = (mebibytes << 20).div_ceil(PART_BYTES as u64);
+    let bytes = usize::try_from(mebibytes << 20).expect("addresses have 64 bits");
     let mut noise = vec![0; PART_BYTES];
     world::fill(&mut noise);
-    (0..count).map(move |number| {
-        noise[..8].copy_from_slice(&number.to_le_bytes());
-        Bytes::copy_from_slice(&noise)
+    (0..bytes).step_by(PART_BYTES).map(move |at| {
+        noise[..size_of::<usize>()].copy_from_slice(&at.to_le_bytes());
+        Bytes::copy_from_slice(&noise[..PART_BYTES.min(bytes - at)])
     })
 }
 
 fn rate(took: Duration, mebibytes: u64) -> f64 {
     as_float(mebibytes) / took.as_secs_f64()
+}
+
+fn memory(case: &str, metric: &'static str, bytes: u64) -> Figure {
+    figure(case, metric, as_float(bytes >> 20), "MiB")
 }
 
 fn figure(case: &str, metric: &'static str, value: f64, unit: &'static str) -> Figure {

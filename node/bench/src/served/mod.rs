@@ -15,6 +15,7 @@
 //! - `map`: who leads what
 //! - `way`: requests over HTTP, over sockets, or to etcd
 //! - `http`, `socket`, `etcd`: each of them
+//! - `tus`: uploads over tus
 //! - `wire`: a socket, with TLS or without
 //! - `publishing`: posts, and how each of them arrives
 //! - `audience`: sockets that follow channels
@@ -48,6 +49,7 @@ mod reader;
 mod socket;
 mod spawned;
 mod target;
+mod tus;
 mod way;
 mod wire;
 

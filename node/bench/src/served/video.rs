@@ -1,18 +1,19 @@
 //! Videos: how soon an uploaded clip can be watched, and when all its renditions are there. One `ffmpeg` process that makes
 //! the same renditions is measured in turns.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use axum::http::Method;
 use clap::Args;
+use rustix::process::getpriority_process;
 use serde::Deserialize;
 use server::api::{Api, ApiError, Call};
 use server::world::{self, Used};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
+use video::NICENESS;
 
 use super::spawned::Spawned;
 use super::target::{Cluster, ServedError, Target, register};
@@ -152,16 +153,13 @@ impl Uploader {
     }
 }
 
-/// Has `ffmpeg` write a file.
+/// Has `ffmpeg` write a file, at the priority of `media-worker`: other load on the machine slows both alike.
 async fn ffmpeg(arguments: &[String], to: &Path) -> Result<(), ServedError> {
-    let mut command = Command::new("ffmpeg");
+    let nicer = NICENESS - getpriority_process(None).map_err(std::io::Error::from)?;
+    let mut command = Command::new("nice");
+    command.args(["-n", &nicer.max(0).to_string(), "ffmpeg"]);
     command.args(["-nostdin", "-y", "-loglevel", "error"]).args(arguments).arg(to);
-    match said(&mut command).await {
-        Err(ServedError::Io(error)) if error.kind() == io::ErrorKind::NotFound => {
-            Err(ServedError::Other("there is no ffmpeg in the PATH: install it".to_owned()))
-        }
-        said => said.map(drop),
-    }
+    said(&mut command).await.map(drop)
 }
 
 /// Runs a program to its end.
@@ -175,7 +173,7 @@ async fn said(command: &mut Command) -> Result<Output, ServedError> {
 }
 
 /// What processes have used that this one has started, and that have ended.
-fn used_by_children() -> Duration {
+pub(crate) fn used_by_children() -> Duration {
     Used::by_children(std::process::id().cast_signed()).map_or(Duration::ZERO, |it| it.cpu)
 }
 

@@ -1,5 +1,6 @@
 """Objects, versions, uploads in parts and presigned URLs with boto3."""
 
+import base64
 import hashlib
 import sys
 import urllib.error
@@ -101,6 +102,56 @@ def uploads(s3: Any) -> None:
     assert refused(s3.list_parts, Bucket="photos", Key="gone", UploadId=aborted) == "NoSuchUpload"
 
 
+def checksums(s3: Any) -> None:
+    """Objects of parts have checksums, and are read part by part."""
+    pieces = [s3.get_object(Bucket="photos", Key="large", PartNumber=1)["Body"].read(), b"end"]
+    name = {"Bucket": "photos", "Key": "summed"}
+    for algorithm in ["CRC32", "CRC32C", "CRC64NVME", "SHA256"]:
+        field, kind = f"Checksum{algorithm}", "COMPOSITE" if algorithm == "SHA256" else "FULL_OBJECT"
+        upload = {**name, "UploadId": s3.create_multipart_upload(**name, ChecksumAlgorithm=algorithm, ChecksumType=kind)["UploadId"]}
+        first = s3.upload_part_copy(**upload, PartNumber=1, CopySource="photos/large", CopySourceRange=f"bytes=0-{5 * MIB - 1}")
+        second = s3.upload_part(**upload, PartNumber=2, Body=pieces[1], ChecksumAlgorithm=algorithm)
+        parts = [{"PartNumber": n, "ETag": it["ETag"], field: it[field]} for n, it in [(1, first["CopyPartResult"]), (2, second)]]
+        complete = {**upload, "MultipartUpload": {"Parts": parts}, "ChecksumType": kind}
+        assert refused(s3.complete_multipart_upload, **complete, **{field: second[field]}) == "BadDigest"
+        if kind == "COMPOSITE":
+            digest = hashlib.sha256(b"".join(hashlib.sha256(it).digest() for it in pieces)).digest()
+            complete[field] = f"{base64.b64encode(digest).decode()}-2"
+        done = s3.complete_multipart_upload(**complete)
+        # boto3 compares what it reads with the checksum of the full object, or of the part.
+        got = s3.get_object(**name, ChecksumMode="ENABLED")
+        assert (got[field], got["ChecksumType"]) == (done[field], kind) and got["Body"].read() == b"".join(pieces), got
+        last = s3.get_object(**name, PartNumber=2, ChecksumMode="ENABLED")
+        assert (last["PartsCount"], last[field], last["Body"].read()) == (2, second[field], b"end"), last
+    assert s3.head_object(**name, PartNumber=1)["ContentLength"] == 5 * MIB
+    assert s3.head_object(Bucket="photos", Key="large", ChecksumMode="ENABLED")["ChecksumCRC32"].endswith("-3")
+    assert refused(s3.get_object, **name, PartNumber=3) == "InvalidPartNumber"
+    assert refused(s3.get_object, **name, PartNumber=0) == "InvalidArgument"
+    assert refused(s3.get_object, **name, PartNumber=1, Range="bytes=0-1") == "InvalidRequest"
+    assert s3.get_object(Bucket="photos", Key="copy", PartNumber=1)["Body"].read().startswith(b"content")
+    assert refused(s3.get_object, Bucket="photos", Key="copy", PartNumber=2) == "InvalidPartNumber"
+
+
+def version_pages(s3: Any) -> None:
+    """Pages of any size have each version and each folder once."""
+    s3.create_bucket(Bucket="tree")
+    s3.put_bucket_versioning(Bucket="tree", VersioningConfiguration={"Status": "Enabled"})
+    names = ["a", "b/1", "b/1", "b/2", "b/x/3", "c", "c", "c", "c", "d/1", "e", "e"]
+    for name in names:
+        s3.put_object(Bucket="tree", Key=name, Body=b"x")
+    s3.delete_object(Bucket="tree", Key="d/1")
+    cases = [
+        ({}, names, []),
+        ({"Delimiter": "/"}, [it for it in names if "/" not in it], ["b/", "d/"]),
+        ({"Delimiter": "/", "Prefix": "b/"}, ["b/1", "b/1", "b/2"], ["b/x/"]),
+    ]
+    for size in [1, 2, 3, 1000]:
+        for asked, listed, folders in cases:
+            pages = list(s3.get_paginator("list_object_versions").paginate(Bucket="tree", **asked, PaginationConfig={"PageSize": size}))
+            assert [it["Key"] for page in pages for it in page.get("Versions", [])] == listed, (size, pages)
+            assert [it["Prefix"] for page in pages for it in page.get("CommonPrefixes", [])] == folders, (size, pages)
+
+
 def versions(s3: Any) -> None:
     """Keeps what is replaced and deleted."""
     s3.create_bucket(Bucket="history")
@@ -186,7 +237,7 @@ def keys(s3: Any) -> None:
 def main() -> None:
     """Uses everything once."""
     s3 = client(TOKEN, TOKEN)
-    for use in [objects, uploads, versions, rules, presigned, keys]:
+    for use in [objects, uploads, checksums, version_pages, versions, rules, presigned, keys]:
         use(s3)
 
 
