@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
-use entity::channel::SHOWN_MAX;
+use entity::channel::{Audience, SHOWN_MAX};
 use entity::{Caller, ChannelType, Offset};
 use runtime::client::Client;
 use runtime::follow::Event;
@@ -14,6 +14,7 @@ use tasks::Shared;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
+use super::authorization::Authorizer;
 use super::outbox::Outbox;
 use super::publication::Publication;
 use super::showing::{SHOW_MAX, Showing};
@@ -71,18 +72,19 @@ pub(crate) struct Hub(Arc<Inner>);
 #[derive(Debug)]
 struct Inner {
     client: Client,
+    driver: Driver,
     edge: EdgeCache,
     showing: Showing,
     knobs: Knobs,
-    channels: BTreeMap<&'static str, ChannelType>,
+    channels: BTreeMap<&'static str, Arc<ChannelType>>,
     topics: Shared<BTreeMap<String, Arc<Topic>>>,
 }
 
 /// A channel that was found.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 enum Found<'a> {
-    /// A stream, and how it is shown.
-    Stream(&'a ChannelType, StreamId),
+    /// A stream, how it is shown, and what has authorized the caller if that is needed.
+    Stream(&'a ChannelType, StreamId, Option<Box<Authorizer>>),
     /// [`console::CHANNEL`]
     Status,
 }
@@ -95,9 +97,10 @@ impl Hub {
         knobs: Knobs,
         edge: EdgeCache,
     ) -> Self {
-        let channels = channels.into_iter().map(|it| (it.name, it)).collect();
-        let (client, showing) = (driver.client.clone(), Showing::new(driver));
-        Self(Arc::new(Inner { client, edge, showing, knobs, channels, topics: Shared::default() }))
+        let channels = channels.into_iter().map(|it| (it.name, Arc::new(it))).collect();
+        let (client, showing) = (driver.client.clone(), Showing::new(driver.clone()));
+        let topics = Shared::default();
+        Self(Arc::new(Inner { client, driver, edge, showing, knobs, channels, topics }))
     }
 
     /// Its limits.
@@ -110,7 +113,7 @@ impl Hub {
         format!("{:x}", self.0.client.router().roster().incarnation())
     }
 
-    fn find(&self, name: &str, caller: &Caller) -> Result<Found<'_>, Refused> {
+    async fn find(&self, name: &str, caller: &Caller) -> Result<Found<'_>, Refused> {
         if name == console::CHANNEL {
             let is_operator = *caller == Caller::Operator;
             return is_operator.then_some(Found::Status).ok_or(Refused::Forbidden);
@@ -118,10 +121,17 @@ impl Hub {
         let (kind, key) = name.split_once(':').ok_or(Refused::Unknown)?;
         let channel = self.0.channels.get(kind).ok_or(Refused::Unknown)?;
         let entity = channel.find(key).ok_or(Refused::Unknown)?;
-        if !channel.admits(caller, &entity) {
+        let authorizer = if channel.admits(caller, &entity) {
+            None
+        } else if channel.audience == Audience::Authorized && matches!(caller, Caller::Account(_)) {
+            let (driver, channel) = (self.0.driver.clone(), Arc::clone(channel));
+            let authorizer = Box::new(Authorizer { driver, channel, entity: entity.clone() });
+            authorizer.check(caller.clone()).await?;
+            Some(authorizer)
+        } else {
             return Err(Refused::Forbidden);
-        }
-        Ok(Found::Stream(channel, StreamId { entity, stream: channel.stream }))
+        };
+        Ok(Found::Stream(channel, StreamId { entity, stream: channel.stream }, authorizer))
     }
 
     /// Follows a channel: items behind the position that it yields come to the outbox.
@@ -135,14 +145,19 @@ impl Hub {
         caller: &Caller,
         outbox: &Arc<Outbox>,
     ) -> Result<Followed, Refused> {
-        let stream = match self.find(name, caller)? {
-            Found::Stream(_, stream) => stream,
+        let (stream, authorizer) = match self.find(name, caller).await? {
+            Found::Stream(_, stream, authorizer) => (stream, authorizer),
             Found::Status => {
                 let membership = self.watch(outbox).ok_or(Refused::NotNow)?;
                 return Ok(Followed { membership, position: None });
             }
         };
         let Joined { membership, begins } = self.join(name, &stream, outbox)?;
+        if let Some(authorizer) = authorizer
+            && let Some(topic) = membership.depend_on(caller.clone())
+        {
+            self.0.client.router().peers().context().spawn(authorizer.review(topic));
+        }
         let position = timeout(JOIN_MAX, begins).await.map_err(|_late| Refused::NotNow)?;
         let position = position.map_err(|_lost| Refused::NotNow)?;
         Ok(Followed { membership, position: Some(position) })
@@ -292,7 +307,7 @@ impl Hub {
         from: Offset,
         limit: usize,
     ) -> Result<Past, Refused> {
-        let Found::Stream(channel, stream) = self.find(name, caller)? else {
+        let Found::Stream(channel, stream, _) = self.find(name, caller).await? else {
             return Err(Refused::NoPast);
         };
         let (mut past, mut from) = (Past { last: Offset(0), publications: Vec::new() }, from);

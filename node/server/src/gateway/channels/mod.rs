@@ -6,11 +6,13 @@
 //!
 //! - `hub`: subscribes clients to channels by name, and reads their history
 //! - `topic`: a channel with at least one subscriber on this node
+//! - `authorization`: asks the service of a channel who may follow it
 //! - `outbox`: bounded send queue of one connection
 //! - `publication`: stream item in the form that clients get, and the line that their sockets share
 //! - `showing`: rendering of stream items into publications
 //! - `description`: channel descriptions for clients
 
+mod authorization;
 mod description;
 mod hub;
 mod outbox;

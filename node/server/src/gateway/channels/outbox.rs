@@ -19,6 +19,11 @@ pub(crate) enum Push {
         /// Of which channel.
         channel: Arc<str>,
     },
+    /// The client may no longer follow the channel.
+    Denied {
+        /// Which one.
+        channel: Arc<str>,
+    },
 }
 
 /// Why nothing more comes.
@@ -54,7 +59,7 @@ impl Push {
     pub(crate) fn channel(&self) -> &Arc<str> {
         match self {
             Self::Item(line) | Self::State(line) => &line.channel,
-            Self::Lost { channel } => channel,
+            Self::Lost { channel } | Self::Denied { channel } => channel,
         }
     }
 
@@ -62,7 +67,7 @@ impl Push {
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Item(line) | Self::State(line) => line.json().len(),
-            Self::Lost { channel } => channel.len(),
+            Self::Lost { channel } | Self::Denied { channel } => channel.len(),
         }
     }
 }
@@ -171,7 +176,7 @@ mod tests {
         let told = taken.iter().filter_map(|it| match it {
             Push::State(line) => Some((&*line.channel, line.data())),
             Push::Item(_) => Some(("item", "")),
-            Push::Lost { .. } => None,
+            Push::Lost { .. } | Push::Denied { .. } => None,
         });
         let expected = [("item", ""), ("b", "\"one  \""), ("a", "\"four \"")];
         assert_eq!(told.collect::<Vec<_>>(), expected);

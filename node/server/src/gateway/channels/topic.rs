@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
-use entity::Offset;
+use entity::{Caller, Offset};
 use serde_json::Value;
 use tasks::Shared;
 use tokio::sync::{Notify, oneshot};
+use tokio::time::Instant;
 
 use super::outbox::{End, Outbox, Push};
 use super::publication::{Line, Publication};
@@ -26,6 +28,10 @@ struct State {
     /// Members have got, or will get from their outbox, everything up to here.
     position: Option<Offset>,
     members: BTreeMap<u64, Arc<Outbox>>,
+    /// The members that need authorization: when they last had it, and who they are.
+    authorized: BTreeMap<u64, (Instant, Caller)>,
+    /// Whether a task reviews them.
+    is_reviewed: bool,
     waiting: Vec<oneshot::Sender<Offset>>,
     numbers: u64,
     is_over: bool,
@@ -137,6 +143,43 @@ impl Topic {
         });
     }
 
+    /// The members that need authorization, the least recently verified first. With none, the reviews end.
+    pub(super) fn due_for_review(&self) -> Vec<(u64, Caller)> {
+        let mut all: Vec<_> = self.state.with(|state| {
+            state.is_reviewed = !state.authorized.is_empty();
+            state.authorized.iter().map(|(number, it)| (*number, it.clone())).collect()
+        });
+        all.sort_by_key(|(_, (verified_at, _))| *verified_at);
+        all.into_iter().map(|(number, (_, caller))| (number, caller)).collect()
+    }
+
+    /// A member is still authorized.
+    pub(super) fn confirm(&self, number: u64) {
+        self.state.with(|state| {
+            if let Some((verified_at, _)) = state.authorized.get_mut(&number) {
+                *verified_at = Instant::now();
+            }
+        });
+    }
+
+    /// A member is no longer authorized: it is told so, and gets nothing more.
+    pub(super) fn deny(&self, number: u64) {
+        let denied = Push::Denied { channel: Arc::clone(&self.name) };
+        self.state.with(|state| state.remove(number, denied));
+    }
+
+    /// Members that have not been verified for so long get nothing more, and have to subscribe again.
+    pub(super) fn remove_unverified(&self, lasting: Duration) {
+        let now = Instant::now();
+        self.state.with(|state| {
+            let late = state.authorized.iter().filter(|(_, (at, _))| *at + lasting <= now);
+            let late: Vec<u64> = late.map(|(number, _)| *number).collect();
+            for number in late {
+                state.remove(number, Push::Lost { channel: Arc::clone(&self.name) });
+            }
+        });
+    }
+
     /// Whether it is over.
     pub(super) fn is_over(&self) -> bool {
         self.state.with(|state| state.is_over)
@@ -151,10 +194,36 @@ impl Topic {
     }
 }
 
+impl State {
+    fn remove(&mut self, number: u64, last: Push) {
+        self.authorized.remove(&number);
+        if let Some(outbox) = self.members.remove(&number) {
+            outbox.push(last);
+        }
+    }
+}
+
+impl Membership {
+    /// Makes it depend on the authorization of a caller. Yields the topic if reviews of it have to be started.
+    pub(super) fn depend_on(&self, caller: Caller) -> Option<Arc<Topic>> {
+        let was_reviewed = self.topic.state.with(|state| {
+            state.authorized.insert(self.number, (Instant::now(), caller));
+            std::mem::replace(&mut state.is_reviewed, true)
+        });
+        (!was_reviewed).then(|| Arc::clone(&self.topic))
+    }
+
+    /// Whether the topic has removed this member.
+    pub(crate) fn is_removed(&self) -> bool {
+        self.topic.state.with(|state| !state.members.contains_key(&self.number))
+    }
+}
+
 impl Drop for Membership {
     fn drop(&mut self) {
         let is_empty = self.topic.state.with(|state| {
             state.members.remove(&self.number);
+            state.authorized.remove(&self.number);
             state.members.is_empty()
         });
         if is_empty {

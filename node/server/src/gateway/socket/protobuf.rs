@@ -12,7 +12,7 @@ use super::messages::{
     Refreshed, Reply as Told, Rpc, Served, StreamPosition, Subscribe, Subscribed, Token,
     Unsubscribe,
 };
-use super::reply::{BAD_DATA, INSUFFICIENT_STATE, NOT_AVAILABLE, Reply, VERSION};
+use super::reply::{BAD_DATA, NOT_AVAILABLE, Reply, VERSION};
 use super::upgrade::PING_PERIOD;
 use crate::gateway::channels::{self, Line};
 use crate::gateway::json;
@@ -130,8 +130,7 @@ fn told(reply: Reply) -> Told {
             let (code, message) = (error.code.into(), error.message.into_owned());
             Told { id, error: Some(Error { code, message, temporary: error.is_temporary }), ..none }
         }
-        Reply::Lost { channel } => {
-            let (code, reason) = INSUFFICIENT_STATE;
+        Reply::Removed { channel, why: (code, reason) } => {
             let unsubscribe = Some(Unsubscribe { code: code.into(), reason: reason.to_owned() });
             pushed(Push { channel, unsubscribe, ..Push::default() })
         }

@@ -42,8 +42,8 @@ pub(super) enum Reply {
     Served { id: u64, data: Box<RawValue> },
     /// The command has failed.
     Refused { id: u64, error: Error },
-    /// A subscription ends because items may have been missed: the client begins it again, from where it was.
-    Lost { channel: String },
+    /// The server ends a subscription. From code 2500 on the client begins it again, from where it was.
+    Removed { channel: String, why: Code },
     /// The connection ends, and has no other way to say why.
     Ended(Disconnect),
 }
@@ -84,6 +84,8 @@ pub(super) const TOO_MANY_REQUESTS: Code = (111, "too many requests");
 /// Items behind this position are not known.
 pub(super) const UNRECOVERABLE: Code = (112, "unrecoverable position");
 
+/// Why a subscription ends that the client may no longer have.
+pub(super) const UNSUBSCRIBED: Code = (2000, "server unsubscribe");
 /// Why a subscription ends of which items may have been missed.
 pub(super) const INSUFFICIENT_STATE: Code = (2500, "insufficient state");
 
@@ -120,8 +122,7 @@ impl Reply {
                 return write!(text, r#"{{"id":{id},"rpc":{{"data":{data}}}}}"#)
                     .expect("there is memory");
             }
-            Self::Lost { channel } => {
-                let (code, reason) = INSUFFICIENT_STATE;
+            Self::Removed { channel, why: (code, reason) } => {
                 let unsubscribe = json!({ "code": code, "reason": reason });
                 let push = json!({ "channel": channel, "unsubscribe": unsubscribe });
                 return text.push_str(&json!({ "push": push }).to_string());

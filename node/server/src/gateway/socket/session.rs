@@ -198,7 +198,7 @@ impl Session {
         }
         let Some(Subscription::Joining { held, .. }) = self.leave(&channel) else { return };
         if let Some((position, membership)) = begun {
-            let live = Subscription::Live { position, _membership: membership };
+            let live = Subscription::Live { position, membership };
             self.subscriptions.insert(channel, live);
             self.pushed(held.pushes, replies);
         }
@@ -224,9 +224,9 @@ impl Session {
                     items += u64::from(is_item);
                     replies.publish(&line);
                 }
-                Due::Lost => {
+                Due::End(why) => {
                     self.subscriptions.remove(&*channel);
-                    replies.add(Reply::Lost { channel: channel.to_string() });
+                    replies.add(Reply::Removed { channel: channel.to_string(), why });
                 }
             }
         }

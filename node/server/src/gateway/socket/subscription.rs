@@ -7,7 +7,8 @@ use entity::{Caller, Offset};
 
 use super::command::Position;
 use super::reply::{
-    Code, INTERNAL_ERROR, NOT_AVAILABLE, PERMISSION_DENIED, Reply, UNKNOWN_CHANNEL, UNRECOVERABLE,
+    Code, INSUFFICIENT_STATE, INTERNAL_ERROR, NOT_AVAILABLE, PERMISSION_DENIED, Reply,
+    UNKNOWN_CHANNEL, UNRECOVERABLE, UNSUBSCRIBED,
 };
 use crate::gateway::channels::{
     Followed, Hub, Line, Membership, Outbox, Past, Publication, Push, Refused,
@@ -24,7 +25,7 @@ pub(super) enum Subscription {
         held: Held,
     },
     /// The client has all items up to here, if it is a channel that has items.
-    Live { position: Offset, _membership: Membership },
+    Live { position: Offset, membership: Membership },
 }
 
 /// What is held back.
@@ -65,8 +66,8 @@ pub(super) enum Due {
     Nothing,
     /// Send this line.
     Line(Arc<Line>),
-    /// Something is missing: the client has to begin again.
-    Lost,
+    /// The subscription ends. The code tells the client whether to begin again.
+    End(Code),
 }
 
 impl Held {
@@ -102,10 +103,13 @@ impl Subscription {
                 held.push(push, room);
                 Due::Nothing
             }
-            Self::Live { position, .. } => match push {
-                Push::Lost { .. } => Due::Lost,
+            Self::Live { position, membership } => match push {
+                Push::Denied { .. } if membership.is_removed() => Due::End(UNSUBSCRIBED),
+                // It was meant for an earlier subscription to the channel.
+                Push::Denied { .. } => Due::Nothing,
+                Push::Lost { .. } => Due::End(INSUFFICIENT_STATE),
                 Push::Item(line) if line.offset <= *position => Due::Nothing,
-                Push::Item(line) if line.offset.0 > position.0 + 1 => Due::Lost,
+                Push::Item(line) if line.offset.0 > position.0 + 1 => Due::End(INSUFFICIENT_STATE),
                 Push::Item(line) => {
                     *position = line.offset;
                     Due::Line(line)
@@ -252,7 +256,7 @@ mod tests {
         let Subscription::Joining { held, .. } = subscription else { return Vec::new() };
         let offset = |push: &Push| match push {
             Push::Item(line) => Some(line.offset.0),
-            Push::State(_) | Push::Lost { .. } => None,
+            Push::State(_) | Push::Lost { .. } | Push::Denied { .. } => None,
         };
         held.pushes.iter().map(offset).collect()
     }
