@@ -26,6 +26,7 @@ pub mod polls;
 pub mod posts;
 pub mod purges;
 pub mod reactions;
+pub mod realtime;
 pub mod sagas;
 pub mod schedules;
 mod services;

@@ -1,0 +1,147 @@
+//! Simulation workload: nodes publish to a channel and keep their subscribers in its presence set. Every publication
+//! has an offset of its own, no subscriber is listed after it has left, and all of them expire.
+
+use std::collections::BTreeSet;
+
+use entity::setting::Settings;
+use entity::{Id, Offset};
+use workload::{Call, Chance, Done, Fate, PendingOperations, View, Workload, Wrong, holds};
+
+use crate::realtime::api::{
+    AppendPublication, ChannelName, ChannelPublication, ClientInfo, CountPresence, FindHistory,
+    PagePresence, PresenceEntry, PresencePage, PresenceStats, UpdatePresence,
+};
+
+/// Publications that are history.
+const HISTORY_SIZE: u32 = 5;
+
+/// Subscribers of a node. With each update one joins, and the oldest one leaves.
+const SUBSCRIBERS: u64 = 3;
+
+/// The workload of realtime.
+pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    let nodes = (0..chance.within(1..=4)).map(|it| Node { lease: it, sequence: 0 }).collect();
+    let ttl_seconds = chance.magnitude(1..=30).try_into().expect("small");
+    let (pending, offsets) = Default::default();
+    Box::new(Broadcasting { nodes, ttl_seconds, pending, attempts: 0, offsets })
+}
+
+#[derive(Debug)]
+struct Broadcasting {
+    nodes: Vec<Node>,
+    ttl_seconds: u32,
+    pending: PendingOperations<Doing>,
+    /// Publications that were sent.
+    attempts: u64,
+    /// Of those that are known to be done.
+    offsets: BTreeSet<Offset>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Node {
+    lease: u64,
+    /// Of the last update that is known to be done.
+    sequence: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Doing {
+    Publishing,
+    Updating,
+    Listing,
+}
+
+fn channel() -> ChannelName {
+    ChannelName("room:1".to_owned())
+}
+
+impl Node {
+    fn client(self, number: u64) -> Id {
+        Id(u128::from(self.lease) << 64 | u128::from(number))
+    }
+
+    /// The same until it is known to be done.
+    fn update(self, ttl_seconds: u32) -> UpdatePresence {
+        let number = self.sequence + 1;
+        let (client, user) = (self.client(number), (number % 2).to_string());
+        let info = ClientInfo { client, user, conn_info: None, chan_info: None };
+        UpdatePresence {
+            lease: Id(self.lease.into()),
+            sequence: number,
+            ttl_seconds,
+            left: number.checked_sub(SUBSCRIBERS).into_iter().collect(),
+            joined: vec![PresenceEntry { number, info }],
+        }
+    }
+
+    /// The first subscriber may be back until it expires: by a late repeat of the first update.
+    fn check(self, page: &PresencePage) -> Result<(), String> {
+        let left = self.client(2)..=self.client(self.sequence.saturating_sub(SUBSCRIBERS));
+        let found = page.clients.iter().find(|it| left.contains(&it.client));
+        holds(found.is_none(), || format!("{found:?} has left {self:?}"))
+    }
+}
+
+impl Workload for Broadcasting {
+    fn clients(&self) -> usize {
+        self.nodes.len()
+    }
+
+    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        let doing = *chance.pick(&[Doing::Publishing, Doing::Updating, Doing::Listing]);
+        self.pending.begin(client, doing);
+        Some(match doing {
+            Doing::Publishing => {
+                self.attempts += 1;
+                let data = self.attempts.to_string();
+                let append = AppendPublication {
+                    publication: ChannelPublication { data, tags: Vec::new(), publisher: None },
+                    history_size: HISTORY_SIZE,
+                    history_ttl_seconds: self.ttl_seconds,
+                };
+                Call::command(&channel(), &append)
+            }
+            Doing::Updating => {
+                Call::command(&channel(), &self.nodes[client].update(self.ttl_seconds))
+            }
+            Doing::Listing => Call::query(&channel(), &PagePresence::FIRST),
+        })
+    }
+
+    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        let count = self.nodes.len() as u64;
+        let node = &mut self.nodes[client];
+        match (self.pending.end(client), Fate::of(done)) {
+            (Doing::Publishing, Fate::Done) => {
+                let offset: Offset = done.reply().ok_or("a publication has no offset")?;
+                holds(self.offsets.insert(offset), || format!("{offset:?} is given twice"))?;
+            }
+            (Doing::Updating, Fate::Done) => node.sequence += 1,
+            (Doing::Updating, Fate::Refused) => {
+                *node = Node { lease: node.lease + count, sequence: 0 }
+            }
+            (Doing::Listing, Fate::Done) => {
+                node.check(&done.reply().ok_or("the answer is no page")?)?;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        let history = view.ask(&channel(), &FindHistory {})?;
+        let possible = self.offsets.last().map_or(0, |it| it.0)..=self.attempts;
+        holds(possible.contains(&history.last.0), || {
+            format!("{history:?} does not end in {possible:?}")
+        })?;
+        let items = history.last.0 + 1 - history.first.0;
+        holds(items <= HISTORY_SIZE.into(), || format!("{history:?} is too long"))?;
+        if view.is_at_rest() {
+            let stats = view.ask(&channel(), &CountPresence {})?;
+            let listed = view.ask(&channel(), &PagePresence::FIRST)?.clients;
+            let is_empty = items == 0 && listed.is_empty() && stats == PresenceStats::default();
+            holds(is_empty, || format!("not expired: {history:?} {stats:?} {listed:?}"))?;
+        }
+        Ok(())
+    }
+}
