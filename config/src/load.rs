@@ -14,14 +14,8 @@ const SETTINGS: &str = "settings";
 /// The environment variable that holds the numbers of the services: `name=number`, commas between.
 const SETTINGS_VARIABLE: &str = "ROOST_SETTINGS";
 
-/// The tables of the file that hold rules of rate limits.
-const LIMITS: &str = "limits";
-
-/// The environment variable that holds such rules: a list of inline tables, as TOML writes them.
-const LIMITS_VARIABLE: &str = "ROOST_LIMITS";
-
 /// Tables of the file whose settings a part of the program checks itself.
-const SECTIONS: [Section; 4] = [
+const SECTIONS: [Section; 5] = [
     Section { name: "blobs", variable: "ROOST_BLOBS", of: |config| &mut config.blobs },
     Section { name: "media", variable: "ROOST_MEDIA", of: |config| &mut config.media },
     Section {
@@ -29,6 +23,7 @@ const SECTIONS: [Section; 4] = [
         variable: "ROOST_NOTIFICATIONS",
         of: |config| &mut config.notifications,
     },
+    Section { name: "realtime", variable: "ROOST_REALTIME", of: |config| &mut config.realtime },
     Section { name: "video", variable: "ROOST_VIDEO", of: |config| &mut config.video },
 ];
 
@@ -40,20 +35,37 @@ struct Section {
     of: fn(&mut Config) -> &mut BTreeMap<String, String>,
 }
 
-const LIMITS_EXPECTED: &str =
-    "tables: [[limits]] in a file, [{name = \"a\", limit = 1}] in the environment";
+/// Lists of tables that a part of the program checks itself.
+const LISTS: [List; 3] = [
+    List {
+        name: "limits",
+        variable: "ROOST_LIMITS",
+        example: "name = \"a\", limit = 1",
+        of: |config| &mut config.limits,
+    },
+    List {
+        name: "namespaces",
+        variable: "ROOST_NAMESPACES",
+        example: "name = \"a\", presence = true",
+        of: |config| &mut config.namespaces,
+    },
+    List {
+        name: "upstreams",
+        variable: "ROOST_UPSTREAMS",
+        example: "host = \"a\", url = \"http://b\"",
+        of: |config| &mut config.upstreams,
+    },
+];
 
-/// The tables of the file that hold upstreams of the edge cache.
-const UPSTREAMS: &str = "upstreams";
-
-/// The environment variable that holds them: a list of inline tables, as TOML writes them.
-const UPSTREAMS_VARIABLE: &str = "ROOST_UPSTREAMS";
-
-const UPSTREAMS_EXPECTED: &str =
-    "tables: [[upstreams]] in a file, [{host = \"a\", url = \"http://b\"}] in the environment";
-
-/// Variables that hold tables, besides those of [`SECTIONS`].
-const TABLE_VARIABLES: [&str; 3] = [LIMITS_VARIABLE, SETTINGS_VARIABLE, UPSTREAMS_VARIABLE];
+/// A list of tables of the file.
+struct List {
+    name: &'static str,
+    /// The environment variable that holds it: a list of inline tables, as TOML writes them.
+    variable: &'static str,
+    /// Fields of one table.
+    example: &'static str,
+    of: fn(&mut Config) -> &mut Vec<String>,
+}
 
 /// Variables that begin as ours do but belong to the tests of roost.
 const FOREIGN: [&str; 15] = [
@@ -127,12 +139,8 @@ pub(crate) fn apply_file(config: &mut Config, path: &Path, text: &str) -> Result
             apply_settings_table(config, value, &source)?;
             continue;
         }
-        if name == LIMITS {
-            config.limits.extend(tables(value, &source, LIMITS, LIMITS_EXPECTED)?);
-            continue;
-        }
-        if name == UPSTREAMS {
-            config.upstreams.extend(tables(value, &source, UPSTREAMS, UPSTREAMS_EXPECTED)?);
+        if let Some(list) = LISTS.iter().find(|it| it.name == name) {
+            (list.of)(config).extend(tables(value, &source, name, list)?);
             continue;
         }
         if let Some(section) = SECTIONS.iter().find(|it| it.name == name) {
@@ -140,8 +148,8 @@ pub(crate) fn apply_file(config: &mut Config, path: &Path, text: &str) -> Result
             continue;
         }
         let Some(field) = FIELDS.iter().find(|it| it.name == name) else {
-            let sections = SECTIONS.iter().map(|it| it.name).chain([LIMITS, SETTINGS, UPSTREAMS]);
-            let known = FIELDS.iter().map(|it| it.name).chain(sections);
+            let sections = SECTIONS.iter().map(|it| it.name).chain(LISTS.map(|it| it.name));
+            let known = FIELDS.iter().map(|it| it.name).chain(sections).chain([SETTINGS]);
             return Err(unknown(&source, name, nearest(name, known)));
         };
         apply(config, field, name, &plain(value), &source)?;
@@ -175,14 +183,17 @@ fn tables(
     value: &toml::Value,
     source: &Source,
     name: &str,
-    expected: &str,
+    list: &List,
 ) -> Result<Vec<String>, ConfigError> {
     let tables = value.as_array().and_then(|it| it.iter().map(toml::Value::as_table).collect());
     let tables: Vec<&toml::Table> = tables.ok_or_else(|| ConfigError::Value {
         source: source.clone(),
         name: name.to_owned(),
         found: value.to_string(),
-        expected: expected.to_owned(),
+        expected: format!(
+            "tables: [[{}]] in a file, [{{{}}}] in the environment",
+            list.name, list.example
+        ),
     })?;
     Ok(tables.into_iter().map(ToString::to_string).collect())
 }
@@ -230,14 +241,8 @@ pub(crate) fn apply_environment(
             apply_settings_variable(config, &text)?;
             continue;
         }
-        if name == LIMITS_VARIABLE {
-            let source = Source::Environment;
-            config.limits.extend(tables(&inline(&text), &source, &name, LIMITS_EXPECTED)?);
-            continue;
-        }
-        if name == UPSTREAMS_VARIABLE {
-            let source = Source::Environment;
-            config.upstreams.extend(tables(&inline(&text), &source, &name, UPSTREAMS_EXPECTED)?);
+        if let Some(list) = LISTS.iter().find(|it| it.variable == name) {
+            (list.of)(config).extend(tables(&inline(&text), &Source::Environment, &name, list)?);
             continue;
         }
         if let Some(section) = SECTIONS.iter().find(|it| it.variable == name) {
@@ -246,7 +251,8 @@ pub(crate) fn apply_environment(
         }
         let Some(field) = FIELDS.iter().find(|it| it.variable() == name) else {
             let mut known: Vec<String> = FIELDS.iter().map(Field::variable).collect();
-            known.extend(TABLE_VARIABLES.map(str::to_owned));
+            known.push(SETTINGS_VARIABLE.to_owned());
+            known.extend(LISTS.map(|it| it.variable.to_owned()));
             known.extend(SECTIONS.iter().map(|it| it.variable.to_owned()));
             let nearest = nearest(&name, known.iter().map(String::as_str));
             return Err(unknown(&Source::Environment, &name, nearest));
@@ -323,7 +329,7 @@ mod tests {
         let none = BTreeMap::new;
         let (blobs, media, notifications, video) = (none(), none(), none(), none());
         let known = Config { blobs, media, notifications, video, ..config };
-        let known = Config { settings: [].into(), ..known };
+        let known = Config { settings: [].into(), realtime: none(), ..known };
         assert_eq!(Config { limits: [].into(), ..known }, Config::default());
         for Field { name, .. } in FIELDS {
             assert!(EXAMPLE.lines().any(|it| it.starts_with(&format!("{name} = "))), "{name}");
@@ -428,6 +434,7 @@ mod tests {
         config.blobs.clear();
         config.media.clear();
         config.notifications.clear();
+        config.realtime.clear();
         config.video.clear();
         assert_eq!(config, Config { shards: 3, copies: 5, ..Config::default() });
         merge(&mut config, "shards", "4").unwrap();

@@ -92,6 +92,10 @@ pub struct Config {
     pub upstreams: Vec<String>,
     /// Settings of the notification channels by name, such as `mail_relay`. The channels check them.
     pub notifications: BTreeMap<String, String>,
+    /// Settings of the server API and of tokens by name, such as `api_key_file`. The gateway checks them.
+    pub realtime: BTreeMap<String, String>,
+    /// Namespaces of channels, each as a TOML table. The gateway checks them.
+    pub namespaces: Vec<String>,
     /// Settings of videos by name, such as `worker`. Their worker checks them.
     pub video: BTreeMap<String, String>,
 }
@@ -156,6 +160,8 @@ impl Default for Config {
             media: BTreeMap::new(),
             upstreams: Vec::new(),
             notifications: BTreeMap::new(),
+            realtime: BTreeMap::new(),
+            namespaces: Vec::new(),
             video: BTreeMap::new(),
         }
     }

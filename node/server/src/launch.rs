@@ -122,6 +122,7 @@ impl Serving {
         gateway::register(&mut registry);
         settings::apply(&config.settings, &services, &mut registry.settings)?;
         settings::limits(&config.limits)?;
+        let realtime = gateway::RealtimeSettings::read(config)?;
         let notifications = SenderSettings::read(&config.notifications)?;
         let blob_settings = BlobSettings::read(&config.blobs)?;
         let files = (MediaSettings::read(&config.media)?, VideoSettings::read(&config.video)?);
@@ -150,8 +151,7 @@ impl Serving {
         let founders = stamp.founding.as_ref().map(members).unwrap_or_default();
         let running =
             Running::start(plan(config, number, name, founders, Arc::new(registry), line))?;
-        let way = running.node().router().clone();
-        reception.open(way.clone());
+        reception.open(running.node().router().clone());
         let nodes = stamp.founding.as_ref().map_or(0, |it| it.founders.len());
         let announcement = Announcement {
             number,
@@ -159,9 +159,7 @@ impl Serving {
             cluster: config.cluster.clone(),
             folder: (config.data.clone(), stamp),
         };
-        let entered = running.handle().enter();
-        running.context().spawn(async { die(&announce(way, announcement).await) });
-        drop(entered);
+        start_announcing(&running, announcement);
         let ports = SenderPorts::machine(running.context().clone(), world::now);
         let senders = Senders::open(&notifications, &secret.derive("web push"), &ports)?;
         let objects = open_blobs(&blob_settings, &config.data, &running)?;
@@ -176,6 +174,7 @@ impl Serving {
             web_push_key: senders.web_push_key().to_owned(),
             objects: Some(objects),
             edge: open_cache(config, &running)?,
+            realtime,
         };
         let (gateway, operator) =
             (Gateway::router(setup, config, secret), OperatorToken::of(secret));
@@ -225,6 +224,11 @@ impl Serving {
         self.workers.stop();
         self.running.stop();
     }
+}
+
+fn start_announcing(running: &Running, announcement: Announcement) {
+    let (_entered, way) = (running.handle().enter(), running.node().router().clone());
+    running.context().spawn(async { die(&announce(way, announcement).await) });
 }
 
 fn start_workers(

@@ -35,6 +35,18 @@ pub enum SettingError {
         /// What is wrong with it.
         why: String,
     },
+    /// A namespace of channels is refused.
+    Namespace {
+        /// The table as it was written.
+        table: String,
+        /// What is wrong with it.
+        why: String,
+    },
+    /// The table `[realtime]` is refused.
+    Realtime {
+        /// What is wrong with it.
+        why: String,
+    },
     /// An upstream of the edge cache is refused.
     Upstream {
         /// The table as it was written.
@@ -59,6 +71,11 @@ impl fmt::Display for SettingError {
                 let rule = rule.trim_end().replace('\n', ", ");
                 write!(f, "limits: {why} The rule is: {rule}")
             }
+            Self::Namespace { table, why } => {
+                let table = table.trim_end().replace('\n', ", ");
+                write!(f, "namespaces: {why} The table is: {table}")
+            }
+            Self::Realtime { why } => write!(f, "realtime: {why}"),
             Self::Upstream { table, why } => {
                 let table = table.trim_end().replace('\n', ", ");
                 write!(f, "upstreams: {why} The table is: {table}")

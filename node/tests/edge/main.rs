@@ -21,6 +21,7 @@ mod jobs;
 mod limits;
 mod lists;
 mod metrics;
+mod namespaces;
 mod notifications;
 mod objects;
 mod openapi;

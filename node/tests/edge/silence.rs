@@ -10,7 +10,8 @@ use axum::Router;
 use futures::{SinkExt, StreamExt};
 use serde_json::json;
 use server::gateway::{
-    CommandBatcher, ConnectionTracker, EdgeCache, Gateway, Knobs, Ports, Remote, Setup,
+    CommandBatcher, ConnectionTracker, EdgeCache, Gateway, Knobs, Ports, RealtimeSettings, Remote,
+    Setup,
 };
 use server::secret::Secret;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
@@ -54,6 +55,7 @@ impl Door {
             web_push_key: String::new(),
             objects: None,
             edge: EdgeCache::default(),
+            realtime: RealtimeSettings::default(),
         };
         let (config, connections) = (quick(), JoinSet::new());
         let router = Gateway::router(setup, &config, &Secret::random());

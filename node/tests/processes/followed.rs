@@ -110,7 +110,7 @@ async fn revoke(cluster: &Cluster, anybody: &Client) {
 }
 
 /// What the client in JavaScript connects over, and how it writes.
-const IN_JAVASCRIPT: [[&str; 2]; 5] = [
+pub(crate) const IN_JAVASCRIPT: [[&str; 2]; 5] = [
     ["websocket", "json"],
     ["websocket", "protobuf"],
     ["http_stream", "json"],

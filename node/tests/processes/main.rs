@@ -9,9 +9,8 @@
 //! - `flooded`: very many log in at once
 //! - `console`: the console in a browser, while the node that serves it is killed
 //! - `tour`: people use the web app in browsers, while a node is killed
-//! - `followed`, `follower`: clients of others follow a feed while nodes are killed
-//! - `imported`: an import goes on while every node is killed
-//! - `oracle`: what feeds hold then, computed again
+//! - `followed`, `follower`, `namespaces`: clients of others follow channels while nodes are killed
+//! - `imported`: an import goes on while every node is killed; `oracle`: what feeds hold then, computed again
 //! - `killed`: every node is killed in turn, and two of five at once, under load
 //! - `interrupted`: Ctrl-C ends a cluster
 //! - `doubled`: two processes with one identity
@@ -44,6 +43,7 @@ mod interrupted;
 mod jobs;
 mod killed;
 mod load;
+mod namespaces;
 mod observed;
 #[path = "../oracle/imported.rs"]
 mod oracle;

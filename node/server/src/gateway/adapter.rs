@@ -17,7 +17,7 @@ use futures::future::BoxFuture;
 use super::envelope::Arrival;
 use super::hall::Connection;
 use super::peer::Peer;
-use super::{Gateway, body, media, socket, sqs, tus, videos};
+use super::{Gateway, body, media, realtime, socket, sqs, tus, videos};
 
 /// A protocol of others.
 #[derive(Clone, Copy)]
@@ -30,11 +30,12 @@ pub(crate) struct Adapter {
 }
 
 /// All adapters, in the order of their names.
-pub(crate) const ADAPTERS: [Adapter; 9] = [
+pub(crate) const ADAPTERS: [Adapter; 10] = [
     socket::EMULATION,
     media::SHOW,
     videos::SHOW,
     socket::HTTP_STREAM,
+    realtime::SERVER_API,
     socket::SSE,
     sqs::ADAPTER,
     tus::COLLECTION,

@@ -29,7 +29,7 @@ pub(crate) fn object(body: &[u8]) -> Result<Map<String, Value>, Problem> {
 }
 
 /// How deeply the brackets outside of strings are nested. The text need not be JSON.
-fn depth(text: &[u8]) -> usize {
+pub(crate) fn depth(text: &[u8]) -> usize {
     let (mut depth, mut deepest) = (0_usize, 0);
     let mut bytes = text.iter();
     while let Some(byte) = bytes.next() {

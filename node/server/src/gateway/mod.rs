@@ -30,6 +30,7 @@
 //! | `problem`                          | problem details (RFC 9457)                                      |
 //! | `channels`                         | live channels: streams that clients subscribe to                |
 //! | `socket`                           | WebSocket sessions: channels and requests                       |
+//! | `realtime`                         | channels in namespaces, their tokens, and the server API        |
 //! | `adapter`                          | adapters: protocols of others, each at a path of its own        |
 //! | `sqs`                              | SQS adapter: signed requests and long polls                     |
 //! | `media`                            | uploads and downloads of files                                  |
@@ -85,6 +86,7 @@ mod polls;
 mod ports;
 mod problem;
 mod query;
+mod realtime;
 mod responses;
 mod router;
 mod s3;
@@ -108,6 +110,7 @@ pub use origin::register;
 pub use overview::{CopyStatus, NodeStatus, ShardStatus, is_ready};
 pub use peer::Remote;
 pub use ports::{Entropy, Ports};
+pub use realtime::RealtimeSettings;
 pub use router::{Gateway, Setup};
 pub use server::Server;
 pub use waiting::waiting;

@@ -39,6 +39,7 @@ use super::passwords::Passwords;
 use super::polls::Polls;
 use super::ports::Ports;
 use super::problem::{METHOD_NOT_ALLOWED, NOT_FOUND, respond};
+use super::realtime::{Broker, RealtimeSettings};
 use super::s3::{self, S3};
 use super::serve::{PathParts, serve};
 use super::signer::Signer;
@@ -66,6 +67,8 @@ pub struct Gateway {
     pub(crate) metrics: Metrics,
     /// What clients follow.
     pub(crate) hub: Hub,
+    /// Channels in namespaces.
+    pub(crate) broker: Broker,
     /// The tokens of connections.
     pub(crate) watchlist: Watchlist,
     /// Clients that wait for jobs.
@@ -100,6 +103,8 @@ pub struct Setup {
     pub objects: Option<ObjectClient>,
     /// Its edge cache.
     pub edge: EdgeCache,
+    /// Its channels in namespaces.
+    pub realtime: RealtimeSettings,
 }
 
 impl Gateway {
@@ -110,7 +115,8 @@ impl Gateway {
     /// When two routes have the same method and path: an error of the programmer, found at every
     /// start. When a rule of the configuration was not checked.
     pub fn router(setup: Setup, config: &Config, secret: &Secret) -> Router {
-        let Setup { services, client, batcher, ports, knobs, web_push_key, objects, edge } = setup;
+        let Setup { services, client, batcher, ports, knobs, web_push_key, objects, edge, .. } =
+            setup;
         let (mut routes, mut channels) = (Vec::new(), Vec::new());
         for service in services {
             routes.extend(service.routes);
@@ -145,10 +151,12 @@ impl Gateway {
         let metrics = Metrics::new(Arc::clone(client.node().counters()));
         metrics.add(limiter.metric());
         let named = |it: &Arc<Endpoint>| (openapi::operation_id(it, &endpoints), Arc::clone(it));
+        let hub = Hub::new(driver.clone(), channels, knobs, edge.clone());
         let gateway = Arc::new(Self {
             metrics,
             client,
-            hub: Hub::new(driver.clone(), channels, knobs, edge.clone()),
+            broker: Broker::new(setup.realtime, driver.clone(), hub.clone()),
+            hub,
             watchlist: Watchlist::new(authenticator.clone()),
             polls: Polls::default(),
             authenticator,

@@ -6,7 +6,8 @@ use config::Config;
 use runtime::client::Client;
 use runtime::clock::Clock;
 use server::gateway::{
-    CommandBatcher, ConnectionTracker, EdgeCache, Gateway, Knobs, Ports, Remote, Setup,
+    CommandBatcher, ConnectionTracker, EdgeCache, Gateway, Knobs, Ports, RealtimeSettings, Remote,
+    Setup,
 };
 use server::secret::Secret;
 use tasks::{NodeContext, Offload, Shared};
@@ -51,6 +52,7 @@ impl Door {
             web_push_key: String::new(),
             objects: None,
             edge: EdgeCache::default(),
+            realtime: RealtimeSettings::default(),
         };
         // Passwords that cost next to nothing.
         let config = Config { argon2_memory_kib: 8, argon2_iterations: 1, ..Config::default() };

@@ -58,7 +58,7 @@ impl Authorizer {
     }
 
     /// Reviews the subscribers of a topic, as long as it has any that need authorization.
-    pub(super) async fn review(self, topic: Arc<Topic>) {
+    pub(super) async fn review(self: Arc<Self>, topic: Arc<Topic>) {
         loop {
             sleep(PERIOD).await;
             let due = topic.due_for_review();
@@ -76,7 +76,7 @@ impl Authorizer {
         match self.check(caller).await {
             Ok(()) => topic.confirm(number),
             Err(Refused::Forbidden) => topic.deny(number),
-            Err(Refused::NotNow | Refused::NoPast | Refused::Unknown) => {}
+            Err(Refused::NotNow | Refused::NoPast | Refused::TooLarge | Refused::Unknown) => {}
         }
     }
 }

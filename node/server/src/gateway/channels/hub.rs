@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
+use actors::realtime::api::{ChannelName, FindHistory, JoinOrLeave};
+use cluster::request::Trace;
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use entity::channel::{Audience, SHOWN_MAX};
-use entity::{Caller, ChannelType, Offset};
+use entity::{Address, Caller, ChannelType, Data, Offset};
 use runtime::client::Client;
 use runtime::follow::Event;
 use tasks::Shared;
@@ -15,17 +16,21 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::authorization::Authorizer;
-use super::outbox::Outbox;
-use super::publication::Publication;
-use super::showing::{SHOW_MAX, Showing};
+use super::found::{Found, Source};
+use super::outbox::{Outbox, Push};
+use super::publication::{Content, Line, Publication};
+use super::showing::{Item, SHOW_MAX, Showing};
 use super::topic::{Joined, Membership, Topic};
 use crate::gateway::console::{self, Observer};
-use crate::gateway::driver::Driver;
+use crate::gateway::driver::{Drive, Driver};
 use crate::gateway::edge::EdgeCache;
 use crate::gateway::knobs::Knobs;
 
 /// Longest name of a channel, in bytes.
 pub(crate) const CHANNEL_BYTES_MAX: usize = 255;
+
+/// Most bytes of publications, or of subscribers, in a reply about a channel in a namespace.
+pub(crate) const REPLY_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// How long it may take until it is known where a stream begins: below what clients wait for an answer.
 const JOIN_MAX: Duration = Duration::from_secs(4);
@@ -42,6 +47,8 @@ pub(crate) enum Refused {
     Forbidden,
     /// It has no past.
     NoPast,
+    /// So much of its past does not fit a reply.
+    TooLarge,
     /// It cannot be read now.
     NotNow,
 }
@@ -77,17 +84,12 @@ struct Inner {
     showing: Showing,
     knobs: Knobs,
     channels: BTreeMap<&'static str, Arc<ChannelType>>,
-    topics: Shared<BTreeMap<String, Arc<Topic>>>,
+    topics: Topics,
+    /// Joins and leaves, by the name of their channel.
+    presence_topics: Topics,
 }
 
-/// A channel that was found.
-#[derive(Debug)]
-enum Found<'a> {
-    /// A stream, how it is shown, and what has authorized the caller if that is needed.
-    Stream(&'a ChannelType, StreamId, Option<Box<Authorizer>>),
-    /// [`console::CHANNEL`]
-    Status,
-}
+type Topics = Shared<BTreeMap<String, Arc<Topic>>>;
 
 impl Hub {
     /// The channels that services declare.
@@ -99,8 +101,17 @@ impl Hub {
     ) -> Self {
         let channels = channels.into_iter().map(|it| (it.name, Arc::new(it))).collect();
         let (client, showing) = (driver.client.clone(), Showing::new(driver.clone()));
-        let topics = Shared::default();
-        Self(Arc::new(Inner { client, driver, edge, showing, knobs, channels, topics }))
+        let (topics, presence_topics) = Default::default();
+        Self(Arc::new(Inner {
+            client,
+            driver,
+            edge,
+            showing,
+            knobs,
+            channels,
+            topics,
+            presence_topics,
+        }))
     }
 
     /// Its limits.
@@ -113,25 +124,40 @@ impl Hub {
         format!("{:x}", self.0.client.router().roster().incarnation())
     }
 
-    async fn find(&self, name: &str, caller: &Caller) -> Result<Found<'_>, Refused> {
+    /// Whether a name is that of a channel of a service, or of the gateway.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        name == console::CHANNEL || self.declared(name).is_some()
+    }
+
+    fn declared(&self, name: &str) -> Option<(&Arc<ChannelType>, Address)> {
+        let (kind, key) = name.split_once(':')?;
+        let channel = self.0.channels.get(kind)?;
+        Some((channel, channel.find(key)?))
+    }
+
+    /// Finds such a channel for a caller.
+    ///
+    /// # Errors
+    ///
+    /// [`Refused`]
+    pub(crate) async fn find(&self, name: &str, caller: &Caller) -> Result<Found, Refused> {
         if name == console::CHANNEL {
-            let is_operator = *caller == Caller::Operator;
-            return is_operator.then_some(Found::Status).ok_or(Refused::Forbidden);
+            let status = Found { stream: None, authorized: None };
+            return (*caller == Caller::Operator).then_some(status).ok_or(Refused::Forbidden);
         }
-        let (kind, key) = name.split_once(':').ok_or(Refused::Unknown)?;
-        let channel = self.0.channels.get(kind).ok_or(Refused::Unknown)?;
-        let entity = channel.find(key).ok_or(Refused::Unknown)?;
-        let authorizer = if channel.admits(caller, &entity) {
+        let (channel, entity) = self.declared(name).ok_or(Refused::Unknown)?;
+        let authorized = if channel.admits(caller, &entity) {
             None
         } else if channel.audience == Audience::Authorized && matches!(caller, Caller::Account(_)) {
             let (driver, channel) = (self.0.driver.clone(), Arc::clone(channel));
-            let authorizer = Box::new(Authorizer { driver, channel, entity: entity.clone() });
+            let authorizer = Arc::new(Authorizer { driver, channel, entity: entity.clone() });
             authorizer.check(caller.clone()).await?;
-            Some(authorizer)
+            Some((authorizer, caller.clone()))
         } else {
             return Err(Refused::Forbidden);
         };
-        Ok(Found::Stream(channel, StreamId { entity, stream: channel.stream }, authorizer))
+        let stream = StreamId { entity, stream: channel.stream };
+        Ok(Found { stream: Some((stream, Source::Service(Arc::clone(channel)))), authorized })
     }
 
     /// Follows a channel: items behind the position that it yields come to the outbox.
@@ -142,21 +168,18 @@ impl Hub {
     pub(crate) async fn follow(
         &self,
         name: &str,
-        caller: &Caller,
+        found: &Found,
         outbox: &Arc<Outbox>,
     ) -> Result<Followed, Refused> {
-        let (stream, authorizer) = match self.find(name, caller).await? {
-            Found::Stream(_, stream, authorizer) => (stream, authorizer),
-            Found::Status => {
-                let membership = self.watch(outbox).ok_or(Refused::NotNow)?;
-                return Ok(Followed { membership, position: None });
-            }
+        let Some((stream, source)) = &found.stream else {
+            let membership = self.watch(outbox).ok_or(Refused::NotNow)?;
+            return Ok(Followed { membership, position: None });
         };
-        let Joined { membership, begins } = self.join(name, &stream, outbox)?;
-        if let Some(authorizer) = authorizer
+        let Joined { membership, begins } = self.join(name, stream, source, outbox)?;
+        if let Some((authorizer, caller)) = &found.authorized
             && let Some(topic) = membership.depend_on(caller.clone())
         {
-            self.0.client.router().peers().context().spawn(authorizer.review(topic));
+            self.0.client.router().peers().context().spawn(Arc::clone(authorizer).review(topic));
         }
         let position = timeout(JOIN_MAX, begins).await.map_err(|_late| Refused::NotNow)?;
         let position = position.map_err(|_lost| Refused::NotNow)?;
@@ -195,11 +218,18 @@ impl Hub {
             () = topic.emptied() => {}
             () = telling => {}
         }
-        self.forget(&topic);
+        forget(&self.0.topics, &topic);
     }
 
-    fn join(&self, name: &str, stream: &StreamId, outbox: &Arc<Outbox>) -> Result<Joined, Refused> {
-        let known = self.0.topics.with(|topics| topics.get(name).and_then(|it| it.join(outbox)));
+    fn join(
+        &self,
+        name: &str,
+        stream: &StreamId,
+        source: &Source,
+        outbox: &Arc<Outbox>,
+    ) -> Result<Joined, Refused> {
+        let known =
+            self.topics(source).with(|topics| topics.get(name).and_then(|it| it.join(outbox)));
         if let Some(joined) = known {
             return Ok(joined);
         }
@@ -208,13 +238,13 @@ impl Hub {
         let topic = Arc::new(Topic::new(name));
         let joined = topic.join(outbox).ok_or(Refused::NotNow)?;
         // Another connection may have been quicker: then both are followed until one is left.
-        self.0.topics.with(|topics| topics.insert(name.to_owned(), Arc::clone(&topic)));
-        client.router().peers().context().spawn(self.clone().keep(topic, events));
+        self.topics(source).with(|topics| topics.insert(name.to_owned(), Arc::clone(&topic)));
+        client.router().peers().context().spawn(self.clone().keep(topic, source.clone(), events));
         Ok(joined)
     }
 
     /// Hands on what comes, as long as there are followers.
-    async fn keep(self, topic: Arc<Topic>, mut events: mpsc::Receiver<Event>) {
+    async fn keep(self, topic: Arc<Topic>, source: Source, mut events: mpsc::Receiver<Event>) {
         loop {
             let event = tokio::select! {
                 biased;
@@ -230,7 +260,7 @@ impl Hub {
                     true
                 }
                 Some(Event::Item(offset, item)) => {
-                    self.hand_on(&topic, (offset, item), &mut events).await
+                    self.hand_on(&topic, &source, (offset, item), &mut events).await
                 }
                 Some(Event::Silence) => {
                     topic.silence();
@@ -244,23 +274,22 @@ impl Hub {
                 break;
             }
         }
-        self.forget(&topic);
+        forget(self.topics(&source), &topic);
     }
 
-    /// No connection joins a topic any more.
-    fn forget(&self, topic: &Arc<Topic>) {
-        self.0.topics.with(|topics| {
-            if topics.get(&*topic.name).is_some_and(|it| Arc::ptr_eq(it, topic)) {
-                topics.remove(&*topic.name);
-            }
-        });
+    fn topics(&self, source: &Source) -> &Topics {
+        match source {
+            Source::Service(_) | Source::Namespace(_) => &self.0.topics,
+            Source::Presence => &self.0.presence_topics,
+        }
     }
 
     /// Hands on an item, and those that have come with it. Yields whether it can go on.
     async fn hand_on(
         &self,
         topic: &Topic,
-        first: (Offset, Bytes),
+        source: &Source,
+        first: Item,
         events: &mut mpsc::Receiver<Event>,
     ) -> bool {
         let (mut items, mut is_whole) = (vec![first], true);
@@ -275,24 +304,49 @@ impl Hub {
                 Err(_none) => break,
             }
         }
-        let kind = topic.name.split(':').next().and_then(|it| self.0.channels.get(it));
-        let Some(channel) = kind else { return false };
-        let (showing, begun) = (&self.0.showing, Instant::now());
-        let mut shown = showing.show_together(channel, &items).await;
-        loop {
-            if let Some(publications) = shown {
-                topic.publish(&publications);
-                return is_whole;
+        let push = |it: Publication| Push::Item(it.line(&topic.name).into());
+        let pushes: Option<Vec<_>> = match source {
+            Source::Service(channel) => {
+                let shown = self.show(topic, channel, &items).await;
+                shown.map(|it| it.into_iter().map(push).collect())
             }
+            Source::Namespace(_) => Some(items.iter().map(stored).map(push).collect()),
+            Source::Presence => items.iter().map(|it| join_or_leave(topic, it)).collect(),
+        };
+        let Some((pushes, (last, _))) = pushes.zip(items.last()) else { return false };
+        topic.publish(&pushes, *last);
+        is_whole
+    }
+
+    /// Has a service show items; none if the topic ends before it has.
+    async fn show(
+        &self,
+        topic: &Topic,
+        channel: &ChannelType,
+        items: &[Item],
+    ) -> Option<Vec<Publication>> {
+        let (showing, begun) = (&self.0.showing, Instant::now());
+        let mut shown = showing.show_together(channel, items).await;
+        while shown.is_none() {
             if begun.elapsed() > SHOW_MAX {
                 topic.silence();
             }
             if topic.end() {
-                return false;
+                return None;
             }
             sleep(SHOW_PAUSE).await;
-            shown = showing.show(channel, &items).await.ok();
+            shown = showing.show(channel, items).await.ok();
         }
+        shown
+    }
+
+    /// Where the history of a channel in a namespace begins. Its stream may still have older items.
+    async fn history_begin(&self, name: &ChannelName) -> Result<Offset, Refused> {
+        let (deadline, trace) = (Instant::now() + JOIN_MAX, Trace::default());
+        let drive =
+            Drive { caller: Caller::Operator, key: None, deadline, trace, is_counted: false };
+        let range = self.0.driver.run(&drive, |cx| Ok(cx.ask(name, &FindHistory {})??)).await;
+        range.map(|it| it.first).map_err(|_problem| Refused::NotNow)
     }
 
     /// Reads items of a channel from one on, up to one and at most so many.
@@ -302,25 +356,35 @@ impl Hub {
     /// [`Refused`]
     pub(crate) async fn past(
         &self,
-        name: &str,
-        caller: &Caller,
+        found: &Found,
         from: Offset,
         limit: usize,
     ) -> Result<Past, Refused> {
-        let Found::Stream(channel, stream, _) = self.find(name, caller).await? else {
-            return Err(Refused::NoPast);
+        let (stream, source) = found.stream.as_ref().ok_or(Refused::NoPast)?;
+        let mut from = match source {
+            Source::Service(_) => from,
+            Source::Namespace(name) => from.max(self.history_begin(name).await?),
+            Source::Presence => return Err(Refused::NoPast),
         };
-        let (mut past, mut from) = (Past { last: Offset(0), publications: Vec::new() }, from);
+        let (mut past, mut bytes) = (Past { last: Offset(0), publications: Vec::new() }, 0);
         loop {
             let wanted = (limit - past.publications.len()).min(PAGE_ITEMS_MAX);
-            let page = self.0.client.follower().page(&stream, from, wanted).await;
+            let page = self.0.client.follower().page(stream, from, wanted).await;
             let page = page.map_err(|_failure| Refused::NotNow)?;
             past.last = page.last;
-            let items: Vec<_> =
+            let items: Vec<Item> =
                 page.items.into_iter().map(|(offset, item)| (offset, item.into())).collect();
-            for items in items.chunks(SHOWN_MAX) {
-                let shown = self.0.showing.show(channel, items).await;
-                past.publications.extend(shown.map_err(|_problem| Refused::NotNow)?);
+            if let Source::Service(channel) = source {
+                for items in items.chunks(SHOWN_MAX) {
+                    let shown = self.0.showing.show(channel, items).await;
+                    past.publications.extend(shown.map_err(|_problem| Refused::NotNow)?);
+                }
+            } else {
+                bytes += items.iter().map(|(_, item)| item.len()).sum::<usize>();
+                if bytes > REPLY_BYTES_MAX {
+                    return Err(Refused::TooLarge);
+                }
+                past.publications.extend(items.iter().map(stored));
             }
             match items.last() {
                 Some((offset, _)) if past.publications.len() < limit && *offset < past.last => {
@@ -330,4 +394,22 @@ impl Hub {
             }
         }
     }
+}
+
+/// No connection joins a topic any more.
+fn forget(topics: &Topics, topic: &Arc<Topic>) {
+    topics.with(|topics| {
+        if topics.get(&*topic.name).is_some_and(|it| Arc::ptr_eq(it, topic)) {
+            topics.remove(&*topic.name);
+        }
+    });
+}
+
+fn stored((offset, item): &Item) -> Publication {
+    Publication::stored(*offset, item)
+}
+
+fn join_or_leave(topic: &Topic, (offset, item): &Item) -> Option<Push> {
+    let content = Content::Presence(JoinOrLeave::decode(item).ok()?.into());
+    Some(Push::Presence(Line::new(&topic.name, *offset, content).into()))
 }

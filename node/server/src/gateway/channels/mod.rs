@@ -5,15 +5,23 @@
 //! whatever node, and what came since is read from the stream.
 //!
 //! - `hub`: subscribes clients to channels by name, and reads their history
+//! - `found`: a channel that a client may read; `history`: a part of its past
 //! - `topic`: a channel with at least one subscriber on this node
 //! - `authorization`: asks the service of a channel who may follow it
 //! - `outbox`: bounded send queue of one connection
 //! - `publication`: stream item in the form that clients get, and the line that their sockets share
+//! - `fossil`: delta compression
+//! - `codes`: error codes of the protocol
 //! - `showing`: rendering of stream items into publications
 //! - `description`: channel descriptions for clients
 
+pub(crate) mod codes;
+
 mod authorization;
 mod description;
+mod fossil;
+mod found;
+mod history;
 mod hub;
 mod outbox;
 mod publication;
@@ -21,7 +29,9 @@ mod showing;
 mod topic;
 
 pub(crate) use description::described;
-pub(crate) use hub::{CHANNEL_BYTES_MAX, Followed, Hub, Past, Refused};
+pub(crate) use found::Found;
+pub(crate) use history::{History, HistoryPage, Position};
+pub(crate) use hub::{CHANNEL_BYTES_MAX, Followed, Hub, Past, REPLY_BYTES_MAX, Refused};
 pub(crate) use outbox::{End, Outbox, Push};
-pub(crate) use publication::{Line, Publication};
+pub(crate) use publication::{Content, Line, Publication, info_bytes, presence_json};
 pub(crate) use topic::Membership;

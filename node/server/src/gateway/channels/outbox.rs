@@ -14,6 +14,8 @@ pub(crate) enum Push {
     Item(Arc<Line>),
     /// How something is now: what was said of it before is of no use any more.
     State(Arc<Line>),
+    /// A join or a leave.
+    Presence(Arc<Line>),
     /// Items may have been missed: the client has to subscribe again, from where it was.
     Lost {
         /// Of which channel.
@@ -22,6 +24,11 @@ pub(crate) enum Push {
     /// The client may no longer follow the channel.
     Denied {
         /// Which one.
+        channel: Arc<str>,
+    },
+    /// The server API ends a subscription.
+    Unsubscribed {
+        /// To which channel.
         channel: Arc<str>,
     },
 }
@@ -37,6 +44,8 @@ pub(crate) enum End {
     Expired,
     /// This node does not hear of what it follows: another one may.
     Silent,
+    /// The server API has ended it.
+    Ordered,
 }
 
 /// Pushes in order, up to so many bytes.
@@ -58,16 +67,20 @@ impl Push {
     /// Of which channel it is.
     pub(crate) fn channel(&self) -> &Arc<str> {
         match self {
-            Self::Item(line) | Self::State(line) => &line.channel,
-            Self::Lost { channel } | Self::Denied { channel } => channel,
+            Self::Item(line) | Self::State(line) | Self::Presence(line) => &line.channel,
+            Self::Lost { channel } | Self::Denied { channel } | Self::Unsubscribed { channel } => {
+                channel
+            }
         }
     }
 
     /// Bytes that it takes, as JSON.
     pub(crate) fn bytes(&self) -> usize {
         match self {
-            Self::Item(line) | Self::State(line) => line.json().len(),
-            Self::Lost { channel } | Self::Denied { channel } => channel.len(),
+            Self::Item(line) | Self::State(line) | Self::Presence(line) => line.json().len(),
+            Self::Lost { channel } | Self::Denied { channel } | Self::Unsubscribed { channel } => {
+                channel.len()
+            }
         }
     }
 }
@@ -156,7 +169,7 @@ mod tests {
     /// An item with so many bytes of data.
     fn item(offset: u64) -> Push {
         let data = serde_json::value::to_raw_value(&"x".repeat(DATA_BYTES)).expect("it is JSON");
-        Push::Item(Publication { offset: Offset(offset), data }.line(&"c".into()).into())
+        Push::Item(Publication::new(Offset(offset), data).line(&"c".into()).into())
     }
 
     #[tokio::test]
@@ -174,9 +187,12 @@ mod tests {
         outbox.push(state("a", "four"));
         let taken = outbox.take().await.expect("it fits");
         let told = taken.iter().filter_map(|it| match it {
-            Push::State(line) => Some((&*line.channel, line.data())),
+            Push::State(line) => Some((&*line.channel, line.publication()?.data.text())),
             Push::Item(_) => Some(("item", "")),
-            Push::Lost { .. } | Push::Denied { .. } => None,
+            Push::Lost { .. }
+            | Push::Denied { .. }
+            | Push::Presence(_)
+            | Push::Unsubscribed { .. } => None,
         });
         let expected = [("item", ""), ("b", "\"one  \""), ("a", "\"four \"")];
         assert_eq!(told.collect::<Vec<_>>(), expected);

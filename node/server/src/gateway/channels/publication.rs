@@ -1,70 +1,146 @@
 //! Publication: a stream item in the form that clients get, and the line that all sockets of a channel share.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use entity::Offset;
-use serde::Serialize;
-use serde_json::value::RawValue;
-use serde_json::{Value, json};
+use actors::realtime::api::{ChannelPublication, ClientInfo, JoinOrLeave};
+use entity::{Data, Id, Offset};
+use serde::ser::SerializeMap;
+use serde::{Serialize, Serializer};
+use serde_json::Value;
+use serde_json::value::{RawValue, to_raw_value};
+
+use super::fossil;
+
+/// What a [`ClientInfo`] takes besides its texts, in bytes, stored or as JSON.
+const INFO_FRAME_BYTES: usize = 100;
 
 /// An item as clients get it.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug)]
 pub(crate) struct Publication {
-    /// Its position.
+    /// Its position; 0 for a state, which has none.
     pub(crate) offset: Offset,
-    /// What it shows.
-    pub(crate) data: Box<RawValue>,
+    pub(crate) data: Payload,
+    pub(crate) tags: BTreeMap<String, String>,
+    pub(crate) publisher: Option<Box<ClientInfo>>,
 }
 
-/// A publication for the followers of a channel, written once for all of them: as JSON at once, as Protobuf for the
-/// first who wants that.
+/// What a publication shows.
+#[derive(Clone, Debug, Serialize)]
+#[serde(untagged)]
+pub(crate) enum Payload {
+    Json(Box<RawValue>),
+    /// JSON as a text, for subscribers that will apply a patch to it.
+    Text(Box<str>),
+    /// A patch against the publication before.
+    Patch(Box<str>),
+}
+
+/// A push for the followers of a channel, written once for all of them: as JSON at once, in other forms for the
+/// first who wants them.
 #[derive(Debug)]
 pub(crate) struct Line {
     /// Of which channel.
     pub(crate) channel: Arc<str>,
-    /// Its position; 0 for a state, which has none.
+    /// Its position in its stream; 0 for a state, which has none.
     pub(crate) offset: Offset,
+    pub(crate) content: Content,
     json: Box<str>,
-    /// The data are the last thing in `json`, but for [`CLOSING`].
-    data_bytes: usize,
     protobuf: OnceLock<Vec<u8>>,
+    as_text: OnceLock<Arc<Line>>,
+    as_patch: OnceLock<Arc<Line>>,
 }
 
-/// How every line of JSON ends.
-const CLOSING: &str = "}}}";
+/// What a line tells.
+#[derive(Debug)]
+pub(crate) enum Content {
+    Publication(Publication),
+    Presence(Box<JoinOrLeave>),
+}
 
 #[derive(Serialize)]
 struct Written<'a> {
     push: Push<'a>,
 }
 
-#[derive(Serialize)]
 struct Push<'a> {
     channel: &'a str,
-    #[serde(rename = "pub")]
-    publication: &'a Publication,
+    content: &'a Content,
+}
+
+#[derive(Serialize)]
+struct ClientJson<'a> {
+    client: Id,
+    user: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    conn_info: Option<&'a RawValue>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    chan_info: Option<&'a RawValue>,
 }
 
 impl Publication {
+    /// One with nothing but data.
+    pub(crate) fn new(offset: Offset, data: Box<RawValue>) -> Self {
+        Self { offset, data: Payload::Json(data), tags: BTreeMap::new(), publisher: None }
+    }
+
+    /// An item of a channel in a namespace. What cannot be read is shown as `null`, as services do.
+    pub(super) fn stored(offset: Offset, item: &[u8]) -> Self {
+        let Ok(ChannelPublication { data, tags, publisher }) = Data::decode(item) else {
+            return Self::new(offset, Box::default());
+        };
+        let data = Payload::Json(RawValue::from_string(data).unwrap_or_default());
+        let tags = tags.into_iter().map(|it| (it.name, it.value)).collect();
+        Self { offset, data, tags, publisher: publisher.map(Box::new) }
+    }
+
+    /// For subscribers with delta compression: as a patch against the one before, if they have it and that is shorter.
+    pub(crate) fn delta(&self, before: Option<&Self>) -> Self {
+        let text = self.data.text();
+        let data = match before.and_then(|it| fossil::patch(it.data.text(), text)) {
+            Some(patch) => Payload::Patch(patch.into()),
+            None => Payload::Text(text.into()),
+        };
+        Self {
+            offset: self.offset,
+            data,
+            tags: self.tags.clone(),
+            publisher: self.publisher.clone(),
+        }
+    }
+
     /// As a line of its own.
-    pub(crate) fn line(&self, channel: &Arc<str>) -> Line {
-        let written = Written { push: Push { channel, publication: self } };
-        let json = serde_json::to_string(&written).expect("it is plain data");
-        Line::new(channel, self.offset, json, self.data.get().len())
+    pub(crate) fn line(self, channel: &Arc<str>) -> Line {
+        Line::new(channel, self.offset, Content::Publication(self))
+    }
+}
+
+impl Payload {
+    /// As clients get it that speak Protobuf.
+    pub(crate) fn text(&self) -> &str {
+        match self {
+            Self::Json(json) => json.get(),
+            Self::Text(text) | Self::Patch(text) => text,
+        }
+    }
+
+    /// Whether it is a patch.
+    pub(crate) fn is_patch(&self) -> bool {
+        matches!(self, Self::Patch(_))
     }
 }
 
 impl Line {
-    fn new(channel: &Arc<str>, offset: Offset, json: String, data_bytes: usize) -> Self {
-        let (channel, protobuf) = (Arc::clone(channel), OnceLock::new());
-        Self { channel, offset, json: json.into(), data_bytes, protobuf }
+    pub(super) fn new(channel: &Arc<str>, offset: Offset, content: Content) -> Self {
+        let written = Written { push: Push { channel, content: &content } };
+        let json = serde_json::to_string(&written).expect("it is plain data").into();
+        let (protobuf, as_text, as_patch) = Default::default();
+        Self { channel: Arc::clone(channel), offset, content, json, protobuf, as_text, as_patch }
     }
 
     /// That of a state: it has no position.
     pub(crate) fn state(channel: &Arc<str>, data: &Value) -> Self {
-        let (name, data) = (json!(channel), data.to_string());
-        let json = format!(r#"{{"push":{{"channel":{name},"pub":{{"data":{data}}}}}}}"#);
-        Self::new(channel, Offset(0), json, data.len())
+        Publication::new(Offset(0), to_raw_value(data).expect("it is JSON")).line(channel)
     }
 
     /// As a line of JSON.
@@ -72,34 +148,100 @@ impl Line {
         &self.json
     }
 
-    /// What it shows, as JSON.
-    pub(crate) fn data(&self) -> &str {
-        let end = self.json.len() - CLOSING.len();
-        &self.json[end - self.data_bytes..end]
-    }
-
     /// As Protobuf, written by whoever is the first to want it.
     pub(crate) fn protobuf(&self, write: impl FnOnce(&Self) -> Vec<u8>) -> &[u8] {
         self.protobuf.get_or_init(|| write(self))
+    }
+
+    /// As [`Publication::delta`]. The line before is the same for all subscribers, so they share the patch.
+    pub(crate) fn delta(self: &Arc<Self>, before: Option<&Self>) -> Arc<Self> {
+        let Some(publication) = self.publication() else { return Arc::clone(self) };
+        let before = before.and_then(Self::publication);
+        let shared = if before.is_some() { &self.as_patch } else { &self.as_text };
+        Arc::clone(shared.get_or_init(|| publication.delta(before).line(&self.channel).into()))
+    }
+
+    /// Its publication, unless it is a join or a leave.
+    pub(super) fn publication(&self) -> Option<&Publication> {
+        match &self.content {
+            Content::Publication(publication) => Some(publication),
+            Content::Presence(_) => None,
+        }
+    }
+}
+
+/// The result of `presence`, for JSON.
+pub(crate) fn presence_json(clients: &[ClientInfo]) -> impl Serialize {
+    let clients = clients.iter().map(|it| (it.client.to_string(), ClientJson::of(it)));
+    BTreeMap::from([("presence", clients.collect::<BTreeMap<_, _>>())])
+}
+
+/// About how many bytes a client takes in a command or a reply.
+pub(crate) fn info_bytes(info: &ClientInfo) -> usize {
+    let texts = info.conn_info.iter().chain(&info.chan_info).chain([&info.user]);
+    INFO_FRAME_BYTES + texts.map(String::len).sum::<usize>()
+}
+
+impl<'a> ClientJson<'a> {
+    fn of(info: &'a ClientInfo) -> Self {
+        let [conn_info, chan_info] =
+            [&info.conn_info, &info.chan_info].map(|it| serde_json::from_str(it.as_ref()?).ok());
+        Self { client: info.client, user: &info.user, conn_info, chan_info }
+    }
+}
+
+impl Serialize for Publication {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_map(None)?;
+        if self.offset.0 > 0 {
+            fields.serialize_entry("offset", &self.offset)?;
+        }
+        fields.serialize_entry("data", &self.data)?;
+        if self.data.is_patch() {
+            fields.serialize_entry("delta", &true)?;
+        }
+        if !self.tags.is_empty() {
+            fields.serialize_entry("tags", &self.tags)?;
+        }
+        if let Some(publisher) = &self.publisher {
+            fields.serialize_entry("info", &ClientJson::of(publisher))?;
+        }
+        fields.end()
+    }
+}
+
+impl Serialize for Push<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_map(None)?;
+        fields.serialize_entry("channel", self.channel)?;
+        match self.content {
+            Content::Publication(publication) => fields.serialize_entry("pub", publication)?,
+            Content::Presence(change) => {
+                let (name, info) = match &**change {
+                    JoinOrLeave::Join(info) => ("join", info),
+                    JoinOrLeave::Leave(info) => ("leave", info),
+                };
+                fields.serialize_entry(name, &BTreeMap::from([("info", ClientJson::of(info))]))?;
+            }
+        }
+        fields.end()
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
-    fn data_are_found_in_the_line() {
-        let (channel, data) = (Arc::from("feed:\"1\""), json!({ "post": { "body": "}}}" } }));
-        let publication = Publication {
-            offset: Offset(7),
-            data: RawValue::from_string(data.to_string()).expect("it is JSON"),
-        };
-        for line in [publication.line(&channel), Line::state(&channel, &data)] {
-            assert_eq!(line.data(), data.to_string());
-            let said: Value = serde_json::from_str(line.json()).expect("it is JSON");
-            assert_eq!(said["push"]["pub"]["data"], data);
-            assert_eq!(said["push"]["channel"], *channel);
-        }
+    fn lines_have_only_the_fields_that_are_set() {
+        let (channel, data) = (Arc::from("c"), json!([1]));
+        let item =
+            Arc::new(Publication::new(Offset(7), to_raw_value(&data).unwrap()).line(&channel));
+        let push = |publication| format!(r#"{{"push":{{"channel":"c","pub":{publication}}}}}"#);
+        assert_eq!(item.json(), push(r#"{"offset":7,"data":[1]}"#));
+        assert_eq!(item.delta(None).json(), push(r#"{"offset":7,"data":"[1]"}"#));
+        assert_eq!(Line::state(&channel, &data).json(), push(r#"{"data":[1]}"#));
     }
 }

@@ -58,7 +58,7 @@ impl Showing {
         let encoded: Vec<&[u8]> = items.iter().map(|(_, item)| &**item).collect();
         let shown = self.run(channel, &encoded, SHOW_MAX).await?;
         let offsets = items.iter().map(|(offset, _)| *offset);
-        Ok(offsets.zip(shown).map(|(offset, data)| Publication { offset, data }).collect())
+        Ok(offsets.zip(shown).map(|(offset, data)| Publication::new(offset, data)).collect())
     }
 
     /// Shows items of one channel, and with them what has come to others of its kind. None if something of it all
@@ -95,7 +95,7 @@ impl Showing {
             items.iter().copied().zip(shown.into_iter().flatten()).collect();
         let publication = |(offset, item): &Item| {
             let data = shown[&**item].clone();
-            Publication { offset: *offset, data }
+            Publication::new(*offset, data)
         };
         let told: Vec<Vec<_>> =
             all.iter().map(|it| it.items.iter().map(publication).collect()).collect();

@@ -11,7 +11,7 @@ use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
 use super::outbox::{End, Outbox, Push};
-use super::publication::{Line, Publication};
+use super::publication::Line;
 
 /// A channel with followers on this node.
 #[derive(Debug)]
@@ -85,18 +85,15 @@ impl Topic {
         });
     }
 
-    /// Hands items to all members.
-    pub(super) fn publish(&self, publications: &[Publication]) {
-        let Some(last) = publications.last() else { return };
-        let push = |it: &Publication| Push::Item(it.line(&self.name).into());
-        let pushes: Vec<_> = publications.iter().map(push).collect();
+    /// Hands the items up to a position to all members.
+    pub(super) fn publish(&self, pushes: &[Push], last: Offset) {
         self.state.with(|state| {
             for outbox in state.members.values() {
-                for push in &pushes {
+                for push in pushes {
                     outbox.push(push.clone());
                 }
             }
-            state.position = Some(last.offset);
+            state.position = Some(last);
         });
     }
 
@@ -229,5 +226,31 @@ impl Drop for Membership {
         if is_empty {
             self.topic.left.notify_one();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::Id;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn members_that_are_denied_or_unverified_get_nothing_more() {
+        let (topic, lasting) = (Arc::new(Topic::new("c")), Duration::from_secs(5));
+        let [kept, denied, unverified] = [1, 2, 3].map(|account| {
+            let outbox = Arc::new(Outbox::new(1_000));
+            let membership = topic.join(&outbox).unwrap().membership;
+            assert_eq!(membership.depend_on(Caller::Account(Id(account))).is_some(), account == 1);
+            (membership, outbox)
+        });
+        tokio::time::sleep(lasting).await;
+        topic.confirm(kept.0.number);
+        topic.deny(denied.0.number);
+        topic.remove_unverified(lasting);
+        topic.show(&Value::Null);
+        assert!(matches!(kept.1.take().await.unwrap()[..], [Push::State(_)]));
+        assert!(matches!(denied.1.take().await.unwrap()[..], [Push::Denied { .. }]));
+        assert!(matches!(unverified.1.take().await.unwrap()[..], [Push::Lost { .. }]));
     }
 }

@@ -1,26 +1,16 @@
 //! Commands of clients, whatever they are encoded as, and how they are read from JSON.
 
-use entity::{Offset, Problem};
+use std::collections::BTreeMap;
+
+use entity::Problem;
+use serde::Deserialize;
+use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
-use super::reply::{BAD_DATA, Code, NOT_AVAILABLE};
+use crate::gateway::channels::codes::{BAD_DATA, Code};
+use crate::gateway::channels::{History, Position};
 use crate::gateway::json;
 use crate::gateway::problem::MALFORMED_JSON;
-
-/// What a client has seen of a channel.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) struct Position {
-    /// Of which history. Empty: of any.
-    pub(super) epoch: String,
-    /// The last item.
-    pub(super) offset: Offset,
-    /// Whether the client wants nothing where it cannot have all that came since: it has another way to
-    /// begin.
-    pub(super) is_needed: bool,
-}
-
-/// The bit of `flag` that says so.
-const REJECT_UNRECOVERED: i64 = 2;
 
 /// What a client says.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -31,17 +21,17 @@ pub(super) enum Command {
     Connect {
         /// Names the reply.
         id: u64,
-        /// Of an account's session, or the operator's; empty for a client without an account.
+        /// Of an account's session, of the operator, or of the operator's back end; empty for a guest.
         token: String,
+        /// What it has seen of the channels that the token names.
+        positions: BTreeMap<String, Position>,
     },
     /// It wants the items of a channel from now on.
     Subscribe {
         /// Names the reply.
         id: u64,
-        /// Which one.
-        channel: String,
-        /// What it has seen before, if it wants what came since.
-        since: Option<Position>,
+        /// Which one, and how.
+        asked: Subscribe,
     },
     /// It wants them no more.
     Unsubscribe {
@@ -50,18 +40,23 @@ pub(super) enum Command {
         /// Which one.
         channel: String,
     },
-    /// It wants items that were published before.
-    History {
+    /// It wants something else of a channel.
+    Channel {
         /// Names the reply.
         id: u64,
-        /// Of which channel.
+        /// Of which one.
         channel: String,
-        /// Most of them; 0: only where the channel is.
-        limit: u64,
-        /// Those behind this one.
-        since: Option<Position>,
-        /// Newest first.
-        is_reverse: bool,
+        /// What it wants.
+        what: ChannelCommand,
+    },
+    /// It has another token for a subscription.
+    RefreshSubscription {
+        /// Names the reply.
+        id: u64,
+        /// To which channel.
+        channel: String,
+        /// Of the operator's back end.
+        token: String,
     },
     /// It has another token.
     Refresh {
@@ -95,6 +90,41 @@ pub(super) enum Command {
     },
 }
 
+/// A subscription that a client asks for.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(super) struct Subscribe {
+    pub(super) channel: String,
+    /// Of the operator's back end; empty if there is none.
+    pub(super) token: String,
+    /// What it has seen before, if it wants what came since.
+    pub(super) since: Option<Position>,
+    pub(super) features: Features,
+}
+
+/// What a subscriber asks of a channel in a namespace.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "the protocol has them")]
+pub(super) struct Features {
+    pub(super) positioned: bool,
+    pub(super) recoverable: bool,
+    pub(super) join_leave: bool,
+    pub(super) delta: bool,
+    pub(super) filter: bool,
+}
+
+/// What a client wants of a channel, subscribed or not.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) enum ChannelCommand {
+    History(History),
+    /// These data.
+    Publish(Vec<u8>),
+    Presence,
+    PresenceStats,
+}
+
+/// The only kind of delta compression.
+pub(super) const FOSSIL: &str = "fossil";
+
 /// The field of a request's data that makes repeats harmless, as the header `Idempotency-Key` does.
 pub(super) const KEY_FIELD: &str = "idempotency_key";
 
@@ -119,36 +149,51 @@ impl Command {
         if id == 0 && name != "send" {
             return Err(wrong("A command needs an id above 0."));
         }
-        Self::of(id, &name, fields)
+        Self::of(id, &name, fields, line)
     }
 
-    fn of(id: u64, name: &str, mut fields: Map<String, Value>) -> Result<Self, Problem> {
+    fn of(
+        id: u64,
+        name: &str,
+        mut fields: Map<String, Value>,
+        line: &[u8],
+    ) -> Result<Self, Problem> {
+        let (channel, token) = (text(&mut fields, "channel"), text(&mut fields, "token"));
         Ok(match name {
-            "connect" => Self::Connect { id, token: text(&mut fields, "token") },
-            "refresh" => Self::Refresh { id, token: text(&mut fields, "token") },
+            "connect" => {
+                let subs =
+                    fields.get_mut("subs").and_then(Value::as_object_mut).into_iter().flatten();
+                let positions = subs
+                    .filter_map(|(name, it)| Some((name.clone(), recovery(it.as_object_mut()?)?)));
+                Self::Connect { id, token, positions: positions.collect() }
+            }
+            "refresh" => Self::Refresh { id, token },
+            "sub_refresh" => Self::RefreshSubscription { id, channel, token },
             "subscribe" => {
-                let is_back = fields.get("recover").and_then(Value::as_bool).unwrap_or_default();
-                let since = is_back.then(|| Position::of(&mut fields));
-                Self::Subscribe { id, channel: text(&mut fields, "channel"), since }
-            }
-            "unsubscribe" => Self::Unsubscribe { id, channel: text(&mut fields, "channel") },
-            "history" => {
-                let since = match fields.remove("since") {
-                    Some(Value::Object(mut since)) => Some(Position::of(&mut since)),
-                    _none => None,
+                let features = Features {
+                    positioned: flag(&fields, "positioned"),
+                    recoverable: flag(&fields, "recoverable"),
+                    join_leave: flag(&fields, "join_leave"),
+                    delta: text(&mut fields, "delta") == FOSSIL,
+                    filter: fields.get("tf").is_some_and(Value::is_object),
                 };
-                let limit = fields.get("limit").and_then(Value::as_i64).unwrap_or_default();
-                // Below 0: as many as there may be.
-                let limit = u64::try_from(limit).unwrap_or(u64::MAX);
-                let is_reverse = fields.get("reverse").and_then(Value::as_bool).unwrap_or_default();
-                let channel = text(&mut fields, "channel");
-                Self::History { id, channel, limit, since, is_reverse }
+                let since = recovery(&mut fields);
+                Self::Subscribe { id, asked: Subscribe { channel, token, since, features } }
             }
+            "unsubscribe" => Self::Unsubscribe { id, channel },
+            "history" => {
+                let since = fields.get_mut("since").and_then(Value::as_object_mut).map(position);
+                let limit = fields.get("limit").and_then(Value::as_i64).unwrap_or_default();
+                let wanted = History { limit, since, is_reverse: flag(&fields, "reverse") };
+                Self::Channel { id, channel, what: ChannelCommand::History(wanted) }
+            }
+            "publish" => {
+                Self::Channel { id, channel, what: ChannelCommand::Publish(published(line)) }
+            }
+            "presence" => Self::Channel { id, channel, what: ChannelCommand::Presence },
+            "presence_stats" => Self::Channel { id, channel, what: ChannelCommand::PresenceStats },
             "ping" => Self::Ping { id },
             "send" => Self::Send,
-            "publish" | "presence" | "presence_stats" | "sub_refresh" => {
-                Self::Refused { id, why: NOT_AVAILABLE }
-            }
             "rpc" => {
                 let method = text(&mut fields, "method");
                 match fields.remove("data") {
@@ -159,32 +204,34 @@ impl Command {
                     ) => Self::Refused { id, why: BAD_DATA },
                 }
             }
-            _ => {
-                return Err(wrong(
-                    "Known commands are connect, refresh, subscribe, unsubscribe, history, rpc, ping \
-                     and send.",
-                ));
-            }
+            _ => return Err(wrong("There is no such command.")),
         })
     }
 }
 
-impl Position {
-    /// What a client has seen. `flag` says how it wants to go on.
-    pub(super) fn new(epoch: String, offset: u64, flag: i64) -> Self {
-        Self { epoch, offset: Offset(offset), is_needed: flag & REJECT_UNRECOVERED != 0 }
+/// The data of `publish` as they were written; empty if there are none.
+fn published(line: &[u8]) -> Vec<u8> {
+    #[derive(Deserialize)]
+    struct Said {
+        publish: BTreeMap<String, Box<RawValue>>,
     }
+    let data = serde_json::from_slice(line).ok().and_then(|mut it: Said| it.publish.remove("data"));
+    data.map_or_else(Vec::new, |it| it.get().into())
+}
 
-    /// Whether it may be one of this history.
-    pub(super) fn is_of(&self, epoch: &str) -> bool {
-        self.epoch.is_empty() || self.epoch == epoch
-    }
+/// What a client has seen, if it wants what came since.
+fn recovery(fields: &mut Map<String, Value>) -> Option<Position> {
+    flag(fields, "recover").then(|| position(fields))
+}
 
-    fn of(fields: &mut Map<String, Value>) -> Self {
-        let offset = fields.get("offset").and_then(Value::as_u64).unwrap_or_default();
-        let flag = fields.get("flag").and_then(Value::as_i64).unwrap_or_default();
-        Self::new(text(fields, "epoch"), offset, flag)
-    }
+fn position(fields: &mut Map<String, Value>) -> Position {
+    let offset = fields.get("offset").and_then(Value::as_u64).unwrap_or_default();
+    let flag = fields.get("flag").and_then(Value::as_i64).unwrap_or_default();
+    Position::new(text(fields, "epoch"), offset, flag)
+}
+
+fn flag(fields: &Map<String, Value>, name: &str) -> bool {
+    fields.get(name).and_then(Value::as_bool).unwrap_or_default()
 }
 
 fn text(fields: &mut Map<String, Value>, name: &str) -> String {
@@ -200,21 +247,28 @@ fn wrong(what: &str) -> Problem {
 
 #[cfg(test)]
 mod tests {
+    use entity::Offset;
+
     use super::*;
 
     #[test]
     fn commands_are_read() {
         let rpc = |data| Command::Rpc { id: 2, method: "M".to_owned(), data };
         let data = Map::from_iter([("a".to_owned(), Value::from(1))]);
-        let subscribe = |since| Command::Subscribe { id: 3, channel: "c".to_owned(), since };
+        let subscribe = |since| Command::Subscribe {
+            id: 3,
+            asked: Subscribe { channel: "c".to_owned(), since, ..Subscribe::default() },
+        };
+        let connect = |token: &str| Command::Connect {
+            id: 1,
+            token: token.to_owned(),
+            positions: BTreeMap::new(),
+        };
         let position = |is_needed| Position { epoch: "e".to_owned(), offset: Offset(7), is_needed };
         let cases = [
             ("{}", Command::Pong),
-            (r#"{"id":1,"connect":{}}"#, Command::Connect { id: 1, token: String::new() }),
-            (
-                r#"{"id":1,"connect":{"token":"t","name":"js"}}"#,
-                Command::Connect { id: 1, token: "t".to_owned() },
-            ),
+            (r#"{"id":1,"connect":{}}"#, connect("")),
+            (r#"{"id":1,"connect":{"token":"t","name":"js"}}"#, connect("t")),
             (r#"{"id":2,"rpc":{"method":"M","data":{"a":1}}}"#, rpc(data)),
             (r#"{"rpc":{"method":"M"},"id":2}"#, rpc(Map::new())),
             (r#"{"id":3,"subscribe":{"channel":"c"}}"#, subscribe(None)),
@@ -229,7 +283,7 @@ mod tests {
             (r#"{"send":{"data":1}}"#, Command::Send),
             (
                 r#"{"id":4,"presence":{"channel":"c"}}"#,
-                Command::Refused { id: 4, why: NOT_AVAILABLE },
+                Command::Channel { id: 4, channel: "c".to_owned(), what: ChannelCommand::Presence },
             ),
             (
                 r#"{"id":5,"rpc":{"method":"M","data":[]}}"#,
@@ -248,6 +302,7 @@ mod tests {
             r#"{"id":2,"rpc":{"method":"M","data":{"a":[1,-2.5,null,"\u00e9"]}}}"#,
             r#"{"id":3,"subscribe":{"channel":"c","recover":true,"offset":7,"epoch":"e"}}"#,
             r#"{"id":4,"history":{"channel":"c","since":{"offset":7,"epoch":"e"},"reverse":true}}"#,
+            r#"{"id":5,"publish":{"channel":"c","data":{"a":1}}}"#,
             r#"{"send":{"data":1}}"#,
         ];
         fuzz::target("socket-command").seeds(seeds).run(|line| {

@@ -1,19 +1,25 @@
 //! Close codes of the protocol, with their reasons.
 
+use std::borrow::Cow;
 use std::error::Error as _;
 
 use tokio_tungstenite::tungstenite::error::{Error as Broken, ProtocolError};
 
 use crate::gateway::channels::End;
+use crate::gateway::channels::codes::FORCE_DISCONNECT;
 
 /// Why a connection ends: a code that tells a client whether to come back (3000 to 3499) or not.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Disconnect {
     pub(super) code: u16,
-    pub(super) reason: &'static str,
+    pub(super) reason: Cow<'static, str>,
 }
 
 impl Disconnect {
+    const fn new(code: u16, reason: &'static str) -> Self {
+        Self { code, reason: Cow::Borrowed(reason) }
+    }
+
     /// How a connection ends to which nothing more comes from channels.
     pub(super) fn when(end: End) -> Self {
         probe::sometimes!(SlowSocketCut, end == End::Slow);
@@ -24,6 +30,7 @@ impl Disconnect {
             End::Revoked => INVALID_TOKEN,
             End::Expired => EXPIRED,
             End::Silent => SILENT,
+            End::Ordered => Self::new(FORCE_DISCONNECT.0, FORCE_DISCONNECT.1),
         }
     }
 
@@ -42,37 +49,40 @@ impl Disconnect {
 }
 
 /// The node stops: others go on.
-pub(super) const SHUTDOWN: Disconnect = Disconnect { code: 3001, reason: "shutdown" };
+pub(super) const SHUTDOWN: Disconnect = Disconnect::new(3001, "shutdown");
 
 /// The token could not be verified now.
-pub(super) const NOT_NOW: Disconnect = Disconnect { code: 3004, reason: "internal server error" };
+pub(super) const NOT_NOW: Disconnect = Disconnect::new(3004, "internal server error");
 
 /// The session of the token is over: the client comes back, with another one if it can get one.
-pub(super) const EXPIRED: Disconnect = Disconnect { code: 3005, reason: "connection expired" };
+pub(super) const EXPIRED: Disconnect = Disconnect::new(3005, "connection expired");
 
 /// The client has not read what it was sent.
-pub(super) const SLOW: Disconnect = Disconnect { code: 3008, reason: "slow" };
+pub(super) const SLOW: Disconnect = Disconnect::new(3008, "slow");
 
 /// Another node may hear of what the client follows; this one does not.
-pub(super) const SILENT: Disconnect = Disconnect { code: 3010, reason: "insufficient state" };
+pub(super) const SILENT: Disconnect = Disconnect::new(3010, "insufficient state");
 
 /// The client has not answered a ping.
-pub(super) const NO_PONG: Disconnect = Disconnect { code: 3012, reason: "no pong" };
+pub(super) const NO_PONG: Disconnect = Disconnect::new(3012, "no pong");
 
 /// The token is not valid, or not any more.
-pub(super) const INVALID_TOKEN: Disconnect = Disconnect { code: 3500, reason: "invalid token" };
+pub(super) const INVALID_TOKEN: Disconnect = Disconnect::new(3500, "invalid token");
 
 /// What was said is no command, or none that may come now.
-pub(super) const BAD_REQUEST: Disconnect = Disconnect { code: 3501, reason: "bad request" };
+pub(super) const BAD_REQUEST: Disconnect = Disconnect::new(3501, "bad request");
 
 /// The client has not said who it is.
-pub(super) const STALE: Disconnect = Disconnect { code: 3502, reason: "stale" };
+pub(super) const STALE: Disconnect = Disconnect::new(3502, "stale");
+
+/// The token names more channels than a connection may follow.
+pub(super) const CHANNEL_LIMIT: Disconnect = Disconnect::new(3505, "channel limit");
 
 /// What was said is longer than a command may be: clients do not come back to say it again.
-const TOO_LARGE: Disconnect = Disconnect { code: 1009, reason: "message too large" };
+const TOO_LARGE: Disconnect = Disconnect::new(1009, "message too large");
 
 /// What was said is none of the protocol below (RFC 6455).
-const NO_FRAME: Disconnect = Disconnect { code: 1002, reason: "protocol error" };
+const NO_FRAME: Disconnect = Disconnect::new(1002, "protocol error");
 
 /// What was said is no text (RFC 6455).
-const NO_TEXT: Disconnect = Disconnect { code: 1007, reason: "invalid UTF-8" };
+const NO_TEXT: Disconnect = Disconnect::new(1007, "invalid UTF-8");

@@ -1,5 +1,7 @@
 //! Messages of the protocol as Protobuf, with the fields that the server knows. Others are passed over.
 
+use std::collections::BTreeMap;
+
 use prost::Message;
 
 /// Something that a client says: nothing but the id, or one of the others.
@@ -8,17 +10,17 @@ pub(super) struct Command {
     #[prost(uint64, tag = "1")]
     pub(super) id: u64,
     #[prost(message, optional, tag = "4")]
-    pub(super) connect: Option<Token>,
+    pub(super) connect: Option<Connect>,
     #[prost(message, optional, tag = "5")]
     pub(super) subscribe: Option<Subscribe>,
     #[prost(message, optional, tag = "6")]
     pub(super) unsubscribe: Option<Channel>,
     #[prost(message, optional, tag = "7")]
-    pub(super) publish: Option<Empty>,
+    pub(super) publish: Option<Publish>,
     #[prost(message, optional, tag = "8")]
-    pub(super) presence: Option<Empty>,
+    pub(super) presence: Option<Channel>,
     #[prost(message, optional, tag = "9")]
-    pub(super) presence_stats: Option<Empty>,
+    pub(super) presence_stats: Option<Channel>,
     #[prost(message, optional, tag = "10")]
     pub(super) history: Option<History>,
     #[prost(message, optional, tag = "11")]
@@ -30,21 +32,30 @@ pub(super) struct Command {
     #[prost(message, optional, tag = "14")]
     pub(super) refresh: Option<Token>,
     #[prost(message, optional, tag = "15")]
-    pub(super) sub_refresh: Option<Empty>,
+    pub(super) sub_refresh: Option<SubRefresh>,
 }
 
 /// Something without fields, or with fields of no use here.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(super) struct Empty {}
 
-/// `ConnectRequest` and `RefreshRequest`.
+/// `ConnectRequest`.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Connect {
+    #[prost(string, tag = "1")]
+    pub(super) token: String,
+    #[prost(btree_map = "string, message", tag = "3")]
+    pub(super) subs: BTreeMap<String, Subscribe>,
+}
+
+/// `RefreshRequest`.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Token {
     #[prost(string, tag = "1")]
     pub(super) token: String,
 }
 
-/// `UnsubscribeRequest`.
+/// `UnsubscribeRequest`, `PresenceRequest` and `PresenceStatsRequest`.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Channel {
     #[prost(string, tag = "1")]
@@ -53,17 +64,48 @@ pub(super) struct Channel {
 
 /// `SubscribeRequest`.
 #[derive(Clone, PartialEq, Message)]
+#[expect(clippy::struct_excessive_bools, reason = "the protocol has them")]
 pub(super) struct Subscribe {
     #[prost(string, tag = "1")]
     pub(super) channel: String,
+    #[prost(string, tag = "2")]
+    pub(super) token: String,
     #[prost(bool, tag = "3")]
     pub(super) recover: bool,
     #[prost(string, tag = "6")]
     pub(super) epoch: String,
     #[prost(uint64, tag = "7")]
     pub(super) offset: u64,
+    #[prost(bool, tag = "9")]
+    pub(super) positioned: bool,
+    #[prost(bool, tag = "10")]
+    pub(super) recoverable: bool,
+    #[prost(bool, tag = "11")]
+    pub(super) join_leave: bool,
+    #[prost(string, tag = "12")]
+    pub(super) delta: String,
+    #[prost(message, optional, tag = "13")]
+    pub(super) tf: Option<Empty>,
     #[prost(int64, tag = "14")]
     pub(super) flag: i64,
+}
+
+/// `SubRefreshRequest`.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct SubRefresh {
+    #[prost(string, tag = "1")]
+    pub(super) channel: String,
+    #[prost(string, tag = "2")]
+    pub(super) token: String,
+}
+
+/// `PublishRequest`.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Publish {
+    #[prost(string, tag = "1")]
+    pub(super) channel: String,
+    #[prost(bytes = "vec", tag = "2")]
+    pub(super) data: Vec<u8>,
 }
 
 /// `HistoryRequest`.
@@ -121,6 +163,12 @@ pub(super) struct Reply {
     pub(super) subscribe: Option<Subscribed>,
     #[prost(message, optional, tag = "7")]
     pub(super) unsubscribe: Option<Empty>,
+    #[prost(message, optional, tag = "8")]
+    pub(super) publish: Option<Empty>,
+    #[prost(message, optional, tag = "9")]
+    pub(super) presence: Option<Presence>,
+    #[prost(message, optional, tag = "10")]
+    pub(super) presence_stats: Option<PresenceStats>,
     #[prost(message, optional, tag = "11")]
     pub(super) history: Option<Past>,
     #[prost(message, optional, tag = "12")]
@@ -129,6 +177,8 @@ pub(super) struct Reply {
     pub(super) rpc: Option<Served>,
     #[prost(message, optional, tag = "14")]
     pub(super) refresh: Option<Refreshed>,
+    #[prost(message, optional, tag = "15")]
+    pub(super) sub_refresh: Option<SubRefreshed>,
 }
 
 /// Why a command has failed.
@@ -149,6 +199,10 @@ pub(super) struct Push {
     pub(super) channel: String,
     #[prost(message, optional, tag = "4")]
     pub(super) publication: Option<Publication>,
+    #[prost(message, optional, tag = "5")]
+    pub(super) join: Option<JoinOrLeave>,
+    #[prost(message, optional, tag = "6")]
+    pub(super) leave: Option<JoinOrLeave>,
     #[prost(message, optional, tag = "7")]
     pub(super) unsubscribe: Option<Unsubscribe>,
     #[prost(message, optional, tag = "11")]
@@ -160,8 +214,34 @@ pub(super) struct Push {
 pub(super) struct Publication {
     #[prost(bytes = "vec", tag = "4")]
     pub(super) data: Vec<u8>,
+    #[prost(message, optional, tag = "5")]
+    pub(super) info: Option<ClientInfo>,
     #[prost(uint64, tag = "6")]
     pub(super) offset: u64,
+    #[prost(btree_map = "string, string", tag = "7")]
+    pub(super) tags: BTreeMap<String, String>,
+    #[prost(bool, tag = "8")]
+    pub(super) delta: bool,
+}
+
+/// A connection, as other subscribers see it.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct ClientInfo {
+    #[prost(string, tag = "1")]
+    pub(super) user: String,
+    #[prost(string, tag = "2")]
+    pub(super) client: String,
+    #[prost(bytes = "vec", tag = "3")]
+    pub(super) conn_info: Vec<u8>,
+    #[prost(bytes = "vec", tag = "4")]
+    pub(super) chan_info: Vec<u8>,
+}
+
+/// `Join` and `Leave`.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct JoinOrLeave {
+    #[prost(message, optional, tag = "1")]
+    pub(super) info: Option<ClientInfo>,
 }
 
 /// A subscription ends.
@@ -189,6 +269,12 @@ pub(super) struct Connected {
     pub(super) client: String,
     #[prost(string, tag = "2")]
     pub(super) version: String,
+    #[prost(bool, tag = "3")]
+    pub(super) expires: bool,
+    #[prost(uint32, tag = "4")]
+    pub(super) ttl: u32,
+    #[prost(btree_map = "string, message", tag = "6")]
+    pub(super) subs: BTreeMap<String, Subscribed>,
     #[prost(uint32, tag = "7")]
     pub(super) ping: u32,
     #[prost(bool, tag = "8")]
@@ -203,6 +289,10 @@ pub(super) struct Connected {
 #[derive(Clone, PartialEq, Message)]
 #[expect(clippy::struct_excessive_bools, reason = "the protocol has them")]
 pub(super) struct Subscribed {
+    #[prost(bool, tag = "1")]
+    pub(super) expires: bool,
+    #[prost(uint32, tag = "2")]
+    pub(super) ttl: u32,
     #[prost(bool, tag = "3")]
     pub(super) recoverable: bool,
     #[prost(string, tag = "6")]
@@ -217,6 +307,33 @@ pub(super) struct Subscribed {
     pub(super) positioned: bool,
     #[prost(bool, tag = "12")]
     pub(super) was_recovering: bool,
+    #[prost(bool, tag = "13")]
+    pub(super) delta: bool,
+}
+
+/// `SubRefreshResult`.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct SubRefreshed {
+    #[prost(bool, tag = "1")]
+    pub(super) expires: bool,
+    #[prost(uint32, tag = "2")]
+    pub(super) ttl: u32,
+}
+
+/// `PresenceResult`.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Presence {
+    #[prost(btree_map = "string, message", tag = "1")]
+    pub(super) presence: BTreeMap<String, ClientInfo>,
+}
+
+/// `PresenceStatsResult`.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct PresenceStats {
+    #[prost(uint32, tag = "1")]
+    pub(super) num_clients: u32,
+    #[prost(uint32, tag = "2")]
+    pub(super) num_users: u32,
 }
 
 /// `HistoryResult`.
@@ -242,4 +359,8 @@ pub(super) struct Served {
 pub(super) struct Refreshed {
     #[prost(string, tag = "2")]
     pub(super) version: String,
+    #[prost(bool, tag = "3")]
+    pub(super) expires: bool,
+    #[prost(uint32, tag = "4")]
+    pub(super) ttl: u32,
 }

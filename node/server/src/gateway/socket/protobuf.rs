@@ -1,20 +1,23 @@
 //! The protocol as Protobuf: commands from bytes, replies to bytes. `data` of publications and requests are JSON.
 
+use actors::realtime::api;
 use entity::{Offset, Problem};
 use prost::{Message, decode_length_delimiter};
 use serde_json::Map;
 use serde_json::value::RawValue;
 
-use super::command::{Command, Position};
+use super::command::{self, ChannelCommand, Command, FOSSIL, Features};
 use super::disconnect;
 use super::messages::{
-    Command as Said, Connected, Disconnect, Empty, Error, History, Past, Publication, Push,
-    Refreshed, Reply as Told, Rpc, Served, StreamPosition, Subscribe, Subscribed, Token,
-    Unsubscribe,
+    Channel, ClientInfo, Command as Said, Connect, Connected, Disconnect, Empty, Error, History,
+    JoinOrLeave, Past, Presence, PresenceStats, Publication, Publish, Push, Refreshed,
+    Reply as Told, Rpc, Served, StreamPosition, SubRefresh, SubRefreshed, Subscribe, Subscribed,
+    Token, Unsubscribe,
 };
-use super::reply::{BAD_DATA, NOT_AVAILABLE, Reply, VERSION};
+use super::reply::{self, Reply, VERSION};
 use super::upgrade::PING_PERIOD;
-use crate::gateway::channels::{self, Line};
+use crate::gateway::channels::codes::BAD_DATA;
+use crate::gateway::channels::{self, Content, HistoryPage, Line, Position};
 use crate::gateway::json;
 use crate::gateway::problem::MALFORMED_PROTOBUF;
 
@@ -43,20 +46,23 @@ fn command(said: Said) -> Result<Command, Problem> {
     if id == 0 {
         return Err(MALFORMED_PROTOBUF.because("A command needs an id above 0."));
     }
-    let refused = said.publish.or(said.presence).or(said.presence_stats).or(said.sub_refresh);
-    Ok(if let Some(Token { token }) = said.connect {
-        Command::Connect { id, token }
+    Ok(if let Some(Connect { token, subs }) = said.connect {
+        let positions = subs.into_iter().filter_map(|(name, it)| Some((name, asked(it).since?)));
+        Command::Connect { id, token, positions: positions.collect() }
     } else if let Some(subscribe) = said.subscribe {
-        let Subscribe { channel, recover, epoch, offset, flag } = subscribe;
-        let since = recover.then(|| Position::new(epoch, offset, flag));
-        Command::Subscribe { id, channel, since }
-    } else if let Some(unsubscribe) = said.unsubscribe {
-        Command::Unsubscribe { id, channel: unsubscribe.channel }
+        Command::Subscribe { id, asked: asked(subscribe) }
+    } else if let Some(Channel { channel }) = said.unsubscribe {
+        Command::Unsubscribe { id, channel }
+    } else if let Some(Publish { channel, data }) = said.publish {
+        Command::Channel { id, channel, what: ChannelCommand::Publish(data) }
+    } else if let Some(Channel { channel }) = said.presence {
+        Command::Channel { id, channel, what: ChannelCommand::Presence }
+    } else if let Some(Channel { channel }) = said.presence_stats {
+        Command::Channel { id, channel, what: ChannelCommand::PresenceStats }
     } else if let Some(History { channel, limit, since, reverse }) = said.history {
-        // Below 0: as many as there may be.
-        let limit = u64::try_from(limit).unwrap_or(u64::MAX);
         let since = since.map(|StreamPosition { offset, epoch }| Position::new(epoch, offset, 0));
-        Command::History { id, channel, limit, since, is_reverse: reverse }
+        let wanted = channels::History { limit: limit.into(), since, is_reverse: reverse };
+        Command::Channel { id, channel, what: ChannelCommand::History(wanted) }
     } else if said.ping.is_some() {
         Command::Ping { id }
     } else if let Some(Rpc { data, method }) = said.rpc {
@@ -69,11 +75,19 @@ fn command(said: Said) -> Result<Command, Problem> {
         }
     } else if let Some(Token { token }) = said.refresh {
         Command::Refresh { id, token }
-    } else if refused.is_some() {
-        Command::Refused { id, why: NOT_AVAILABLE }
+    } else if let Some(SubRefresh { channel, token }) = said.sub_refresh {
+        Command::RefreshSubscription { id, channel, token }
     } else {
         return Err(MALFORMED_PROTOBUF.because("There is no such command."));
     })
+}
+
+fn asked(it: Subscribe) -> command::Subscribe {
+    let Subscribe { channel, token, epoch, positioned, recoverable, join_leave, .. } = it;
+    let (delta, filter) = (it.delta == FOSSIL, it.tf.is_some());
+    let features = Features { positioned, recoverable, join_leave, delta, filter };
+    let since = it.recover.then(|| Position::new(epoch, it.offset, it.flag));
+    command::Subscribe { channel, token, since, features }
 }
 
 /// Adds a reply to a frame.
@@ -82,48 +96,50 @@ pub(super) fn write(reply: Reply, frame: &mut Vec<u8>) {
     told.encode_length_delimited(frame).expect("there is memory");
 }
 
-/// The push with a publication.
+/// The push of a line.
 pub(super) fn push(line: &Line) -> Vec<u8> {
-    let publication = Publication { data: line.data().into(), offset: line.offset.0 };
-    let (channel, publication) = (line.channel.to_string(), Some(publication));
-    pushed(Push { channel, publication, ..Push::default() }).encode_length_delimited_to_vec()
+    let mut push = Push { channel: line.channel.to_string(), ..Push::default() };
+    let about = |it| Some(JoinOrLeave { info: Some(client_info(it)) });
+    match &line.content {
+        Content::Publication(it) => push.publication = Some(publication(it)),
+        Content::Presence(change) => match &**change {
+            api::JoinOrLeave::Join(it) => push.join = about(it),
+            api::JoinOrLeave::Leave(it) => push.leave = about(it),
+        },
+    }
+    pushed(push).encode_length_delimited_to_vec()
 }
 
 fn told(reply: Reply) -> Told {
     let none = Told::default();
     match reply {
         Reply::Ping => none,
-        Reply::Connected { id, client, node, session } => {
-            let (client, version) = (client.to_string(), VERSION.to_owned());
-            let ping = u32::try_from(PING_PERIOD.as_secs()).expect("some seconds");
-            let session = session.unwrap_or_default();
-            let connect = Connected { client, version, ping, pong: true, session, node };
-            Told { id, connect: Some(connect), ..none }
+        Reply::Connected { id, result } => Told { id, connect: Some(connected(*result)), ..none },
+        Reply::Refreshed { id, ttl_seconds } => {
+            let (version, (expires, ttl)) = (VERSION.to_owned(), expiry(ttl_seconds));
+            Told { id, refresh: Some(Refreshed { version, expires, ttl }), ..none }
         }
-        Reply::Refreshed { id } => {
-            Told { id, refresh: Some(Refreshed { version: VERSION.to_owned() }), ..none }
+        Reply::Subscribed { id, result } => {
+            Told { id, subscribe: Some(subscribed(*result)), ..none }
         }
-        Reply::Subscribed { id, place: None } => {
-            Told { id, subscribe: Some(Subscribed::default()), ..none }
+        Reply::SubscriptionRefreshed { id, ttl_seconds } => {
+            let (expires, ttl) = expiry(ttl_seconds);
+            Told { id, sub_refresh: Some(SubRefreshed { expires, ttl }), ..none }
         }
-        Reply::Subscribed { id, place: Some(place) } => {
-            let subscribed = Subscribed {
-                recoverable: true,
-                epoch: place.epoch,
-                publications: publications(place.publications),
-                recovered: place.is_recovered,
-                offset: place.begins.0,
-                positioned: true,
-                was_recovering: place.was_recovering,
-            };
-            Told { id, subscribe: Some(subscribed), ..none }
+        Reply::Published { id } => Told { id, publish: Some(Empty {}), ..none },
+        Reply::Presence { id, clients } => {
+            let presence =
+                clients.iter().map(|it| (it.client.to_string(), client_info(it))).collect();
+            Told { id, presence: Some(Presence { presence }), ..none }
+        }
+        Reply::PresenceStats { id, stats: api::PresenceStats { num_clients, num_users } } => {
+            Told { id, presence_stats: Some(PresenceStats { num_clients, num_users }), ..none }
         }
         Reply::Unsubscribed { id } => Told { id, unsubscribe: Some(Empty {}), ..none },
-        Reply::Past { id, epoch, last: Offset(offset), publications: past } => Told {
-            id,
-            history: Some(Past { publications: publications(past), epoch, offset }),
-            ..none
-        },
+        Reply::Past { id, page: HistoryPage { epoch, offset: Offset(offset), publications } } => {
+            let publications = publications.iter().map(publication).collect();
+            Told { id, history: Some(Past { publications, epoch, offset }), ..none }
+        }
         Reply::Pong { id } => Told { id, ping: Some(Empty {}), ..none },
         Reply::Served { id, data } => Told { id, rpc: Some(Served { data: bytes(data) }), ..none },
         Reply::Refused { id, error } => {
@@ -135,7 +151,7 @@ fn told(reply: Reply) -> Told {
             pushed(Push { channel, unsubscribe, ..Push::default() })
         }
         Reply::Ended(disconnect::Disconnect { code, reason }) => {
-            let disconnect = Some(Disconnect { code: code.into(), reason: reason.to_owned() });
+            let disconnect = Some(Disconnect { code: code.into(), reason: reason.into() });
             pushed(Push { disconnect, ..Push::default() })
         }
     }
@@ -145,9 +161,55 @@ fn pushed(push: Push) -> Told {
     Told { push: Some(push), ..Told::default() }
 }
 
-fn publications(all: Vec<channels::Publication>) -> Vec<Publication> {
-    let one = |it: channels::Publication| Publication { data: bytes(it.data), offset: it.offset.0 };
-    all.into_iter().map(one).collect()
+fn connected(it: reply::Connected) -> Connected {
+    let (expires, ttl) = expiry(it.ttl_seconds);
+    Connected {
+        client: it.client.to_string(),
+        version: VERSION.to_owned(),
+        expires,
+        ttl,
+        subs: it.subscriptions.into_iter().map(|(name, it)| (name, subscribed(it))).collect(),
+        ping: u32::try_from(PING_PERIOD.as_secs()).expect("some seconds"),
+        pong: true,
+        session: it.session.unwrap_or_default().into(),
+        node: it.node,
+    }
+}
+
+fn subscribed(it: reply::Subscribed) -> Subscribed {
+    let (expires, ttl) = expiry(it.ttl_seconds);
+    let (recoverable, delta) = (it.is_recoverable, it.has_deltas);
+    let plain = Subscribed { expires, ttl, recoverable, delta, ..Subscribed::default() };
+    let Some(place) = it.place else { return plain };
+    Subscribed {
+        epoch: place.epoch,
+        publications: place.publications.iter().map(publication).collect(),
+        recovered: place.is_recovered,
+        offset: place.begins.0,
+        positioned: true,
+        was_recovering: place.was_recovering,
+        ..plain
+    }
+}
+
+fn expiry(ttl_seconds: Option<u32>) -> (bool, u32) {
+    (ttl_seconds.is_some(), ttl_seconds.unwrap_or_default())
+}
+
+fn publication(it: &channels::Publication) -> Publication {
+    Publication {
+        data: it.data.text().into(),
+        info: it.publisher.as_deref().map(client_info),
+        offset: it.offset.0,
+        tags: it.tags.clone(),
+        delta: it.data.is_patch(),
+    }
+}
+
+fn client_info(it: &api::ClientInfo) -> ClientInfo {
+    let [conn_info, chan_info] =
+        [&it.conn_info, &it.chan_info].map(|it| it.clone().unwrap_or_default().into());
+    ClientInfo { user: it.user.clone(), client: it.client.to_string(), conn_info, chan_info }
 }
 
 fn bytes(data: Box<RawValue>) -> Vec<u8> {
@@ -181,25 +243,18 @@ mod tests {
 
     #[test]
     fn frames_of_clients_are_read() {
-        let refused = |id| Command::Refused { id, why: NOT_AVAILABLE };
-        let channel = "ch1".to_owned();
+        let about = |id, what| Command::Channel { id, channel: "ch1".to_owned(), what };
+        let all = channels::History { limit: -1, since: None, is_reverse: false };
+        let features = Features { recoverable: true, delta: true, ..Features::default() };
+        let asked = command::Subscribe { channel: "dl".to_owned(), features, ..Default::default() };
         let cases = [
             ("00", Command::Pong),
-            ("1208073a0e0a0363683112077b2270223a317d", refused(7)),
             (
-                "14080d52100a0363683138ffffffffffffffffff01",
-                Command::History {
-                    id: 13,
-                    channel,
-                    limit: u64::MAX,
-                    since: None,
-                    is_reverse: false,
-                },
+                "1208073a0e0a0363683112077b2270223a317d",
+                about(7, ChannelCommand::Publish(r#"{"p":1}"#.into())),
             ),
-            (
-                "1408032a100a02646c50016206666f7373696c7001",
-                Command::Subscribe { id: 3, channel: "dl".to_owned(), since: None },
-            ),
+            ("14080d52100a0363683138ffffffffffffffffff01", about(13, ChannelCommand::History(all))),
+            ("1408032a100a02646c50016206666f7373696c7001", Command::Subscribe { id: 3, asked }),
             ("0a081272060a04746f6b32", Command::Refresh { id: 18, token: "tok2".to_owned() }),
             ("0b62090a077b227a223a317d", Command::Send),
         ];
@@ -218,6 +273,7 @@ mod tests {
             epoch: "e".to_owned(),
             offset: 7,
             flag: 3,
+            ..Subscribe::default()
         };
         let history =
             History { channel: "c".to_owned(), limit: 5, since: Some(position()), reverse: true };
@@ -240,7 +296,7 @@ mod tests {
             (Said { rpc: rpc("null"), ..said() }, r#"{"id":2,"rpc":{"method":"M","data":null}}"#),
             (Said { rpc: rpc("7"), ..said() }, r#"{"id":2,"rpc":{"method":"M","data":7}}"#),
             (Said { ping: Some(Empty {}), ..said() }, r#"{"id":2,"ping":{}}"#),
-            (Said { presence: Some(Empty {}), ..said() }, r#"{"id":2,"presence":{}}"#),
+            (Said { presence: Some(Channel::default()), ..said() }, r#"{"id":2,"presence":{}}"#),
         ];
         for (message, line) in cases {
             let expected = Command::read(line.as_bytes()).expect("it is a command");

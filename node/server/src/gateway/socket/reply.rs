@@ -1,16 +1,21 @@
-//! Replies to clients, whatever they are encoded as, and error codes.
+//! Replies to clients, whatever they are encoded as, and their JSON.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use entity::{Id, Offset, Problem, ProblemClass};
-use serde_json::json;
+use actors::realtime::api::{ClientInfo, PresenceStats};
+use entity::{Id, Problem, ProblemClass};
+use serde::ser::SerializeMap;
+use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
+use serde_json::{Value, json};
 
 use super::disconnect::Disconnect;
 use super::subscription::Place;
 use super::upgrade::PING_PERIOD;
-use crate::gateway::channels::Publication;
+use crate::gateway::channels::codes::Code;
+use crate::gateway::channels::{HistoryPage, presence_json};
 use crate::gateway::problem::{TIMEOUT, is_repeated};
 
 /// Something that a client is told. The reply to a command has its id.
@@ -19,23 +24,23 @@ pub(super) enum Reply {
     /// Asks whether the client is still there.
     Ping,
     /// It is connected.
-    Connected {
-        id: u64,
-        /// Names the connection.
-        client: Id,
-        /// The node that it is connected to.
-        node: String,
-        /// Names the session in requests with commands, if those come by themselves.
-        session: Option<String>,
-    },
-    /// It has another token now.
-    Refreshed { id: u64 },
-    /// It follows a channel from now on; of one that has items, from there.
-    Subscribed { id: u64, place: Option<Place> },
+    Connected { id: u64, result: Box<Connected> },
+    /// It has another token now, which it has to refresh after so long, if ever.
+    Refreshed { id: u64, ttl_seconds: Option<u32> },
+    /// It follows a channel from now on.
+    Subscribed { id: u64, result: Box<Subscribed> },
+    /// A subscription has another token now.
+    SubscriptionRefreshed { id: u64, ttl_seconds: Option<u32> },
+    /// Its publication is committed.
+    Published { id: u64 },
+    /// The subscribers of a channel.
+    Presence { id: u64, clients: Vec<ClientInfo> },
+    /// How many they are.
+    PresenceStats { id: u64, stats: PresenceStats },
     /// It follows a channel no more.
     Unsubscribed { id: u64 },
     /// What was published before.
-    Past { id: u64, epoch: String, last: Offset, publications: Vec<Publication> },
+    Past { id: u64, page: HistoryPage },
     /// The server is there.
     Pong { id: u64 },
     /// The reply of a route.
@@ -48,6 +53,32 @@ pub(super) enum Reply {
     Ended(Disconnect),
 }
 
+/// What a client learns that is connected.
+#[derive(Debug)]
+pub(super) struct Connected {
+    /// Names the connection.
+    pub(super) client: Id,
+    /// The node that it is connected to.
+    pub(super) node: String,
+    /// Names the session in requests with commands, if those come by themselves.
+    pub(super) session: Option<Box<str>>,
+    /// After how long it has to refresh its token, if ever.
+    pub(super) ttl_seconds: Option<u32>,
+    /// To the channels that its token names.
+    pub(super) subscriptions: BTreeMap<String, Subscribed>,
+}
+
+/// What a client learns that is subscribed.
+#[derive(Debug, Default)]
+pub(super) struct Subscribed {
+    /// Where it is, if the subscription has positions.
+    pub(super) place: Option<Place>,
+    pub(super) is_recoverable: bool,
+    pub(super) has_deltas: bool,
+    /// After how long it has to refresh the token of the subscription, if ever.
+    pub(super) ttl_seconds: Option<u32>,
+}
+
 /// Why a command has failed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) struct Error {
@@ -56,38 +87,6 @@ pub(super) struct Error {
     /// Clients repeat by themselves what met a temporary error: it must have changed nothing.
     pub(super) is_temporary: bool,
 }
-
-/// Why a command was refused, as the protocol numbers it.
-pub(super) type Code = (u16, &'static str);
-
-/// There is no channel of this name.
-pub(super) const UNKNOWN_CHANNEL: Code = (102, "unknown channel");
-/// The channel is not for this client.
-pub(super) const PERMISSION_DENIED: Code = (103, "permission denied");
-/// There is no route of this name.
-pub(super) const METHOD_NOT_FOUND: Code = (104, "method not found");
-/// The client follows the channel already.
-pub(super) const ALREADY_SUBSCRIBED: Code = (105, "already subscribed");
-/// The connection follows as many channels as it may.
-pub(super) const LIMIT_EXCEEDED: Code = (106, "limit exceeded");
-/// What an rpc says does not fit any route.
-pub(super) const BAD_DATA: Code =
-    (107, "bad request: the data have to be an object with the fields of the route");
-/// This is not served, or not for this channel.
-pub(super) const NOT_AVAILABLE: Code = (108, "not available");
-/// The channel cannot be read now.
-pub(super) const INTERNAL_ERROR: Code = (100, "internal server error");
-/// The session of the token is over: the client gets another one, and connects again.
-pub(super) const TOKEN_EXPIRED: Code = (109, "token expired");
-/// So many requests of the connection are served that there is no room for one more now.
-pub(super) const TOO_MANY_REQUESTS: Code = (111, "too many requests");
-/// Items behind this position are not known.
-pub(super) const UNRECOVERABLE: Code = (112, "unrecoverable position");
-
-/// Why a subscription ends that the client may no longer have.
-pub(super) const UNSUBSCRIBED: Code = (2000, "server unsubscribe");
-/// Why a subscription ends of which items may have been missed.
-pub(super) const INSUFFICIENT_STATE: Code = (2500, "insufficient state");
 
 /// The release of the server, as clients learn it.
 pub(super) const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -131,40 +130,23 @@ impl Reply {
                 let disconnect = json!({ "code": code, "reason": reason });
                 return text.push_str(&json!({ "push": { "disconnect": disconnect } }).to_string());
             }
-            Self::Connected { id, client, node, session } => {
-                let ping = PING_PERIOD.as_secs();
-                let mut connect = json!({
-                    "client": client, "node": node, "version": VERSION, "ping": ping, "pong": true,
-                });
-                if let Some(session) = session {
-                    connect["session"] = json!(session);
-                }
-                (id, "connect", connect)
+            Self::Connected { id, result } => return write(text, *id, "connect", result),
+            Self::Subscribed { id, result } => return write(text, *id, "subscribe", result),
+            Self::Past { id, page } => return write(text, *id, "history", page),
+            Self::Presence { id, clients } => {
+                return write(text, *id, "presence", &presence_json(clients));
             }
-            Self::Refreshed { id } => {
-                (id, "refresh", json!({ "version": VERSION, "expires": false }))
+            Self::PresenceStats { id, stats } => (id, "presence_stats", json!(stats)),
+            Self::Refreshed { id, ttl_seconds } => {
+                let mut refresh = expiry(*ttl_seconds);
+                refresh["version"] = json!(VERSION);
+                (id, "refresh", refresh)
             }
-            Self::Subscribed { id, place: None } => {
-                (id, "subscribe", json!({ "recoverable": false, "positioned": false }))
+            Self::SubscriptionRefreshed { id, ttl_seconds } => {
+                (id, "sub_refresh", expiry(*ttl_seconds))
             }
-            Self::Subscribed { id, place: Some(place) } => {
-                let subscribe = json!({
-                    "recoverable": true,
-                    "positioned": true,
-                    "epoch": place.epoch,
-                    "offset": place.begins.0,
-                    "was_recovering": place.was_recovering,
-                    "recovered": place.is_recovered,
-                    "publications": place.publications,
-                });
-                (id, "subscribe", subscribe)
-            }
+            Self::Published { id } => (id, "publish", json!({})),
             Self::Unsubscribed { id } => (id, "unsubscribe", json!({})),
-            Self::Past { id, epoch, last, publications } => {
-                let past =
-                    json!({ "epoch": epoch, "offset": last.0, "publications": publications });
-                (id, "history", past)
-            }
             Self::Pong { id } => (id, "ping", json!({})),
             Self::Refused { id, error: Error { code, message, is_temporary } } => {
                 let error = json!({ "code": code, "message": message, "temporary": is_temporary });
@@ -173,6 +155,67 @@ impl Reply {
         };
         text.push_str(&json!({ "id": id, name: result }).to_string());
     }
+}
+
+/// Writes a result without making a [`Value`] of it, which would change the data of publications.
+fn write(text: &mut String, id: u64, name: &str, result: &impl Serialize) {
+    let result = serde_json::to_string(result).expect("it is plain data");
+    write!(text, r#"{{"id":{id},"{name}":{result}}}"#).expect("there is memory");
+}
+
+fn expiry(ttl_seconds: Option<u32>) -> Value {
+    match ttl_seconds {
+        Some(ttl) => json!({ "expires": true, "ttl": ttl }),
+        None => json!({ "expires": false }),
+    }
+}
+
+impl Serialize for Connected {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_map(None)?;
+        fields.serialize_entry("client", &self.client)?;
+        fields.serialize_entry("node", &self.node)?;
+        fields.serialize_entry("version", VERSION)?;
+        fields.serialize_entry("ping", &PING_PERIOD.as_secs())?;
+        fields.serialize_entry("pong", &true)?;
+        if let Some(session) = &self.session {
+            fields.serialize_entry("session", session)?;
+        }
+        if !self.subscriptions.is_empty() {
+            fields.serialize_entry("subs", &self.subscriptions)?;
+        }
+        end_with_expiry(fields, self.ttl_seconds)
+    }
+}
+
+impl Serialize for Subscribed {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_map(None)?;
+        fields.serialize_entry("recoverable", &self.is_recoverable)?;
+        fields.serialize_entry("positioned", &self.place.is_some())?;
+        if let Some(place) = &self.place {
+            fields.serialize_entry("epoch", &place.epoch)?;
+            fields.serialize_entry("offset", &place.begins)?;
+            fields.serialize_entry("was_recovering", &place.was_recovering)?;
+            fields.serialize_entry("recovered", &place.is_recovered)?;
+            fields.serialize_entry("publications", &place.publications)?;
+        }
+        if self.has_deltas {
+            fields.serialize_entry("delta", &true)?;
+        }
+        end_with_expiry(fields, self.ttl_seconds)
+    }
+}
+
+fn end_with_expiry<M: SerializeMap>(
+    mut fields: M,
+    ttl_seconds: Option<u32>,
+) -> Result<M::Ok, M::Error> {
+    if let Some(ttl) = ttl_seconds {
+        fields.serialize_entry("expires", &true)?;
+        fields.serialize_entry("ttl", &ttl)?;
+    }
+    fields.end()
 }
 
 #[cfg(test)]

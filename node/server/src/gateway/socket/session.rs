@@ -5,25 +5,26 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::request::Trace;
-use entity::Offset;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
 use runtime::traffic::OpenSocket;
 use tokio::task::yield_now;
-use tokio::time::sleep_until;
+use tokio::time::{Instant, sleep_until};
 
 use super::client::{Client, is_of_use};
-use super::disconnect::{Disconnect, SHUTDOWN};
+use super::disconnect::{Disconnect, SHUTDOWN, SILENT};
 use super::encoding::Frame;
 use super::heartbeat::Heartbeat;
+use super::identity::Identity;
 use super::reply::Reply;
 use super::subscription::{Due, Subscription};
 use super::upgrade::{FRAME_BYTES, RPC_BYTES, RPCS_MAX};
 use super::watchlist::Watching;
 use super::wire::{Sent, Wire};
 use crate::gateway::Gateway;
-use crate::gateway::channels::{End, Membership, Outbox, Push};
+use crate::gateway::channels::codes::INSUFFICIENT_STATE;
+use crate::gateway::channels::{End, Outbox, Push};
 use crate::gateway::hall::Connection;
 use crate::gateway::limiter::Visitor;
 use crate::gateway::peer::Peer;
@@ -39,9 +40,11 @@ pub(super) struct Session {
     pub(super) visitor: Visitor,
     pub(super) cookie: Option<String>,
     /// Names it where its client says something, if that is elsewhere.
-    pub(super) name: Option<String>,
+    pub(super) name: Option<Box<str>>,
     /// Who has said who it is.
     pub(super) client: Option<Client>,
+    /// The same for channels in namespaces and the server API, where those are configured.
+    pub(super) identity: Option<Box<Identity>>,
     /// Requests that are served.
     pub(super) running: FuturesUnordered<BoxFuture<'static, Answered>>,
     /// Bytes of them.
@@ -72,7 +75,7 @@ pub(super) struct Answered {
 pub(super) struct Joined {
     pub(super) channel: String,
     pub(super) number: u64,
-    pub(super) begun: Option<(Offset, Membership)>,
+    pub(super) begun: Option<Subscription>,
 }
 
 /// What happens next.
@@ -105,6 +108,7 @@ impl Session {
             cookie,
             name: None,
             client: None,
+            identity: None,
             running: FuturesUnordered::new(),
             running_bytes: 0,
             outbox,
@@ -120,10 +124,14 @@ impl Session {
     /// Serves until one side has had enough. Requests that are not answered then may or may not have
     /// happened, as when any connection breaks.
     pub(super) async fn serve(mut self, mut wire: Wire) {
-        self.name = wire.name().map(str::to_owned);
+        self.name = wire.name().map(Box::from);
         let Err(disconnect) = self.talk(&mut wire).await else { return wire.leave().await };
-        let (Disconnect { code, reason }, client) = (disconnect, self.peer.address);
-        tracing::debug!(trace = %self.trace, %client, code, reason, "closing client connection");
+        let (Disconnect { code, reason }, client) = (&disconnect, self.peer.address);
+        tracing::debug!(trace = %self.trace, %client, code, %reason, "closing client connection");
+        // Others learn that it has left, however long the farewell takes.
+        if self.identity.is_some() {
+            self.subscriptions.clear();
+        }
         wire.end(disconnect).await;
     }
 
@@ -139,17 +147,19 @@ impl Session {
                 // The answer to a ping may be there.
                 self.heartbeat.heard();
             }
+            let due_at = self.due_at();
             let event = tokio::select! {
                 Some(answered) = self.running.next() => Event::Replied(answered),
                 said = wire.hear(), if is_listening => Event::Heard(said),
                 pushed = self.outbox.take() => Event::Pushed(pushed),
-                () = sleep_until(self.heartbeat.due_at()) => Event::Due,
+                () = sleep_until(due_at) => Event::Due,
                 () = self.connection.ended(), if !self.is_ending => Event::Ending,
             };
             let mut replies = wire.encoding().frame();
             match event {
                 Event::Heard(Ok(Some(frame))) => {
-                    self.heard(wire.encoding().commands(&frame), &mut replies).await?;
+                    // Boxed: an idle connection needs no room for it.
+                    Box::pin(self.heard(wire.encoding().commands(&frame), &mut replies)).await?;
                 }
                 Event::Heard(Ok(None)) => return Ok(()),
                 Event::Heard(Err(broken)) => return Err(broken),
@@ -158,8 +168,11 @@ impl Session {
                     yield_now().await;
                     self.gather(answered, &mut replies)?;
                 }
-                Event::Pushed(Ok(pushes)) => self.pushed(pushes, &mut replies),
-                Event::Pushed(Err(end)) => return Err(Disconnect::when(end)),
+                Event::Pushed(Ok(pushes)) => self.pushed(pushes, &mut replies)?,
+                Event::Pushed(Err(end)) => return Err(self.ended(end)),
+                Event::Due if due_at < self.heartbeat.due_at() => {
+                    self.expire(&mut replies)?;
+                }
                 Event::Due => {
                     self.heartbeat.due()?;
                     is_of_use(&self.gateway)?;
@@ -173,6 +186,20 @@ impl Session {
         }
     }
 
+    /// When it is time for a ping, or a token runs out.
+    fn due_at(&self) -> Instant {
+        let (ping_at, expiry) =
+            (self.heartbeat.due_at(), self.identity.as_ref().and_then(|it| it.due_at));
+        expiry.map_or(ping_at, |it| it.min(ping_at))
+    }
+
+    fn ended(&self, end: End) -> Disconnect {
+        match self.identity.as_ref().and_then(|it| it.registration.closed()) {
+            Some(close) => Disconnect { code: close.code, reason: close.reason.clone().into() },
+            None => Disconnect::when(end),
+        }
+    }
+
     /// The reply, and those that are there already.
     fn gather(&mut self, first: Answered, replies: &mut Frame) -> Result<(), Disconnect> {
         let mut next = Some(first);
@@ -180,7 +207,7 @@ impl Session {
             self.running_bytes -= bytes;
             replies.add(reply?);
             if let Some(joined) = joined {
-                self.joined(joined, replies);
+                self.joined(joined, replies)?;
             }
             let is_full = replies.len() >= FRAME_BYTES;
             next = if is_full { None } else { self.running.next().now_or_never().flatten() };
@@ -189,19 +216,18 @@ impl Session {
     }
 
     /// A channel is followed, or is not; what was held back comes behind the reply.
-    fn joined(&mut self, joined: Joined, replies: &mut Frame) {
+    fn joined(&mut self, joined: Joined, replies: &mut Frame) -> Result<(), Disconnect> {
         let Joined { channel, number, begun } = joined;
         // The client may have left it meanwhile, and come back.
         let is_it = |it: &Subscription| matches!(it, Subscription::Joining { number: n, .. } if *n == number);
         if !self.subscriptions.get(&channel).is_some_and(is_it) {
-            return;
+            return Ok(());
         }
-        let Some(Subscription::Joining { held, .. }) = self.leave(&channel) else { return };
-        if let Some((position, membership)) = begun {
-            let live = Subscription::Live { position, membership };
-            self.subscriptions.insert(channel, live);
-            self.pushed(held.pushes, replies);
-        }
+        let Some(Subscription::Joining { held, .. }) = self.leave(&channel) else { return Ok(()) };
+        let Some(live) = begun else { return Ok(()) };
+        self.subscriptions.insert(channel, live);
+        self.plan_expiry();
+        self.pushed(held.pushes, replies)
     }
 
     /// Follows a channel no more.
@@ -212,7 +238,7 @@ impl Session {
     }
 
     /// Adds what is to be sent of what was pushed.
-    fn pushed(&mut self, pushes: Vec<Push>, replies: &mut Frame) {
+    fn pushed(&mut self, pushes: Vec<Push>, replies: &mut Frame) -> Result<(), Disconnect> {
         let mut items = 0;
         for push in pushes {
             let channel = Arc::clone(push.channel());
@@ -224,6 +250,11 @@ impl Session {
                     items += u64::from(is_item);
                     replies.publish(&line);
                 }
+                Due::End(INSUFFICIENT_STATE)
+                    if subscription.extras().is_some_and(|it| it.is_server_side) =>
+                {
+                    return Err(SILENT);
+                }
                 Due::End(why) => {
                     self.subscriptions.remove(&*channel);
                     replies.add(Reply::Removed { channel: channel.to_string(), why });
@@ -231,5 +262,6 @@ impl Session {
             }
         }
         self.gateway.client.node().counters().delivered(items);
+        Ok(())
     }
 }

@@ -3,15 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use entity::{Caller, Offset};
+use entity::Offset;
 
-use super::command::Position;
-use super::reply::{
-    Code, INSUFFICIENT_STATE, INTERNAL_ERROR, NOT_AVAILABLE, PERMISSION_DENIED, Reply,
-    UNKNOWN_CHANNEL, UNRECOVERABLE, UNSUBSCRIBED,
-};
+use super::grant::Extras;
+use crate::gateway::channels::codes::{Code, INSUFFICIENT_STATE, UNRECOVERABLE, UNSUBSCRIBED};
 use crate::gateway::channels::{
-    Followed, Hub, Line, Membership, Outbox, Past, Publication, Push, Refused,
+    Followed, Found, Hub, Line, Membership, Outbox, Past, Position, Publication, Push, Refused,
 };
 use crate::gateway::knobs::Knobs;
 
@@ -25,7 +22,7 @@ pub(super) enum Subscription {
         held: Held,
     },
     /// The client has all items up to here, if it is a channel that has items.
-    Live { position: Offset, membership: Membership },
+    Live { position: Offset, membership: Membership, extras: Option<Box<Extras>> },
 }
 
 /// What is held back.
@@ -88,6 +85,14 @@ impl Held {
 }
 
 impl Subscription {
+    /// What it has if it is live, and in a namespace.
+    pub(super) fn extras(&self) -> Option<&Extras> {
+        match self {
+            Self::Joining { .. } => None,
+            Self::Live { extras, .. } => extras.as_deref(),
+        }
+    }
+
     /// Bytes that it holds back.
     pub(super) fn held_bytes(&self) -> usize {
         match self {
@@ -103,16 +108,25 @@ impl Subscription {
                 held.push(push, room);
                 Due::Nothing
             }
-            Self::Live { position, membership } => match push {
+            Self::Live { position, membership, extras } => match push {
+                Push::Unsubscribed { .. } => Due::End(UNSUBSCRIBED),
+                Push::Presence(line)
+                    if extras.as_ref().is_some_and(|it| it.joins_and_leaves.is_some()) =>
+                {
+                    Due::Line(line)
+                }
                 Push::Denied { .. } if membership.is_removed() => Due::End(UNSUBSCRIBED),
                 // It was meant for an earlier subscription to the channel.
-                Push::Denied { .. } => Due::Nothing,
+                Push::Denied { .. } | Push::Presence(_) => Due::Nothing,
                 Push::Lost { .. } => Due::End(INSUFFICIENT_STATE),
                 Push::Item(line) if line.offset <= *position => Due::Nothing,
                 Push::Item(line) if line.offset.0 > position.0 + 1 => Due::End(INSUFFICIENT_STATE),
                 Push::Item(line) => {
                     *position = line.offset;
-                    Due::Line(line)
+                    Due::Line(match extras {
+                        Some(extras) => extras.encode(line),
+                        None => line,
+                    })
                 }
                 Push::State(line) => Due::Line(line),
             },
@@ -128,13 +142,12 @@ impl Subscription {
 pub(super) async fn begin(
     hub: &Hub,
     channel: &str,
-    caller: &Caller,
+    found: &Found,
     outbox: &Arc<Outbox>,
     since: Option<Position>,
 ) -> Result<Begun, Code> {
     // First of all: what comes while the past is read is not missed.
-    let Followed { membership, position } =
-        hub.follow(channel, caller, outbox).await.map_err(code)?;
+    let Followed { membership, position } = hub.follow(channel, found, outbox).await?;
     let Some(position) = position else { return Ok(Begun { membership, place: None }) };
     if probe::buggify!(PastLate) {
         tokio::time::sleep(Duration::from_millis(100)).await;
@@ -149,8 +162,11 @@ pub(super) async fn begin(
         let is_skipped = probe::mutant!(RecoverySkipped);
         let seen = if is_skipped { position } else { since.offset };
         let from = Offset(seen.0.saturating_add(1));
-        let past = hub.past(channel, caller, from, recovered_max + 1).await.map_err(code)?;
-        place.recover(seen, past, recovered_max);
+        match hub.past(found, from, recovered_max + 1).await {
+            // A gap, as too many items are.
+            Err(Refused::TooLarge) => {}
+            past => place.recover(seen, past?, recovered_max),
+        }
         if probe::mutant!(RecoveryDoubled) {
             place.position = position;
         }
@@ -164,9 +180,11 @@ pub(super) async fn begin(
 }
 
 impl Begun {
-    /// Items behind this position are still to come.
-    pub(super) fn position(&self) -> Offset {
-        self.place.as_ref().map_or(Offset(0), |it| it.position)
+    /// Where the client is told to be, and its subscription.
+    pub(super) fn live(self, extras: Option<Box<Extras>>) -> (Option<Place>, Subscription) {
+        let Self { membership, place } = self;
+        let position = place.as_ref().map_or(Offset(0), |it| it.position);
+        (place, Subscription::Live { position, membership, extras })
     }
 }
 
@@ -185,69 +203,13 @@ impl Place {
     }
 }
 
-/// Reads what was published before.
-///
-/// # Errors
-///
-/// Why not.
-pub(super) async fn read_history(
-    hub: &Hub,
-    caller: &Caller,
-    wanted: &History,
-) -> Result<Reply, Code> {
-    let History { id, channel, limit, since, is_reverse } = wanted;
-    let epoch = hub.epoch();
-    if since.as_ref().is_some_and(|it| !it.is_of(&epoch)) {
-        return Err(UNRECOVERABLE);
-    }
-    let limit = usize::try_from(*limit).unwrap_or(usize::MAX).min(hub.knobs().recovered_max);
-    let top = hub.past(channel, caller, Offset::MAX, 1).await.map_err(code)?.last;
-    let from = match (since, is_reverse) {
-        (Some(since), false) => Offset(since.offset.0.saturating_add(1)),
-        (None, false) => Offset(1),
-        (since, true) => {
-            let end = since.as_ref().map_or(top.0 + 1, |it| it.offset.0);
-            Offset(end.saturating_sub(limit as u64).max(1))
-        }
-    };
-    let mut publications = Vec::new();
-    if limit > 0 && from <= top {
-        publications = hub.past(channel, caller, from, limit).await.map_err(code)?.publications;
-    }
-    if *is_reverse {
-        let end = since.as_ref().map_or(Offset::MAX, |it| it.offset);
-        publications.retain(|it| it.offset < end);
-        publications.reverse();
-    }
-    Ok(Reply::Past { id: *id, epoch, last: top, publications })
-}
-
-/// Which part of the past of a channel.
-#[derive(Debug)]
-pub(super) struct History {
-    pub(super) id: u64,
-    pub(super) channel: String,
-    pub(super) limit: u64,
-    pub(super) since: Option<Position>,
-    pub(super) is_reverse: bool,
-}
-
-fn code(refused: Refused) -> Code {
-    match refused {
-        Refused::Unknown => UNKNOWN_CHANNEL,
-        Refused::Forbidden => PERMISSION_DENIED,
-        Refused::NoPast => NOT_AVAILABLE,
-        Refused::NotNow => INTERNAL_ERROR,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn item(offset: u64) -> Push {
         let data = serde_json::value::to_raw_value("0123456789").expect("it is JSON");
-        let publication = Publication { offset: Offset(offset), data };
+        let publication = Publication::new(Offset(offset), data);
         Push::Item(publication.line(&"feed:1".into()).into())
     }
 
@@ -256,7 +218,11 @@ mod tests {
         let Subscription::Joining { held, .. } = subscription else { return Vec::new() };
         let offset = |push: &Push| match push {
             Push::Item(line) => Some(line.offset.0),
-            Push::State(_) | Push::Lost { .. } | Push::Denied { .. } => None,
+            Push::State(_)
+            | Push::Lost { .. }
+            | Push::Denied { .. }
+            | Push::Presence(_)
+            | Push::Unsubscribed { .. } => None,
         };
         held.pushes.iter().map(offset).collect()
     }

@@ -81,7 +81,7 @@ impl Wire {
             Self::Stream(stream) => return stream.end(why).await,
         };
         let Disconnect { code, reason } = why;
-        let close = Message::Close(Some(CloseFrame { code, reason: reason.into() }));
+        let close = Message::Close(Some(CloseFrame { code, reason: (&*reason).into() }));
         timeout(WRITE_MAX, socket.send(close)).await.map(drop).ok();
     }
 

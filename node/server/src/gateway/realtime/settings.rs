@@ -1,0 +1,160 @@
+//! Settings of channels in namespaces: the tables `[realtime]` and `[[namespaces]]`.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::sync::Arc;
+use std::time::Duration;
+
+use config::Config;
+use entity::digest::{DIGEST_BYTES, sha256};
+use serde::Deserialize;
+
+use super::namespace::Namespace;
+use super::token::Verifier;
+use crate::settings::SettingError;
+
+/// Shortest API key, and shortest secret of tokens, in bytes.
+const SECRET_BYTES_MIN: usize = 16;
+
+/// Shortest lease of presence entries, in seconds. It is renewed three times as often.
+const PRESENCE_TTL_SECONDS_MIN: u32 = 3;
+
+/// Settings of channels in namespaces. By default there are no such channels, no tokens and no server API.
+#[derive(Debug, Default)]
+pub struct RealtimeSettings {
+    pub(super) namespaces: BTreeMap<String, Arc<Namespace>>,
+    pub(super) api_key_digest: Option<[u8; DIGEST_BYTES]>,
+    pub(super) verifier: Option<Verifier>,
+    pub(super) presence_ttl: Seconds,
+    pub(super) expired_close_delay: Seconds,
+}
+
+/// A duration as settings write it: `"300s"`, `"5m"`, `"24h"`.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(try_from = "String")]
+pub(super) struct Seconds(pub(super) u32);
+
+/// The table `[realtime]`.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Written {
+    api_key_file: String,
+    token_hmac_secret_file: String,
+    token_audience: String,
+    token_issuer: String,
+    expired_close_delay: Option<Seconds>,
+    presence_ttl: Option<Seconds>,
+}
+
+impl RealtimeSettings {
+    /// Reads the tables of a configuration, and the files that they name.
+    ///
+    /// # Errors
+    ///
+    /// [`SettingError::Realtime`], [`SettingError::Namespace`]
+    pub fn read(config: &Config) -> Result<Self, SettingError> {
+        let mut settings =
+            Self::of(&config.realtime).map_err(|why| SettingError::Realtime { why })?;
+        for table in &config.namespaces {
+            let wrong = |why| SettingError::Namespace { table: table.clone(), why };
+            let namespace = Namespace::read(table).map_err(wrong)?;
+            if settings.namespaces.insert(namespace.name.clone(), Arc::new(namespace)).is_some() {
+                return Err(wrong("There is another namespace of this name.".to_owned()));
+            }
+        }
+        Ok(settings)
+    }
+
+    fn of(table: &BTreeMap<String, String>) -> Result<Self, String> {
+        let table: toml::Table =
+            table.iter().map(|(name, it)| (name.clone(), it.as_str().into())).collect();
+        let written = table.try_into::<Written>().map_err(|error| error.message().to_owned())?;
+        let presence_ttl = written.presence_ttl.unwrap_or(Seconds(60));
+        if presence_ttl.0 < PRESENCE_TTL_SECONDS_MIN {
+            return Err(format!("presence_ttl is at least \"{PRESENCE_TTL_SECONDS_MIN}s\""));
+        }
+        let verifier = secret(&written.token_hmac_secret_file)?
+            .map(|it| Verifier::new(it.as_bytes(), written.token_audience, written.token_issuer));
+        Ok(Self {
+            namespaces: BTreeMap::new(),
+            api_key_digest: secret(&written.api_key_file)?.map(|it| sha256(it.as_bytes())),
+            verifier,
+            presence_ttl,
+            expired_close_delay: written.expired_close_delay.unwrap_or(Seconds(25)),
+        })
+    }
+}
+
+/// The secret in a file, if one is named.
+fn secret(file: &str) -> Result<Option<String>, String> {
+    if file.is_empty() {
+        return Ok(None);
+    }
+    let text = fs::read_to_string(file).map_err(|error| format!("cannot read {file}: {error}"))?;
+    if text.trim().len() < SECRET_BYTES_MIN {
+        return Err(format!("the secret in {file} has fewer than {SECRET_BYTES_MIN} bytes"));
+    }
+    Ok(Some(text.trim().to_owned()))
+}
+
+impl TryFrom<String> for Seconds {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        let read =
+            |(unit, factor)| text.strip_suffix(unit)?.parse::<u32>().ok()?.checked_mul(factor);
+        let seconds = [('s', 1), ('m', 60), ('h', 3_600)].into_iter().find_map(read);
+        seconds
+            .map(Self)
+            .ok_or_else(|| format!("{text:?} is no duration such as \"300s\", \"5m\" or \"24h\""))
+    }
+}
+
+impl From<Seconds> for Duration {
+    fn from(seconds: Seconds) -> Self {
+        Self::from_secs(seconds.0.into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wrong_settings_are_refused() {
+        let cases = [
+            ("api_key", "x", "unknown field `api_key`"),
+            ("api_key_file", "/dev/null", "fewer than 16 bytes"),
+            ("token_hmac_secret_file", "/no/such/file", "cannot read"),
+            ("presence_ttl", "60", "is no duration"),
+            ("presence_ttl", "4000000000h", "is no duration"),
+            ("presence_ttl", "0s", "at least"),
+        ];
+        for (name, value, expected) in cases {
+            let realtime = [(name.to_owned(), value.to_owned())].into();
+            let error =
+                RealtimeSettings::read(&Config { realtime, ..Config::default() }).unwrap_err();
+            assert!(error.to_string().contains(expected), "{error}");
+        }
+    }
+
+    #[test]
+    fn wrong_namespaces_are_refused() {
+        let cases = [
+            ("name = 'news'", "another namespace"),
+            ("presence = true", "`name` is missing"),
+            ("name = 'a:b'", "`name` has"),
+            ("name = 'a'\nhistory_size = 1", "go together"),
+            ("name = 'a'\nhistory_size = 10001\nhistory_ttl = '1h'", "at most 10000"),
+            ("name = 'a'\nforce_recovery = true", "need a history"),
+            ("name = 'a'\nallowed_delta_types = ['zip']", "unknown variant"),
+            ("name = 'a'\npublish_proxy_enabled = true", "unknown field"),
+        ];
+        for (table, expected) in cases {
+            let namespaces = vec!["name = 'news'".to_owned(), table.to_owned()];
+            let error =
+                RealtimeSettings::read(&Config { namespaces, ..Config::default() }).unwrap_err();
+            assert!(error.to_string().contains(expected), "{error}");
+        }
+    }
+}

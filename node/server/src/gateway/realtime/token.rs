@@ -1,0 +1,212 @@
+//! Connection and subscription tokens: JSON Web Tokens (RFC 7519) that the operator's back end signs with HMAC.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use actors::realtime::api::{INFO_BYTES_MAX, USER_BYTES_MAX};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use entity::Time;
+use ring::hmac;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+use super::broker::json_line;
+
+/// Longest time that a token counts without being refreshed. Timers of browsers overflow after 24 days.
+const TTL_MAX: Duration = Duration::from_hours(24 * 24);
+
+/// Verifies tokens.
+#[derive(Debug)]
+pub(crate) struct Verifier {
+    /// By the names of their algorithms.
+    keys: [(&'static str, hmac::Key); 3],
+    /// Empty: any.
+    audience: String,
+    /// Empty: any.
+    issuer: String,
+}
+
+/// What a valid token says.
+#[derive(Debug)]
+pub(crate) struct Claims {
+    /// Empty for an anonymous one.
+    pub(crate) user: String,
+    /// JSON that other subscribers see.
+    pub(crate) info: Option<String>,
+    /// For how many seconds it counts, unless it does for ever.
+    pub(crate) ttl_seconds: Option<u32>,
+    /// Channels that the server subscribes the connection to, each with the `info` of the subscription.
+    pub(crate) subscriptions: BTreeMap<String, Option<String>>,
+}
+
+/// Why a token is refused.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum TokenError {
+    Invalid,
+    Expired,
+}
+
+#[derive(Deserialize)]
+struct Header {
+    alg: String,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Payload {
+    sub: String,
+    aud: Value,
+    iss: String,
+    nbf: Option<f64>,
+    exp: Option<f64>,
+    /// When what it allows ends, if not with `exp`. 0: never.
+    expire_at: Option<f64>,
+    info: Option<Box<RawValue>>,
+    channel: Option<String>,
+    channels: Option<Vec<String>>,
+    subs: Option<BTreeMap<String, Options>>,
+}
+
+#[derive(Deserialize)]
+struct Options {
+    info: Option<Box<RawValue>>,
+}
+
+impl Verifier {
+    pub(super) fn new(secret: &[u8], audience: String, issuer: String) -> Self {
+        let all = [
+            ("HS256", hmac::HMAC_SHA256),
+            ("HS384", hmac::HMAC_SHA384),
+            ("HS512", hmac::HMAC_SHA512),
+        ];
+        Self { keys: all.map(|(name, it)| (name, hmac::Key::new(it, secret))), audience, issuer }
+    }
+
+    /// Verifies the subscription token of a channel; without a channel, a connection token.
+    pub(super) fn verify(
+        &self,
+        token: &str,
+        channel: Option<&str>,
+        now: Time,
+    ) -> Result<Claims, TokenError> {
+        let payload = self.open(token).ok_or(TokenError::Invalid)?;
+        let now = Duration::from_micros(now.micros()).as_secs_f64();
+        let is_valid = self.is_addressed(&payload)
+            && payload.channel.as_deref() == channel
+            && payload.sub.len() <= USER_BYTES_MAX
+            && payload.nbf.is_none_or(|it| it <= now);
+        if !is_valid {
+            return Err(TokenError::Invalid);
+        }
+        let ends_at = payload.expire_at.map_or(payload.exp, |it| (it != 0.0).then_some(it));
+        if payload.exp.into_iter().chain(ends_at).any(|it| it <= now) {
+            return Err(TokenError::Expired);
+        }
+
+        let ttl =
+            ends_at.map(|it| Duration::from_secs_f64((it - now).ceil().min(TTL_MAX.as_secs_f64())));
+        let ttl_seconds = ttl.map(|it| u32::try_from(it.as_secs()).expect("some days"));
+        let mut subscriptions: BTreeMap<_, _> =
+            payload.channels.into_iter().flatten().map(|it| (it, None)).collect();
+        for (channel, options) in payload.subs.into_iter().flatten() {
+            subscriptions.insert(channel, info(options.info)?);
+        }
+        Ok(Claims { user: payload.sub, info: info(payload.info)?, ttl_seconds, subscriptions })
+    }
+
+    /// The payload, if the signature is right.
+    fn open(&self, token: &str) -> Option<Payload> {
+        let (signed, signature) = token.rsplit_once('.')?;
+        let (header, payload) = signed.split_once('.')?;
+        let Header { alg } = decode(header)?;
+        let (_, key) = self.keys.iter().find(|(name, _)| *name == alg)?;
+        hmac::verify(key, signed.as_bytes(), &URL_SAFE_NO_PAD.decode(signature).ok()?).ok()?;
+        decode(payload)
+    }
+
+    fn is_addressed(&self, Payload { aud, iss, .. }: &Payload) -> bool {
+        let mut audiences = aud.as_array().into_iter().flatten().chain([aud]);
+        (self.audience.is_empty() || audiences.any(|it| *it == self.audience))
+            && (self.issuer.is_empty() || *iss == self.issuer)
+    }
+}
+
+fn decode<T: DeserializeOwned>(part: &str) -> Option<T> {
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part).ok()?).ok()
+}
+
+fn info(written: Option<Box<RawValue>>) -> Result<Option<String>, TokenError> {
+    let Some(written) = written else { return Ok(None) };
+    let line = json_line(written.get().as_bytes()).ok().filter(|it| it.len() <= INFO_BYTES_MAX);
+    line.map(Some).ok_or(TokenError::Invalid)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::TokenError::{Expired, Invalid};
+    use super::*;
+
+    const NOW: Time = Time(100_000_000);
+
+    fn sign(alg: &str, secret: &[u8], payload: &Value) -> String {
+        let signed = [&json!({ "alg": alg }), payload]
+            .map(|it| URL_SAFE_NO_PAD.encode(it.to_string()))
+            .join(".");
+        let signature = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, secret), signed.as_bytes());
+        format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature))
+    }
+
+    #[test]
+    fn claims_decide_how_long_a_token_counts() {
+        let verifier = Verifier::new(b"secret", String::new(), String::new());
+        let cases = [
+            (json!({}), None, Ok(None)),
+            (json!({ "exp": 100.5 }), None, Ok(Some(1))),
+            (json!({ "exp": 1e300 }), None, Ok(Some(2_073_600))),
+            (json!({ "exp": 100 }), None, Err(Expired)),
+            (json!({ "exp": "200" }), None, Err(Invalid)),
+            (json!({ "exp": 200, "expire_at": 0 }), None, Ok(None)),
+            (json!({ "exp": 200, "expire_at": 300 }), None, Ok(Some(200))),
+            (json!({ "exp": 50, "expire_at": 300 }), None, Err(Expired)),
+            (json!({ "expire_at": -1 }), None, Err(Expired)),
+            (json!({ "nbf": 101 }), None, Err(Invalid)),
+            (json!({ "sub": "x".repeat(256) }), None, Err(Invalid)),
+            (json!({ "info": "x".repeat(1_024) }), None, Err(Invalid)),
+            (json!({ "channel": "a" }), Some("a"), Ok(None)),
+            (json!({ "channel": "a" }), Some("b"), Err(Invalid)),
+            (json!({ "channel": "a" }), None, Err(Invalid)),
+            (json!({}), Some("a"), Err(Invalid)),
+        ];
+        for (payload, channel, expected) in cases {
+            let claims = verifier.verify(&sign("HS256", b"secret", &payload), channel, NOW);
+            assert_eq!(claims.map(|it| it.ttl_seconds), expected, "{payload}");
+        }
+    }
+
+    #[test]
+    fn signature_audience_and_issuer_have_to_be_right() {
+        let verifier = Verifier::new(b"secret", "us".to_owned(), "them".to_owned());
+        let cases = [
+            ("HS256", "secret", json!("us"), "them", true),
+            ("HS256", "secret", json!(["other", "us"]), "them", true),
+            ("HS256", "secret", json!(null), "them", false),
+            ("HS256", "secret", json!("us"), "other", false),
+            ("HS256", "other", json!("us"), "them", false),
+            ("HS512", "secret", json!("us"), "them", false),
+            ("none", "secret", json!("us"), "them", false),
+        ];
+        for (alg, secret, aud, iss, expected) in cases {
+            let token = sign(alg, secret.as_bytes(), &json!({ "aud": aud, "iss": iss }));
+            assert_eq!(
+                verifier.verify(&token, None, NOW).is_ok(),
+                expected,
+                "{alg} {secret} {aud} {iss}"
+            );
+        }
+    }
+}
