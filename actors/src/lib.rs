@@ -9,6 +9,7 @@
 
 pub mod accounts;
 pub mod blocks;
+pub mod chat;
 pub mod closing;
 pub mod exports;
 pub mod feeds;
@@ -24,6 +25,7 @@ pub mod objects;
 pub mod page;
 pub mod polls;
 pub mod posts;
+pub mod presence;
 pub mod purges;
 pub mod reactions;
 pub mod realtime;

@@ -16,6 +16,7 @@ pub use crate::accounts::refusals::{
     StartSessionError, TakenError, VerifySessionError,
 };
 pub use crate::accounts::token::{Digest, Secret, Token};
+pub use crate::accounts::users::UserIds;
 use crate::sagas::api::SagaId;
 
 contract! {

@@ -1,5 +1,6 @@
 //! List operation: many accounts at once.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
@@ -34,6 +35,14 @@ pub struct UserList {
     "examples" = ["0000000000000g000000000001,0000000000000g000000000002"],
 ))]
 pub struct UserIds(Vec<UserId>);
+
+impl UserIds {
+    /// In their order, each once.
+    pub fn distinct(&self) -> Vec<UserId> {
+        let mut seen = BTreeSet::new();
+        self.0.iter().copied().filter(|it| seen.insert(*it)).collect()
+    }
+}
 
 /// The text is no list of ids.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -74,13 +83,8 @@ impl Operation for Users {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<UserList, Stop> {
-        let mut ids = Vec::new();
-        for id in &self.ids.0 {
-            if !ids.contains(id) {
-                ids.push(*id);
-            }
-        }
-        let found = cx.ask_many_recent(ids.into_iter().map(|it| (it, Profile {})))?;
+        let found =
+            cx.ask_many_recent(self.ids.distinct().into_iter().map(|it| (it, Profile {})))?;
         Ok(UserList { users: found.into_iter().flatten().collect() })
     }
 }

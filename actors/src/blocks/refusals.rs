@@ -13,6 +13,6 @@ refusals! {
 
     /// Why something cannot be done with what belongs to another user.
     pub BlockedError {
-        Blocked => 403 "user_blocked" "One of you blocks the other: neither can react to, comment on or follow the other.",
+        Blocked => 403 "user_blocked" "One of you blocks the other: neither can react to, comment on, write to or follow the other.",
     }
 }

@@ -4,6 +4,7 @@ use entity::{Time, data};
 
 use crate::accounts::api::{UserId, UserProfile};
 use crate::blocks::api::BarredUser;
+use crate::chat::api::{ChatMessage, ConversationId};
 use crate::follows::api::Followed;
 use crate::links::api::LinkView;
 use crate::lists::api::ListId;
@@ -45,8 +46,19 @@ pub enum ExportItem {
     Link(LinkView),
     /// An uploaded file. Its bytes are at `/media/OWNER/FILE/original`.
     File(FileView),
+    /// A chat message.
+    Message(OwnMessage),
     /// How the user wants to be notified.
     NotificationSettings(SetPreferences),
+}
+
+/// A message that the user has written.
+#[data]
+pub struct OwnMessage {
+    /// Where.
+    pub conversation: ConversationId,
+    /// What.
+    pub message: ChatMessage,
 }
 
 /// A reaction to a post.

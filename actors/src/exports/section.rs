@@ -4,7 +4,10 @@ use entity::{Id, Operating, Stop, data};
 
 use crate::accounts::api::{ReadProfile, UserId};
 use crate::blocks::api::{BarredPage, BarredUser, BlockerId, ListBlocked, ListMuted};
-use crate::exports::api::{ExportItem, GivenReaction, OpenedPoll, OwnFollower, OwnList};
+use crate::chat::api::{ChatInboxId, PageWritten, find_messages};
+use crate::exports::api::{
+    ExportItem, GivenReaction, OpenedPoll, OwnFollower, OwnList, OwnMessage,
+};
 use crate::follows::api::{FollowerId, Following};
 use crate::links::api::{LinkOwnerId, ListLinks, ReadLink};
 use crate::lists::api::{AllMembers, ListId, ListOwnerId, ListView, MyLists};
@@ -48,6 +51,8 @@ pub enum Section {
     Links,
     /// Uploaded files.
     Files,
+    /// Chat messages.
+    Messages,
     /// Settings of notifications.
     Notifications,
 }
@@ -61,7 +66,7 @@ pub(super) struct Part {
 
 impl Section {
     /// Every section.
-    pub(super) const ALL: [Self; 15] = [
+    pub(super) const ALL: [Self; 16] = [
         Self::Profile,
         Self::Posts,
         Self::Comments,
@@ -76,6 +81,7 @@ impl Section {
         Self::Polls,
         Self::Links,
         Self::Files,
+        Self::Messages,
         Self::Notifications,
     ];
 
@@ -96,6 +102,7 @@ impl Section {
             Self::Polls => "polls",
             Self::Links => "links",
             Self::Files => "files",
+            Self::Messages => "messages",
             Self::Notifications => "notifications",
         }
     }
@@ -155,6 +162,7 @@ impl Section {
                 let items = page.files.into_iter().map(ExportItem::File).collect();
                 Part { items, next: page.next.map(|it| it.0) }
             }
+            Self::Messages => messages(owner, &PageWritten { cursor: after, limit }, cx)?,
             Self::Notifications => {
                 let settings = cx.ask(&DispatcherId(owner), &ReadPreferences {})??;
                 Part { items: vec![ExportItem::NotificationSettings(settings)], next: None }
@@ -208,6 +216,15 @@ fn polls(owner: UserId, list: &PagePolls, cx: &mut Operating<'_>) -> Result<Part
         items.extend(results.ok().map(|results| ExportItem::Poll(OpenedPoll { poll, results })));
     }
     Ok(Part { items, next: page.next.map(|it| it.0) })
+}
+
+fn messages(owner: UserId, list: &PageWritten, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+    let page = cx.ask(&ChatInboxId(owner), list)??;
+    let found =
+        find_messages(page.messages.iter().map(|it| (it.conversation, it.seq)).collect(), cx)?;
+    let undeleted = found.into_iter().filter(|(_, it)| it.author.is_some());
+    let own = undeleted.map(|((conversation, _), message)| OwnMessage { conversation, message });
+    Ok(Part { items: own.map(ExportItem::Message).collect(), next: page.next })
 }
 
 fn links(owner: UserId, list: &ListLinks, cx: &mut Operating<'_>) -> Result<Part, Stop> {

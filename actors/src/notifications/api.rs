@@ -14,7 +14,7 @@ pub use crate::notifications::compose::{Known, Message, compose};
 pub use crate::notifications::delivery::{Delivery, DeliveryId, Line, NotificationId};
 pub use crate::notifications::hidden_actors::{HideActor, ShowActor};
 pub use crate::notifications::names::{Category, Language, NoName, TopicName};
-pub use crate::notifications::notice::{Notice, Subject, Urgency};
+pub use crate::notifications::notice::{Notice, Subject, Urgency, excerpt};
 pub use crate::notifications::outcomes::Outcome;
 pub use crate::notifications::preferences::{
     CategoryPreference, MailChoice, Quiet, SetPreferences,

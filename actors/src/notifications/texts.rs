@@ -82,7 +82,7 @@ fn english(category: &str, has_actor: bool) -> Texts<'static> {
             "{name} and {second} commented on your post",
             "{name} and {others} others commented on your post",
         ),
-        "mention" => texts(
+        "mention" | "chat_mention" => texts(
             "{name} mentioned you",
             "{name} and {second} mentioned you",
             "{name} and {others} others mentioned you",
@@ -91,6 +91,16 @@ fn english(category: &str, has_actor: bool) -> Texts<'static> {
             "{name} shared your post",
             "{name} and {second} shared your post",
             "{name} and {others} others shared your post",
+        ),
+        "chat_message" => texts(
+            "{name} wrote to you",
+            "{name} and {second} wrote to you",
+            "{name} and {others} others wrote to you",
+        ),
+        "chat_invitation" => texts(
+            "{name} invited you to a chat",
+            "{name} and {second} invited you to a chat",
+            "{name} and {others} others invited you to a chat",
         ),
         "announcement" => same("Announcement", "{excerpt}"),
         "video_ready" => same("Your video is ready", ""),
@@ -141,7 +151,7 @@ fn korean(category: &str, has_actor: bool) -> Texts<'static> {
             "{name}님과 {second}님이 내 글에 댓글을 남겼습니다",
             "{name}님 외 {others}명이 내 글에 댓글을 남겼습니다",
         ),
-        "mention" => texts(
+        "mention" | "chat_mention" => texts(
             "{name}님이 나를 언급했습니다",
             "{name}님과 {second}님이 나를 언급했습니다",
             "{name}님 외 {others}명이 나를 언급했습니다",
@@ -150,6 +160,16 @@ fn korean(category: &str, has_actor: bool) -> Texts<'static> {
             "{name}님이 내 글을 공유했습니다",
             "{name}님과 {second}님이 내 글을 공유했습니다",
             "{name}님 외 {others}명이 내 글을 공유했습니다",
+        ),
+        "chat_message" => texts(
+            "{name}님이 메시지를 보냈습니다",
+            "{name}님과 {second}님이 메시지를 보냈습니다",
+            "{name}님 외 {others}명이 메시지를 보냈습니다",
+        ),
+        "chat_invitation" => texts(
+            "{name}님이 채팅에 초대했습니다",
+            "{name}님과 {second}님이 채팅에 초대했습니다",
+            "{name}님 외 {others}명이 채팅에 초대했습니다",
         ),
         "announcement" => same("공지", "{excerpt}"),
         "video_ready" => same("동영상이 준비되었습니다", ""),

@@ -16,6 +16,7 @@ pub use crate::posts::events::{
 };
 pub use crate::posts::followers::{FindFollowers, FollowerList};
 pub(crate) use crate::posts::markup::tags;
+pub(crate) use crate::posts::new_post::mentioned;
 pub use crate::posts::refusals::{LookupError, PinError, PublishError, UnknownPostError};
 use crate::posts::released::{FoundV1, PostViewV1, PostsPageV1};
 pub use crate::posts::settings::{PublicFeed, PullAboveFollowers};

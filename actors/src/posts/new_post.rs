@@ -81,7 +81,7 @@ impl PublishPost {
 }
 
 /// The accounts that a text mentions. A handle is only text if no account has it, or one of the two blocks the other.
-pub(super) fn mentioned(text: &str, cx: &mut Operating<'_>) -> Result<Vec<Mention>, Stop> {
+pub(crate) fn mentioned(text: &str, cx: &mut Operating<'_>) -> Result<Vec<Mention>, Stop> {
     let owners = cx.ask_many(mentions(text).into_iter().map(|it| (it, FindOwner {})))?;
     let owners: Vec<HandleOwner> = owners.into_iter().flatten().collect();
     let blocked = blocked(owners.iter().map(|it| it.user).collect::<BTreeSet<_>>(), cx)?;

@@ -107,5 +107,9 @@ named! {
         BlockForgotten,
         /// A post for followers is shown to everyone.
         FollowersPostShown,
+        /// A deleted chat message still counts as unread.
+        DeletedStaysUnread,
+        /// Presence is not looked at again after its first wake-up.
+        PresenceStuck,
     }
 }

@@ -87,6 +87,8 @@ pub const GAMES: &[Game] = &[
     executors(Mutant::ReferenceUncounted, 100, &["answers", "objects"]).of("objects"),
     executors(Mutant::UploadUnfenced, 100, &["objects"]).of("objects"),
     executors(Mutant::FileForgotten, 100, &["media"]).of("media"),
+    executors(Mutant::DeletedStaysUnread, 100, &["chat"]).of("chat"),
+    executors(Mutant::PresenceStuck, 100, &["presence"]).of("presence"),
     executors(Mutant::WakeUpLost, 500, &["bounds"]),
     nodes(Mutant::ChangesMissed, 100, &["readers"]),
     nodes(Mutant::FrameSkipped, 300, &["readers"]),

@@ -1,5 +1,6 @@
 //! All workloads by name, and which of them a seed draws.
 
+use actors::chat::api::LargeAboveMembers;
 use actors::objects::api::UploadMinutes;
 use actors::posts::api::PullAboveFollowers;
 use actors::videos::api::ReportMinutes;
@@ -92,6 +93,8 @@ fn settings(shape: &Shape) -> Settings {
     let mut settings = Settings::default();
     let set = settings.set::<PullAboveFollowers>(shape.pull_above_followers);
     set.expect("the plan keeps to the range");
+    // So that some conversations become large.
+    settings.set::<LargeAboveMembers>(4).expect("within the range");
     // Simulations end when no wake-up is left.
     settings.set::<UploadMinutes>(PATIENCE_MINUTES).expect("within the range");
     settings.set::<ReportMinutes>(PATIENCE_MINUTES).expect("within the range");

@@ -1,0 +1,37 @@
+//! Removal of a deleted account from a conversation, with its messages and reactions.
+
+use std::time::Duration;
+
+use entity::{Handle, Never};
+
+use crate::chat::api::{EraseUser, Seq};
+use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::messages::stored;
+use crate::chat::tables::{Bans, ClientIds, Reactions};
+
+/// Pause between two removals: each is told to all members.
+const PAUSE: Duration = Duration::from_millis(20);
+
+impl Handle<EraseUser> for Conversation {
+    fn handle(&mut self, erase: EraseUser, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let user = erase.user;
+        self.pair.retain(|it| *it != user);
+        self.remove(user, cx);
+        cx.remove::<Bans>(&user);
+
+        let written = cx.scan::<ClientIds>(&(user, String::new()), 1).pop();
+        let reacted = cx.scan::<Reactions>(&(user, Seq(0)), 1).pop();
+        let message = |seq, cx: &Cx<'_>| stored(seq, cx).expect("messages keep their place");
+        if let Some((name, seq)) = written.filter(|(key, _)| key.0 == user) {
+            cx.remove::<ClientIds>(&name);
+            self.delete(&message(seq, cx), cx);
+        } else if let Some(((_, seq), mut emojis)) = reacted.filter(|(key, _)| key.0 == user) {
+            let emoji = emojis.0.pop().expect("a row goes with its last reaction");
+            self.remove_reaction(user, message(seq, cx), emoji, cx);
+        } else {
+            return Ok(());
+        }
+        cx.wake_at(cx.now() + PAUSE, &erase);
+        Ok(())
+    }
+}

@@ -1,0 +1,59 @@
+//! Limits and settings of chat.
+
+use std::time::Duration;
+
+use entity::Setting;
+
+/// Most conversations and invitations in a user's list. Each of them is asked for every page of the list.
+pub const CONVERSATIONS_MAX: usize = 1_000;
+
+/// Most members of a group.
+pub const GROUP_MEMBERS_MAX: u32 = 1_000;
+
+/// Most members of a channel.
+pub const CHANNEL_MEMBERS_MAX: u32 = 100_000;
+
+/// Most users who are invited when a conversation is created.
+pub const INVITED_MAX: usize = 100;
+
+/// Longest name of a conversation, in characters.
+pub const NAME_CHARS_MAX: usize = 100;
+
+/// Longest text of a message, in characters.
+pub const BODY_CHARS_MAX: usize = 4_096;
+
+/// Longest id that a client gives a message, in characters: holds a UUID.
+pub const CLIENT_ID_CHARS_MAX: usize = 64;
+
+/// Most files of one message.
+pub const FILES_MAX: usize = 4;
+
+/// Most different reactions to one message. Any number of members may give each.
+pub const REACTIONS_MAX: usize = 20;
+
+/// Longest reaction, in characters: the longest joined emoji have 10.
+pub const EMOJI_CHARS_MAX: usize = 16;
+
+/// Most unread mentions that are counted for a member: the latest ones.
+pub const UNREAD_MENTIONS_MAX: usize = 100;
+
+/// Changes that a live channel keeps for clients that reconnect.
+pub const CHANGES_MAX: u64 = 1_000;
+
+/// Shortest time between two typing notices of a member. More are dropped.
+pub const TYPING_PAUSE: Duration = Duration::from_secs(2);
+
+/// How long a message stays unread, at least, before a member is notified of it.
+pub const NOTIFY_AFTER: Duration = Duration::from_secs(10);
+
+/// Above this many members a conversation is large: changes are published once, not copied into each inbox.
+#[derive(Debug)]
+pub enum LargeAboveMembers {}
+
+impl Setting for LargeAboveMembers {
+    const NAME: &'static str = "chat.large_above_members";
+    const DEFAULT: u64 = 100;
+    const MIN: u64 = 2;
+    /// A command writes up to 3 kB for each member, and at most 500 kB in all.
+    const MAX: u64 = 128;
+}

@@ -1,0 +1,41 @@
+//! Chat: conversations of two, groups, and channels.
+//!
+//! A conversation orders its messages and holds the read position of each member, so unread counts have one source.
+//!
+//! - [`api`]: contract of chat, with its `limits`, `values`, `events` and `refusals`
+//! - `conversation`: state of one conversation, in its `tables`
+//! - `members`, `messages`, `history`, `unread`, `closing`: its handlers
+//! - `fan_out`: delivery of its changes; `reminders`: notifications of absent members
+//! - `inbox`: one user's conversations, and the changes that the user's devices follow
+//! - [`start`], [`write`](mod@write), [`read`]: operations; [`view`]: what they answer
+//! - [`channel`]: live channels
+//! - [`service`]: service definition
+//! - `workload`: simulation workload
+
+pub mod api;
+pub mod channel;
+mod closing;
+mod conversation;
+mod events;
+mod fan_out;
+mod history;
+mod inbox;
+mod limits;
+mod members;
+mod messages;
+pub mod read;
+mod refusals;
+mod reminders;
+mod service;
+pub mod start;
+mod tables;
+mod unread;
+mod values;
+pub mod view;
+#[cfg(feature = "simulated")]
+pub mod workload;
+pub mod write;
+
+pub use inbox::Deliveries;
+pub use service::service;
+pub use tables::{Activities, Changes};

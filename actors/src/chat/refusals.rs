@@ -1,0 +1,59 @@
+//! Errors of chat: HTTP status, stable code, and message.
+
+use entity::refusals;
+
+use crate::chat::api::{
+    BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, CONVERSATIONS_MAX, EMOJI_CHARS_MAX, FILES_MAX,
+    INVITED_MAX, NAME_CHARS_MAX, REACTIONS_MAX,
+};
+
+refusals! {
+    /// Why a user learns nothing of a conversation.
+    pub NoMemberError {
+        Unknown => 404 "conversation_unknown" "You are in no such conversation; `GET /v1/me/conversations` has yours.",
+    }
+
+    /// Why a conversation or its members stay as they are.
+    pub ConversationError {
+        Unknown => 404 "conversation_unknown" "You are in no such conversation; `GET /v1/me/conversations` has yours.",
+        Name => 422 "conversation_name" "Use a name of 1 to {NAME_CHARS_MAX} characters, one of them visible.",
+        InvitedCount => 422 "conversation_invited_count" "Invite at most {INVITED_MAX} users at once.",
+        Direct => 409 "conversation_direct" "A direct conversation has two different users, and no name or roles; use a group.",
+        Forbidden => 403 "conversation_forbidden" "Your role does not allow this; ask an admin or the owner.",
+        Banned => 403 "conversation_banned" "The user is banned from this conversation; an admin can lift the ban.",
+        Full { members: u32 } => 409 "conversation_full" "The conversation has {members} members, which is the limit.",
+        Role => 409 "conversation_role" "Only another member can be given a role: `member`, `admin` or `owner`.",
+    }
+
+    /// Why a message is not written, changed or marked as read.
+    pub MessageError {
+        NoMember => 404 "conversation_unknown" "You are in no such conversation; `GET /v1/me/conversations` has yours.",
+        Unknown { seq: u64 } => 404 "message_unknown" "There is no message {seq} in this conversation, or it was deleted.",
+        ReadOnly => 403 "conversation_read_only" "Only admins write in this conversation.",
+        NotOwn => 403 "message_not_own" "Only its author edits a message; admins may delete it.",
+        BodySize { chars: u64 } => 422 "message_size" "The text has {chars} characters; use at most {BODY_CHARS_MAX}.",
+        Blank => 422 "message_blank" "The message has no visible character and no file; write something.",
+        ClientId => 422 "message_client_id" "Use a `client_id` of 1 to {CLIENT_ID_CHARS_MAX} characters, such as a UUID.",
+        FileCount => 422 "message_file_count" "Attach at most {FILES_MAX} files.",
+        FileNotReady => 409 "message_file_not_ready" "A file is not `ready`; `GET /v1/me/files` has its state.",
+        Emoji => 422 "reaction_emoji" "Use a reaction of 1 to {EMOJI_CHARS_MAX} characters, one of them visible.",
+        Reactions => 409 "message_reactions_full" "The message has {REACTIONS_MAX} different reactions; give one of them.",
+    }
+
+    /// Why a conversation does not come into a user's list.
+    pub InboxFullError {
+        Full => 409 "conversations_full" "You have {CONVERSATIONS_MAX} conversations, which is the limit; leave one first.",
+    }
+}
+
+impl From<NoMemberError> for ConversationError {
+    fn from(NoMemberError::Unknown: NoMemberError) -> Self {
+        Self::Unknown
+    }
+}
+
+impl From<NoMemberError> for MessageError {
+    fn from(NoMemberError::Unknown: NoMemberError) -> Self {
+        Self::NoMember
+    }
+}
