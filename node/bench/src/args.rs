@@ -16,6 +16,7 @@ use super::progress::Progress;
 use super::push::Push;
 use super::served::ServedError;
 use super::served::broadcast::Broadcast;
+use super::served::chat::Chat;
 use super::served::durable::Durable;
 use super::served::failover::Failover;
 use super::served::feed::Feed;
@@ -44,6 +45,7 @@ pub struct Bench {
 const EXAMPLES: &str = "\
 Examples:
   roost bench broadcast --spawn 3 --subscribers 1000 --rate 20
+  roost bench chat --spawn 3
   roost bench executor
   roost bench executor --commands 1000000 --entities 100 --json
   roost bench cluster --seconds 30
@@ -70,6 +72,10 @@ enum What {
     /// running cluster, or starts a temporary one with `--spawn`.
     #[command(after_help = OF_BROADCAST)]
     Broadcast(Broadcast),
+    /// Latency of chat messages, from the sender to the WebSocket connections of all members. Creates accounts in a
+    /// running cluster, or starts a temporary one with `--spawn`.
+    #[command(after_help = OF_CHAT)]
+    Chat(Chat),
     /// Throughput of one shard on one core with an in-memory log, and memory per idle entity.
     #[command(after_help = OF_EXECUTOR)]
     Executor {
@@ -139,6 +145,11 @@ const OF_BROADCAST: &str = "\
 Examples:
   roost bench broadcast --spawn 3 --subscribers 1000 --rate 20
   roost bench broadcast --spawn 3 --subscribers 200 --by followers --json";
+
+const OF_CHAT: &str = "\
+Examples:
+  roost bench chat --spawn 3
+  roost bench chat --spawn 3 --conversations 1 --members 10000 --rate 10";
 
 const OF_EXECUTOR: &str = "\
 Examples:
@@ -302,6 +313,7 @@ impl What {
     async fn measure(&self, progress: &Progress) -> Result<Vec<Figure>, Box<dyn Error>> {
         let served: LocalBoxFuture<'_, Result<_, ServedError>> = match self {
             Self::Broadcast(broadcast) => broadcast.run(progress).boxed_local(),
+            Self::Chat(chat) => chat.run(progress).boxed_local(),
             Self::Durable(durable) => durable.run(progress).boxed_local(),
             Self::Failover(failover) => failover.run(progress).boxed_local(),
             Self::Feed(feed) => feed.run(progress).boxed_local(),

@@ -1,6 +1,7 @@
 //! A running cluster, as its clients see it.
 //!
 //! - [`broadcast`]: how quickly a post reaches very many sockets
+//! - [`chat`]: how quickly a message reaches the members of a conversation
 //! - [`durable`]: how many small commands it commits, and how long each takes
 //! - [`failover`]: how long shards are away when a node is killed, and whether anything is lost
 //! - [`feed`]: how quickly posts reach the sockets of all followers
@@ -26,6 +27,7 @@
 //! - `latency`: how long things took
 
 pub mod broadcast;
+pub mod chat;
 pub mod durable;
 pub mod failover;
 pub mod feed;

@@ -1,4 +1,4 @@
-//! Benchmark client: a WebSocket that is subscribed to a channel of posts.
+//! Benchmark client: a WebSocket that is subscribed to a channel of posts or chat messages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use futures::{SinkExt, StreamExt};
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
@@ -37,12 +37,15 @@ pub(super) struct Reader {
 
 /// Publishes on the socket of a reader, who reads as long as somebody could.
 #[derive(Clone, Debug)]
-pub(super) struct Voice(mpsc::Sender<Said>);
+pub(super) struct Voice {
+    says: mpsc::Sender<Said>,
+    /// Where it sends messages; without one it publishes posts.
+    conversation: Option<String>,
+}
 
 /// A post, and who waits for what becomes of it.
 pub(super) struct Said {
-    body: String,
-    key: String,
+    rpc: Value,
     asks: oneshot::Sender<Told>,
 }
 
@@ -89,7 +92,8 @@ struct Publication {
 
 #[derive(Deserialize)]
 struct Data {
-    post: Post,
+    #[serde(alias = "message")]
+    post: Option<Post>,
 }
 
 #[derive(Deserialize)]
@@ -101,7 +105,12 @@ impl Voice {
     /// A voice, and what it says.
     pub(super) fn new() -> (Self, mpsc::Receiver<Said>) {
         let (says, said) = mpsc::channel(WAITING_MAX);
-        (Self(says), said)
+        (Self { says, conversation: None }, said)
+    }
+
+    /// One that sends chat messages instead of posts.
+    pub(super) fn in_conversation(&self, conversation: &str) -> Self {
+        Self { says: self.says.clone(), conversation: Some(conversation.to_owned()) }
     }
 
     /// Publishes a post, again while that helps. The key makes repeats harmless.
@@ -112,7 +121,7 @@ impl Voice {
     pub(super) async fn publish(&self, body: &str, key: &str) -> Result<(), String> {
         let mut last = String::new();
         for _ in 0..TRIES_MAX {
-            match self.attempt(body.to_owned(), key.to_owned()).await {
+            match self.attempt(body, key).await {
                 Told::Done(_) => return Ok(()),
                 Told::Again(why) => last = why,
                 Told::Refused(why) => return Err(format!("a post is refused: {why}")),
@@ -122,10 +131,17 @@ impl Voice {
         Err(format!("a post is not taken: {last}"))
     }
 
-    async fn attempt(&self, body: String, key: String) -> Told {
+    async fn attempt(&self, body: &str, key: &str) -> Told {
+        let (method, data) = match &self.conversation {
+            None => ("Publish", json!({ "body": body, "idempotency_key": key })),
+            Some(it) => {
+                ("SendMessage", json!({ "conversation": it, "body": body, "client_id": key }))
+            }
+        };
+        let rpc = json!({ "method": method, "data": data });
         let (asks, told) = oneshot::channel();
         // The answer of a reader who has gone never comes.
-        self.0.send(Said { body, key, asks }).await.ok();
+        self.says.send(Said { rpc, asks }).await.ok();
         match timeout(ANSWER_MAX, told).await {
             Ok(Ok(told)) => told,
             Ok(Err(_gone)) => Told::Refused("connection_broken".to_owned()),
@@ -189,15 +205,14 @@ impl Reader {
     }
 
     /// Yields whether it was sent.
-    async fn say(&mut self, Said { body, key, asks }: Said) -> bool {
+    async fn say(&mut self, Said { rpc, asks }: Said) -> bool {
         self.last += 1;
         self.waiting.insert(self.last, asks);
-        let data = json!({ "body": body, "idempotency_key": key });
-        let command = json!({ "id": self.last, "rpc": { "method": "Publish", "data": data } });
+        let command = json!({ "id": self.last, "rpc": rpc });
         self.wire.send(Message::text(command.to_string())).await.is_ok()
     }
 
-    /// Yields whether it is a publication.
+    /// Yields whether it is a post or a message.
     fn heard(&mut self, line: &str, now: Instant, all: &mut Received) -> bool {
         let Ok(Line { push, id, error }) = serde_json::from_str(line) else {
             all.is_broken = true;
@@ -214,7 +229,8 @@ impl Reader {
         }
         all.is_broken |= offset > self.position + 1;
         self.position = offset;
-        if let Ok(number) = data.post.body.parse() {
+        let Some(post) = data.post else { return false };
+        if let Ok(number) = post.body.parse() {
             all.posts.push((number, now));
         }
         true
