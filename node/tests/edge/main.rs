@@ -4,6 +4,7 @@ mod accounts;
 mod app;
 mod bad_input;
 mod channels;
+mod chat;
 mod cold;
 mod command_line;
 mod console;

@@ -1,0 +1,141 @@
+//! A user who chats, and the devices that follow it.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::rig::{Answer, Rig, ask};
+use crate::socket::Socket;
+
+/// Between two looks, and how many there are: what one entity tells another takes a moment.
+const LOOK: Duration = Duration::from_millis(50);
+const LOOKS: usize = 600;
+
+/// A request without a body.
+pub(super) const NONE: Value = Value::Null;
+
+pub(super) struct Person<'a> {
+    rig: &'a Rig,
+    pub(super) id: String,
+    pub(super) token: String,
+}
+
+/// A connection that follows one channel.
+pub(super) struct Device(Socket);
+
+/// Ann, Ben and Cho.
+pub(super) async fn three(rig: &Rig) -> [Person<'_>; 3] {
+    [Person::new(rig, "ann").await, Person::new(rig, "ben").await, Person::new(rig, "cho").await]
+}
+
+/// A channel of a conversation, by its path.
+pub(super) fn channel(name: &str, path: &str) -> String {
+    path.replace("/v1/conversations/", &format!("{name}:"))
+}
+
+/// What each item of a list has at a JSON pointer.
+pub(super) fn column(list: &Value, pointer: &str) -> Value {
+    let items = list.as_array().expect("a list").iter();
+    items.map(|it| it.pointer(pointer).cloned().unwrap_or_default()).collect()
+}
+
+impl<'a> Person<'a> {
+    pub(super) async fn new(rig: &'a Rig, handle: &str) -> Self {
+        let user = rig.register(handle).await;
+        Self { rig, id: user.id, token: user.token }
+    }
+
+    async fn send(&self, line: &str, body: Value) -> Answer {
+        let request = ask(line).token(&self.token);
+        self.rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
+    }
+
+    pub(super) async fn does(&self, line: &str, body: Value) -> Value {
+        let answer = self.send(line, body).await;
+        assert!(answer.status < 300, "{line}: {answer:?}");
+        answer.json()
+    }
+
+    pub(super) async fn cannot(&self, line: &str, body: Value, code: &str) {
+        assert_eq!(self.send(line, body).await.code(), code, "{line}");
+    }
+
+    pub(super) async fn get(&self, path: &str) -> Value {
+        self.does(&format!("GET {path}"), NONE).await
+    }
+
+    /// Asks until the answer has a value at a JSON pointer.
+    pub(super) async fn finds(&self, path: &str, pointer: &str, expected: Value) -> Value {
+        for _ in 0..LOOKS {
+            let found = self.get(path).await;
+            if found.pointer(pointer) == Some(&expected) {
+                return found;
+            }
+            sleep(LOOK).await;
+        }
+        panic!("{path} should have {expected} at {pointer}: {}", self.get(path).await);
+    }
+
+    /// Begins a conversation, and yields its path.
+    pub(super) async fn starts(&self, line: &str, body: Value) -> String {
+        let started = self.does(line, body).await;
+        format!("/v1/conversations/{}", started["conversation"].as_str().expect("an id"))
+    }
+
+    /// Creates a conversation that others join.
+    pub(super) async fn gathers(&self, kind: &str, others: &[&Self]) -> String {
+        let invited: Vec<_> = others.iter().map(|it| &it.id).collect();
+        let new = json!({ "kind": kind, "name": "차 ☕ شاي", "invited": invited });
+        let path = self.starts("POST /v1/conversations", new).await;
+        for other in others {
+            other.does(&format!("POST {path}/members"), NONE).await;
+        }
+        path
+    }
+
+    /// Sends a text that is its own client id, and yields its number.
+    pub(super) async fn says(&self, path: &str, body: &str) -> Value {
+        let message = json!({ "client_id": body, "body": body });
+        self.does(&format!("POST {path}/messages"), message).await["seq"].take()
+    }
+
+    pub(super) async fn cannot_say(&self, path: &str, code: &str) {
+        let message = json!({ "client_id": "refused", "body": "Hello?" });
+        self.cannot(&format!("POST {path}/messages"), message, code).await;
+    }
+
+    /// None if it is not allowed.
+    pub(super) async fn follows(&self, channel: &str) -> Option<Device> {
+        let mut socket = Socket::connected(self.rig, &self.token).await;
+        socket.say(&json!({ "id": 2, "subscribe": { "channel": channel } })).await;
+        let reply = socket.hear().await;
+        if reply["error"]["code"] == 103 {
+            socket.say(&json!({ "id": 3, "history": { "channel": channel, "limit": 9 } })).await;
+            assert_eq!(socket.hear().await["error"]["code"], 103, "nor is its history");
+            return None;
+        }
+        assert!(reply["subscribe"].is_object(), "{reply}");
+        Some(Device(socket))
+    }
+
+    pub(super) async fn device(&self) -> Device {
+        self.follows(&format!("chat:{}", self.id)).await.expect("it is the user's own")
+    }
+}
+
+impl Device {
+    /// The next publication that has a value at a JSON pointer.
+    pub(super) async fn gets(&mut self, pointer: &str, expected: Value) -> Value {
+        loop {
+            let data = self.0.hear().await["push"]["pub"]["data"].take();
+            if data.pointer(pointer) == Some(&expected) {
+                return data;
+            }
+        }
+    }
+
+    pub(super) async fn is_unsubscribed(&mut self) {
+        while !self.0.hear().await["push"]["unsubscribe"].is_object() {}
+    }
+}
