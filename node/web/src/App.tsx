@@ -43,6 +43,8 @@ const Muted = later(async () => (await people()).Muted, <Ghosts />);
 const Files = later(async () => (await people()).Files, <Ghosts />);
 const MyData = later(async () => (await people()).MyData, <Ghosts />);
 
+const Chat = later(async () => (await import('./chat/Chat')).Chat, <Ghosts />);
+
 type Params = Record<string, string>;
 type Routes = Record<string, (params: Params) => ComponentChildren>;
 
@@ -56,6 +58,12 @@ const FOR_ACCOUNTS: Routes = {
   '/everyone': () => <Everyone />,
   '/notifications': () => <Notifications />,
   '/notifications/settings': () => <NotificationSettings />,
+  '/chat': () => <Chat pane="none" />,
+  '/chat/new': () => <Chat pane="new" />,
+  '/chat/:id': ({ id }) => <Chat pane="messages" id={id!} />,
+  '/chat/:id/details': ({ id }) => <Chat pane="details" id={id!} />,
+  '/chat/:id/threads/:seq': ({ id, seq }) =>
+    /^[1-9]\d{0,14}$/.test(seq!) ? <Chat pane="messages" id={id!} thread={Number(seq)} /> : null,
   '/people': () => <People />,
   '/people/requests': () => <Requests />,
   '/lists': () => <Lists />,

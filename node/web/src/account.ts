@@ -4,6 +4,7 @@ import { place } from './address';
 import { call, isPassing, keepSession, Refusal, whenSessionEnds } from './api/client';
 import { connect, onDismissed } from './api/live';
 import { openOutbox } from './api/outbox';
+import { watchConversations } from './chat/conversations';
 import { loadFollowing } from './following';
 import { turnOffPush, watchPush } from './notifications/device';
 import { countUnread } from './notifications/unread';
@@ -11,6 +12,7 @@ import { forgetEngagement } from './posts/engagement';
 import { forgetLists, homeList, publicList, showSent } from './posts/lists';
 import { forgetPolls } from './posts/polls';
 import { forgetQuotes } from './posts/quotes';
+import { signOff, startHeartbeats } from './presence/heartbeat';
 import { type Account, become, me, onOtherTab } from './state';
 
 export type Credentials = { handle: string; password: string };
@@ -44,6 +46,7 @@ export async function logOut() {
   await turnOffPush();
   const { sessions } = await call('get', '/v1/me/sessions');
   const ours = sessions.find((it) => it.expires_at === me.value?.until);
+  await signOff();
   if (ours) await call('delete', '/v1/me/sessions/{session}', { path: { session: ours.session } });
   await leave(false);
   // The server may have told that it has ended before it answered.
@@ -81,6 +84,8 @@ function begin() {
   void openOutbox(me.value?.user ?? null, showSent);
   loadFollowing();
   countUnread();
+  watchConversations();
+  startHeartbeats();
   // The first page needs it: it comes while the page is still being made.
   if (place.value.path === '/') void (me.value ? homeList() : publicList()).more();
 }

@@ -2,6 +2,7 @@
 import { useEffect } from 'preact/hooks';
 import { place } from './address';
 import { connection } from './api/live';
+import { unreadInChat } from './chat/conversations';
 import { following } from './following';
 import { unread } from './notifications/unread';
 import { Looks } from './pages/Settings';
@@ -35,6 +36,7 @@ export const Rail = () => {
     ? [
         ['/', 'home', said.home],
         ['/notifications', 'bell', said.notifications],
+        ['/chat', 'chat', said.chat],
         ['/people', 'people', said.people],
         ['/links', 'link', said.links],
         [`/u/${account.handle}`, 'user', said.profile],
@@ -51,7 +53,8 @@ export const Rail = () => {
         <a key={address} href={address} aria-current={currentOf(address, path)}>
           <Icon name={icon} />
           {text}
-          {icon === 'bell' && <Unread />}
+          {icon === 'bell' && <Unread count={unread.value} />}
+          {icon === 'chat' && <Unread count={unreadInChat.value} />}
         </a>
       ))}
     </nav>
@@ -60,13 +63,13 @@ export const Rail = () => {
 
 const SHOWN_MAX = 99;
 
-const Unread = () =>
-  unread.value > 0 && (
+const Unread = ({ count }: { count: number }) =>
+  count > 0 && (
     <>
       <b class="pip" aria-hidden="true">
-        {unread.value > SHOWN_MAX ? `${SHOWN_MAX}+` : unread.value}
+        {count > SHOWN_MAX ? `${SHOWN_MAX}+` : count}
       </b>
-      <span class="unseen">, {texts.value.unread(unread.value)}</span>
+      <span class="unseen">, {texts.value.unread(count)}</span>
     </>
   );
 

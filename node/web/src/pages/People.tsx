@@ -1,4 +1,5 @@
 import { useSignal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { call, Refusal } from '../api/client';
 import { following } from '../following';
@@ -20,7 +21,7 @@ export const People = () => {
     <>
       <h1 class="title">{people}</h1>
       <PeopleTabs at="/people" />
-      <Search />
+      <Search row={row} />
       <h2 class="section">
         {youFollow} {following.value && <span class="count">{following.value.length}</span>}
       </h2>
@@ -55,7 +56,8 @@ const Followed = () => {
 const PAUSE = 250; // While one still types.
 const HANDLE = /^[a-z0-9_]{3,30}$/;
 
-const Search = () => {
+/** Finds a user by handle. `row` draws who was found. */
+export const Search = ({ row }: { row: (user: string) => ComponentChildren }) => {
   const typed = useSignal('');
   const found = useSignal<{ user: string; handle: string } | null>(null);
   const error = useSignal<unknown>(null);
@@ -104,7 +106,7 @@ const Search = () => {
       </label>
       <div role="status">
         {isNobody && <p>{nobodyCalled(wanted)}</p>}
-        {found.value && <Person user={found.value.user} />}
+        {found.value && row(found.value.user)}
       </div>
       {!isNobody && <Problem error={error.value} />}
     </search>

@@ -1,6 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { call } from '../api/client';
 import { useLoaded } from '../pages/useLoaded';
+import { Choice } from '../parts/Choice';
 import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
@@ -23,6 +24,7 @@ export const Privacy = () => {
       {value.value && <Lock key={String(value.value.is_locked)} isLocked={value.value.is_locked} />}
       {!value.value && !error.value && <Ghosts count={1} />}
       <Problem error={error.value} onRetry={load} />
+      <PresenceAudience />
       <section>
         <a class="line" href="/people/requests">
           <Icon name="follow" />
@@ -38,6 +40,32 @@ export const Privacy = () => {
         </a>
       </section>
     </div>
+  );
+};
+
+const readAudience = async () => (await call('get', '/v1/me/presence')).audience;
+
+const PresenceAudience = () => {
+  const { value: chosen, error: loadError, load } = useLoaded('presence audience', readAudience);
+  const { error, attempt } = useAttempts();
+  const { presenceAudience, presenceAudiences } = texts.value;
+  const before = chosen.value;
+  if (!before) return loadError.value ? <Problem error={loadError.value} onRetry={load} /> : <Ghosts count={1} />;
+  const put = (audience: typeof before) =>
+    attempt(async () => {
+      chosen.value = audience;
+      try {
+        await call('put', '/v1/me/presence', { body: { audience } });
+      } catch (reason) {
+        chosen.value = before;
+        throw reason;
+      }
+    });
+  return (
+    <>
+      <Choice title={presenceAudience} name="audience" value={before} options={presenceAudiences} onChoose={put} />
+      <Problem error={error.value} />
+    </>
   );
 };
 

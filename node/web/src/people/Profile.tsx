@@ -1,4 +1,5 @@
 import { call, Refusal } from '../api/client';
+import { openDirect } from '../chat/conversations';
 import { following } from '../following';
 import { NotFound } from '../pages/NotFound';
 import { useLoaded } from '../pages/useLoaded';
@@ -10,6 +11,8 @@ import { Ghosts } from '../parts/Ghosts';
 import { Icon } from '../parts/Icon';
 import { Locked } from '../parts/Person';
 import { Problem } from '../parts/Problem';
+import { Toast } from '../parts/Toast';
+import { useWork } from '../parts/work';
 import { Body } from '../posts/Body';
 import { authorList, pinList } from '../posts/lists';
 import { PostCard } from '../posts/PostCard';
@@ -128,8 +131,21 @@ const Buttons = ({ person: { user, handle }, onChange }: Props) => {
   return (
     <>
       {isOpen && <FollowButton user={user} handle={handle} onChange={onChange} />}
+      {isOpen && <MessageButton user={user} />}
       {isOpen && <BellButton user={user} handle={handle} />}
       <PersonMenu user={user} handle={handle} onChange={onChange} />
+    </>
+  );
+};
+
+const MessageButton = ({ user }: { user: string }) => {
+  const { error, run } = useWork();
+  return (
+    <>
+      <button type="button" class="button" onClick={() => run(() => openDirect(user))}>
+        {texts.value.message}
+      </button>
+      {error.value !== null && <Toast error={error.value} />}
     </>
   );
 };

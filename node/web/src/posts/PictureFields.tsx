@@ -1,6 +1,5 @@
 import { type Signal, useSignal } from '@preact/signals';
 import { useRef } from 'preact/hooks';
-import type { Written } from '../api/outbox';
 import { later } from '../later';
 import { Icon } from '../parts/Icon';
 import { Progress } from '../pictures/Progress';
@@ -13,7 +12,7 @@ const DESCRIPTION_MAX = 1_500;
 const VideoProgress = later(async () => (await import('../videos/parts')).VideoProgress);
 
 /** Takes pictures and videos that are dropped on a form, or pasted into it. `hasMore`: some were too many. */
-export function usePictures(writing: Signal<Written>) {
+export function usePictures<Written extends { pictures: readonly Upload[] }>(writing: Signal<Written>) {
   const isOver = useSignal(false);
   const hasMore = useSignal(false);
   const add = (files: readonly File[]) => {
@@ -53,7 +52,7 @@ export function usePictures(writing: Signal<Written>) {
 
 type FieldsProps = { pictures: readonly Upload[]; onChange: (pictures: readonly Upload[]) => void };
 
-/** The pictures and videos of a new post, and what they show. */
+/** The pictures and videos of a new post or message, and what they show. */
 export const PictureFields = ({ pictures, onChange }: FieldsProps) => {
   const list = useRef<HTMLUListElement>(null);
   const remove = (upload: Upload) => {

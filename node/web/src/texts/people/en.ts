@@ -4,6 +4,7 @@ const counted = (count: number, one: string, many: string) =>
 
 export const en = {
   // A profile.
+  message: 'Message',
   followsYou: 'Follows you',
   followers: 'Followers',
   followed: 'Following',
@@ -56,6 +57,8 @@ export const en = {
   linkUrl: (number: number) => `Address of link ${number}`,
   addLink: 'Add a link',
   removeLink: (number: number) => `Remove link ${number}`,
+  presenceAudience: 'Who sees when you are online',
+  presenceAudiences: { everyone: 'Everyone', followed: 'People I follow', only_me: 'Only me' },
   lockAccountMore:
     'Only people whom you accept follow you. Who follows you already stays. Unlocking accepts all requests.',
   saved: 'Saved',

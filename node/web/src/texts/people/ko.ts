@@ -3,6 +3,7 @@ import type { Texts } from './en';
 const number = (count: number) => count.toLocaleString('ko');
 
 export const ko: Texts = {
+  message: '메시지',
   followsYou: '나를 팔로우해요',
   followers: '팔로워',
   followed: '팔로잉',
@@ -52,6 +53,8 @@ export const ko: Texts = {
   linkUrl: (at) => `링크 ${at} 주소`,
   addLink: '링크 추가',
   removeLink: (at) => `링크 ${at} 삭제`,
+  presenceAudience: '내 접속 상태를 볼 수 있는 사람',
+  presenceAudiences: { everyone: '모두', followed: '내가 팔로우하는 사람', only_me: '나만' },
   lockAccountMore: '내가 수락한 사람만 나를 팔로우해요. 지금 팔로워는 그대로예요. 비공개를 풀면 요청이 모두 수락돼요.',
   saved: '저장했어요',
 

@@ -1,0 +1,163 @@
+import type { Signal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
+import { connection } from '../api/live';
+import { Face } from '../parts/Face';
+import { Icon } from '../parts/Icon';
+import { Problem } from '../parts/Problem';
+import { useAttempts } from '../parts/work';
+import { Body } from '../posts/Body';
+import { me } from '../state';
+import { texts as common, short, timeOfDay } from '../texts';
+import { hasReacted, toggleReaction } from './Actions';
+import { Attachments } from './Attachments';
+import type { History } from './history';
+import { discard, type Pending, sendAgain } from './outbox';
+import { excerptOf, nameOf } from './parts';
+import { texts } from './texts';
+import type { Message } from './types';
+
+type Shown = { message: Message; history: History };
+type Props = Shown & {
+  /** Whether the name of another author stands above it. Screen readers always get it. */
+  isNamed: boolean;
+  receipt: string;
+  /** The message whose actions are open. */
+  chosen: Signal<number | null>;
+};
+
+/** A message in the history. */
+export const Bubble = ({ message, history, isNamed, receipt, chosen }: Props) => {
+  const { seq, author, state, mentions, sent_at, edited_at } = message;
+  const user = me.value?.user;
+  const isOwn = author?.user === user;
+  const isMention = mentions.some((it) => it.user === user);
+  return (
+    <li class={isOwn ? 'chat-message is-own' : 'chat-message'} data-seq={seq}>
+      {author &&
+        (isNamed && !isOwn ? (
+          <p class="author">
+            <a href={`/u/${author.handle}`}>
+              <Face {...author} />
+              <bdi>{nameOf(author)}</bdi>
+            </a>
+          </p>
+        ) : (
+          <p class="unseen">{isOwn ? texts.value.you : nameOf(author)}</p>
+        ))}
+      <div class="beside">
+        <div class={`bubble is-${state} ${isMention ? 'is-mention' : ''}`}>
+          <Content message={message} history={history} />
+          <small>
+            {edited_at && `${common.value.edited} · `}
+            <time dateTime={sent_at}>{timeOfDay(sent_at)}</time>
+          </small>
+        </div>
+        {state !== 'deleted' && (
+          <button
+            type="button"
+            class="plain tool"
+            aria-haspopup="dialog"
+            aria-label={texts.value.actions}
+            onClick={() => {
+              chosen.value = seq;
+            }}
+          >
+            <Icon name="menu" />
+          </button>
+        )}
+      </div>
+      <Responses message={message} history={history} />
+      {receipt && <small class="receipt">{receipt}</small>}
+    </li>
+  );
+};
+
+/** An own message that the server has not taken yet. */
+export const PendingBubble = ({ pending, history }: { pending: Pending; history: History }) => {
+  const said = common.value;
+  const waiting = connection.value === 'offline' ? said.postWaiting : said.postSending;
+  return (
+    <li class="chat-message is-own is-pending">
+      <div class="beside">
+        <div class="bubble">
+          <Content message={pending.message} history={history} />
+          <small>{pending.error ? texts.value.notSent : waiting}</small>
+        </div>
+      </div>
+      <Problem error={pending.error} />
+      {Boolean(pending.error) && (
+        <div class="row">
+          <button type="button" class="button" onClick={() => discard(pending)}>
+            {said.discard}
+          </button>
+          <button type="button" class="button" onClick={() => sendAgain(pending)}>
+            {said.tryAgain}
+          </button>
+        </div>
+      )}
+    </li>
+  );
+};
+
+const Content = ({ message: { state, body, files, author, reply_to }, history }: Shown) =>
+  state === 'visible' ? (
+    <>
+      {reply_to && <Quote seq={reply_to} history={history} />}
+      {files.length > 0 && <Attachments owner={author!.user} files={files} />}
+      <Body text={body} />
+    </>
+  ) : (
+    <p>{texts.value.states[state]}</p>
+  );
+
+/** The message that another one replies to. */
+export const Quote = ({ seq, history }: { seq: number; history: History }) => {
+  const quoted = history.known.value.get(seq);
+  useEffect(() => {
+    if (!quoted) history.readQuoted(seq);
+  }, [seq, quoted]);
+  return (
+    <blockquote>
+      {quoted?.author && (
+        <>
+          <b>
+            <bdi>{nameOf(quoted.author)}</bdi>
+          </b>{' '}
+        </>
+      )}
+      <bdi>{quoted ? excerptOf(quoted) : common.value.loading}</bdi>
+    </blockquote>
+  );
+};
+
+/** The reactions to a message, and the way to its thread. */
+const Responses = ({ message, history }: Shown) => {
+  const { seq, reactions, thread, replies } = message;
+  const { error, attempt } = useAttempts();
+  const hasLink = !history.thread && Boolean(thread || replies);
+  if (!reactions.length && !hasLink) return null;
+  return (
+    <div class="responses">
+      {reactions.map(({ emoji, count }) => (
+        <button
+          key={emoji}
+          type="button"
+          class="plain"
+          aria-pressed={hasReacted(message, emoji)}
+          onClick={() => attempt(() => toggleReaction(history.id, message, emoji))}
+        >
+          <span>
+            <bdi>{emoji}</bdi> {short(count)}
+          </span>
+        </button>
+      ))}
+      {hasLink && (
+        <a class="plain" href={`/chat/${history.id}/threads/${thread ?? seq}`}>
+          <Icon name="comment" />
+          {thread ? texts.value.inThread : texts.value.replies(replies)}
+        </a>
+      )}
+      <Problem error={error.value} />
+    </div>
+  );
+};

@@ -1,0 +1,60 @@
+// The pages of chat: the list of conversations, and a pane beside it or, on a phone, in its place.
+import { useEffect } from 'preact/hooks';
+import { Empty } from '../parts/Empty';
+import { Ghosts } from '../parts/Ghosts';
+import { Problem } from '../parts/Problem';
+import { texts as common } from '../texts';
+import { useTitle } from '../title';
+import { conversations, unreadInChat } from './conversations';
+import { Details } from './Details';
+import { Join } from './Join';
+import { List } from './List';
+import { Messages } from './Messages';
+import { New } from './New';
+import { Head } from './parts';
+import { hasRole } from './rules';
+import { texts } from './texts';
+import '../style/chat.css';
+
+type OpenProps = { pane: 'messages' | 'details'; id: string; thread?: number };
+
+export const Chat = (props: { pane: 'none' | 'new' } | OpenProps) => (
+  <div class={props.pane === 'none' ? 'chat' : 'chat has-pane'}>
+    <List open={'id' in props ? props.id : null} />
+    <div class="chat-pane">
+      {props.pane === 'none' && <NoneOpen />}
+      {props.pane === 'new' && <New />}
+      {'id' in props && <Open key={props.id} {...props} />}
+    </div>
+  </div>
+);
+
+const NoneOpen = () => {
+  useTitle(common.value.chat, unreadInChat.value > 0);
+  return conversations().listed.value.length > 0 && <Empty title={texts.value.choose} />;
+};
+
+const Open = ({ pane, id, thread }: OpenProps) => {
+  const all = conversations();
+  const conversation = all.known.value.get(id);
+  const refresh = () => all.refresh(id);
+  useEffect(refresh, [pane]);
+  if (conversation) {
+    if (!hasRole(conversation, 'member')) return <Join conversation={conversation} />;
+    if (pane === 'details') return <Details conversation={conversation} />;
+    return <Messages key={thread} conversation={conversation} thread={thread ?? null} />;
+  }
+  const waiting = all.problem.value ? <Problem error={all.problem.value} onRetry={refresh} /> : <Ghosts />;
+  return (
+    <>
+      <Head title={common.value.chat} back="/chat" />
+      {conversation === undefined ? (
+        waiting
+      ) : (
+        <Empty title={texts.value.unknown}>
+          <p>{texts.value.unknownMore}</p>
+        </Empty>
+      )}
+    </>
+  );
+};

@@ -1,0 +1,156 @@
+import { useSignal } from '@preact/signals';
+import { useEffect, useRef } from 'preact/hooks';
+import { Icon } from '../parts/Icon';
+import { Name } from '../parts/Name';
+import { isVideo, type Picture } from '../pictures/address';
+import { ChooseButton } from '../pictures/ChooseButton';
+import { PICTURES_MAX, PictureFields, usePictures } from '../posts/PictureFields';
+import { me } from '../state';
+import { texts as common } from '../texts';
+import { useTyping } from './activity';
+import { Quote } from './Bubble';
+import { BLANK, draftOf } from './drafts';
+import type { History } from './history';
+import { send } from './outbox';
+import { isTouched, submitOnEnter } from './parts';
+import { begunMention } from './rules';
+import { texts } from './texts';
+import type { Attachment, Conversation, User } from './types';
+
+const CHARACTERS_MAX = 4_096;
+const SUGGESTED_MAX = 5;
+
+type Props = { conversation: Conversation; history: History; members: readonly User[]; onSent: () => void };
+
+/** Where one writes a message. */
+export const Composer = ({ conversation, history, members, onSent }: Props) => {
+  const field = useRef<HTMLTextAreaElement>(null);
+  const draft = draftOf(history);
+  const { body, pictures, replyTo } = draft.value;
+  const begun = useSignal<string | null>(null);
+  const { isOver, hasMore, add, handlers } = usePictures(draft);
+  const noteTyping = useTyping(conversation);
+  const said = texts.value;
+  const left = CHARACTERS_MAX - [...body].length;
+  const ready = pictures.flatMap((it) => it.ready ?? []);
+  const isReady = (body.trim() !== '' || ready.length > 0) && left >= 0 && ready.length === pictures.length;
+  const change = (part: Partial<typeof BLANK>) => {
+    draft.value = { ...draft.value, ...part };
+  };
+  useEffect(() => {
+    // On a touch screen the keyboard would cover what one has come to read.
+    if (replyTo || !isTouched.matches) field.current?.focus();
+  }, [replyTo]);
+
+  const findMention = () => {
+    const { value, selectionStart } = field.current!;
+    begun.value = begunMention(value.slice(0, selectionStart));
+  };
+  const mention = (handle: string) => {
+    const area = field.current!;
+    area.setRangeText(`${handle} `, area.selectionStart - begun.value!.length, area.selectionStart, 'end');
+    area.focus();
+    begun.value = null;
+    change({ body: area.value });
+  };
+  const submit = (event: Event) => {
+    event.preventDefault();
+    if (!isReady) return;
+    send(history.id, { body: body.trim(), files: ready.map(attachmentOf), reply_to: replyTo, thread: history.thread });
+    for (const it of pictures) it.close();
+    draft.value = BLANK;
+    begun.value = null;
+    field.current!.focus();
+    onSent();
+  };
+  return (
+    <form class={isOver ? 'chat-composer over' : 'chat-composer'} {...handlers} onSubmit={submit}>
+      {replyTo && (
+        <div class="replying">
+          <Quote seq={replyTo} history={history} />
+          <button
+            type="button"
+            class="plain tool"
+            aria-label={said.cancelReply}
+            onClick={() => change({ replyTo: null })}
+          >
+            <Icon name="close" />
+          </button>
+        </div>
+      )}
+      <div class="row">
+        <ChooseButton
+          wanted="pictures and videos"
+          name={common.value.addPictures}
+          look="plain tool"
+          isOff={pictures.length >= PICTURES_MAX}
+          hasMany
+          onChoose={add}
+        >
+          <Icon name="picture" />
+        </ChooseButton>
+        <textarea
+          ref={field}
+          class="chat-text"
+          name="message"
+          dir="auto"
+          rows={1}
+          value={body}
+          aria-label={said.write}
+          placeholder={said.write}
+          onKeyDown={submitOnEnter}
+          onKeyUp={findMention}
+          onClick={findMention}
+          onInput={({ currentTarget: { value } }) => {
+            change({ body: value });
+            findMention();
+            if (value) noteTyping();
+          }}
+        />
+        {begun.value !== null && (
+          <Suggestions begun={begun.value} history={history} members={members} onPick={mention} />
+        )}
+        <button type="submit" class="button fruit round" disabled={!isReady} aria-label={said.send}>
+          <Icon name="send" />
+        </button>
+      </div>
+      {pictures.length > 0 && <PictureFields pictures={pictures} onChange={(it) => change({ pictures: it })} />}
+      <p class="wrong" role="status">
+        {left < 0 ? common.value.charactersLeft(left) : hasMore && common.value.problems['message_file_count']}
+      </p>
+    </form>
+  );
+};
+
+/** An upload as a message has it, until the server's copy of the message comes. */
+function attachmentOf(uploaded: Picture): Attachment {
+  const { file, description = null } = uploaded;
+  const is_video = isVideo(uploaded);
+  return {
+    file,
+    description,
+    is_video,
+    picture: is_video ? null : { ...uploaded, is_opaque: true },
+    name: '',
+    bytes: 0,
+  };
+}
+
+type SuggestionsProps = Pick<Props, 'history' | 'members'> & { begun: string; onPick: (handle: string) => void };
+
+/** Whom one may mean, recent authors first. Tab leads here from the text. */
+const Suggestions = ({ begun, history, members, onPick }: SuggestionsProps) => {
+  const authors = history.messages.value.flatMap((it) => (it.state === 'visible' && it.author) || []).reverse();
+  const users = [...new Map([...authors, ...members].map((it) => [it.user, it])).values()];
+  const fitting = users.filter((it) => it.handle.startsWith(begun) && it.user !== me.value?.user);
+  if (!fitting.length) return null;
+  return (
+    <div class="suggestions" role="group" aria-label={texts.value.mention}>
+      {fitting.slice(0, SUGGESTED_MAX).map((it) => (
+        <button key={it.user} type="button" class="line" onClick={() => onPick(it.handle)}>
+          <Name {...it} />
+        </button>
+      ))}
+    </div>
+  );
+};

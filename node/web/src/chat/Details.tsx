@@ -1,0 +1,143 @@
+import { useSignal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
+import { call } from '../api/client';
+import { CopyButton } from '../parts/CopyButton';
+import { Dialog } from '../parts/Dialog';
+import { PersonRow } from '../parts/Person';
+import { Problem } from '../parts/Problem';
+import { Sure } from '../parts/Sure';
+import { useAttempts, useWork } from '../parts/work';
+import { texts as common } from '../texts';
+import { conversations, leave } from './conversations';
+import { Members } from './Members';
+import { Picker } from './Picker';
+import { Emblem, Head, NameForm, titleOf } from './parts';
+import { hasRole } from './rules';
+import { texts } from './texts';
+import type { Conversation } from './types';
+
+/** The settings and the members of a conversation. */
+export const Details = ({ conversation }: { conversation: Conversation }) => {
+  const { conversation: id, kind, peer, is_muted, is_read_only } = conversation;
+  const dialog = useSignal<'invite' | 'leave' | null>(null);
+  const { isBusy, error, run } = useWork();
+  const said = texts.value;
+  const [path, title, isAdmin] = [{ conversation: id }, titleOf(conversation), hasRole(conversation, 'admin')];
+  const show = (wanted: typeof dialog.value) => () => {
+    dialog.value = wanted;
+  };
+  const edit = (body: { name: string } | { is_read_only: boolean }) =>
+    conversations().change(id, call('put', '/v1/conversations/{conversation}', { path, body }));
+  const mute = (isOn: boolean) =>
+    conversations().change(
+      id,
+      call('put', '/v1/conversations/{conversation}/mute', { path, body: { is_muted: isOn } }),
+    );
+  return (
+    <>
+      <Head title={title} back={`/chat/${id}`} emblem={<Emblem of={conversation} />} note={said.details} />
+      <div class="chat-sheet">
+        {peer && <PersonRow person={peer} />}
+        <div class="chat-fields">
+          {isAdmin && (
+            <NameForm
+              name={title}
+              action={said.rename}
+              isBusy={isBusy.value}
+              onSubmit={(name) => run(() => edit({ name }))}
+            />
+          )}
+          <Problem error={error.value} />
+          <Switch name={said.mute} hint={said.muteMore} isOn={is_muted} onChange={mute} />
+          {isAdmin && (
+            <Switch
+              name={said.readOnly}
+              hint={said.readOnlyMore}
+              isOn={is_read_only}
+              onChange={(it) => edit({ is_read_only: it })}
+            />
+          )}
+          {kind === 'channel' && <CopyButton text={`${location.origin}/chat/${id}`} label={said.copyLink} />}
+          <div class="row">
+            {kind !== 'direct' && (
+              <button type="button" class="button" onClick={show('invite')}>
+                {said.invitePeople}
+              </button>
+            )}
+            <button type="button" class="button danger" onClick={show('leave')}>
+              {said.leave}
+            </button>
+          </div>
+        </div>
+        {kind !== 'direct' && <Members conversation={conversation} roster="members" />}
+        {kind !== 'direct' && <Members conversation={conversation} roster="invited" />}
+        {isAdmin && <Members conversation={conversation} roster="banned" />}
+      </div>
+      {dialog.value === 'invite' && <Invite id={id} onClose={show(null)} />}
+      {dialog.value === 'leave' && (
+        <Sure
+          title={title}
+          text={said.leaveSure[kind]}
+          action={said.leave}
+          onDelete={() => leave(id)}
+          onClose={show(null)}
+        />
+      )}
+    </>
+  );
+};
+
+type SwitchProps = { name: string; hint: string; isOn: boolean; onChange: (isOn: boolean) => Promise<unknown> };
+
+/** A setting that shows at once, and is taken back when the server refuses it. */
+const Switch = ({ name, hint, isOn, onChange }: SwitchProps) => {
+  const isShownOn = useSignal(isOn);
+  const { error, attempt } = useAttempts();
+  useEffect(() => {
+    isShownOn.value = isOn;
+  }, [isOn]);
+  const change = (isWanted: boolean) =>
+    attempt(async () => {
+      isShownOn.value = isWanted;
+      try {
+        await onChange(isWanted);
+      } catch (reason) {
+        isShownOn.value = isOn;
+        throw reason;
+      }
+    });
+  return (
+    <>
+      <label class="check">
+        <input type="checkbox" checked={isShownOn} onChange={(event) => change(event.currentTarget.checked)} />
+        <span>
+          <b>{name}</b>
+          <small>{hint}</small>
+        </span>
+      </label>
+      <Problem error={error.value} />
+    </>
+  );
+};
+
+const Invite = ({ id, onClose }: { id: string; onClose: () => void }) => {
+  const invited = useSignal<readonly string[]>([]);
+  const { error, attempt } = useAttempts();
+  const invite = (user: string) =>
+    attempt(async () => {
+      const path = { conversation: id, user };
+      await conversations().change(id, call('put', '/v1/conversations/{conversation}/invitations/{user}', { path }));
+      invited.value = [...new Set([...invited.value, user])];
+    });
+  return (
+    <Dialog title={texts.value.invitePeople} onClose={onClose}>
+      <Picker action={texts.value.invite} picked={invited.value} onPick={invite} />
+      <Problem error={error.value} />
+      <div class="row">
+        <button type="button" class="button" onClick={onClose}>
+          {common.value.close}
+        </button>
+      </div>
+    </Dialog>
+  );
+};

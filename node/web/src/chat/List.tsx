@@ -1,0 +1,123 @@
+import { useSignal } from '@preact/signals';
+import { useEffect } from 'preact/hooks';
+import { Empty } from '../parts/Empty';
+import { Ghosts } from '../parts/Ghosts';
+import { Icon } from '../parts/Icon';
+import { Problem } from '../parts/Problem';
+import { type Presence, usePresence } from '../presence/usePresence';
+import { ago, texts as common, short } from '../texts';
+import { conversations } from './conversations';
+import { Emblem, excerptOf, nameOf, titleOf } from './parts';
+import { unreadOf } from './rules';
+import { texts } from './texts';
+import type { Conversation } from './types';
+
+const PAGE_ROWS = 50;
+
+/** The user's conversations and invitations. */
+export const List = ({ open }: { open: string | null }) => {
+  const { listed, isLoaded, problem, refreshAll } = conversations();
+  const rows = useSignal(PAGE_ROWS);
+  const shown = listed.value.slice(0, rows.value);
+  const presences = usePresence(shown.flatMap((it) => it.peer?.user ?? []));
+  const said = texts.value;
+  // No event tells of new names, blocks and mutes.
+  useEffect(refreshAll, []);
+  return (
+    <section class="chat-list" aria-label={said.conversations}>
+      <header>
+        <h1>{common.value.chat}</h1>
+        <a class="button round" href="/chat/new" aria-label={said.newConversation} title={said.newConversation}>
+          <Icon name="add" />
+        </a>
+      </header>
+      <Problem error={problem.value} onRetry={refreshAll} />
+      <ul>
+        {shown.map((it) => (
+          <Row
+            key={it.conversation}
+            of={it}
+            isOpen={it.conversation === open}
+            presence={presences.get(it.peer?.user ?? '')}
+          />
+        ))}
+      </ul>
+      {listed.value.length > shown.length && (
+        <button
+          type="button"
+          class="button chat-more"
+          onClick={() => {
+            rows.value += PAGE_ROWS;
+          }}
+        >
+          {common.value.showMore}
+        </button>
+      )}
+      {!isLoaded.value && !problem.value && <Ghosts />}
+      {isLoaded.value && !shown.length && (
+        <Empty title={said.none}>
+          <p>{said.noneMore}</p>
+          <a class="button fruit" href="/chat/new">
+            {said.newConversation}
+          </a>
+        </Empty>
+      )}
+    </section>
+  );
+};
+
+const Row = ({ of, isOpen, presence }: { of: Conversation; isOpen: boolean; presence: Presence | undefined }) => {
+  const unread = unreadOf(of, conversations().user);
+  const mentions = of.counts?.mentions ?? 0;
+  return (
+    <li>
+      <a href={`/chat/${of.conversation}`} aria-current={isOpen || undefined}>
+        <Emblem of={of} presence={presence} />
+        <div>
+          <b>
+            <bdi>{titleOf(of)}</bdi>
+          </b>
+          <time dateTime={of.active_at}>{ago(of.active_at)}</time>
+        </div>
+        <div>
+          <p>
+            <Latest of={of} />
+          </p>
+          {of.is_muted && (
+            <span role="img" aria-label={texts.value.muted}>
+              <Icon name="mute" />
+            </span>
+          )}
+          {mentions > 0 && (
+            <span class="tally" role="img" aria-label={texts.value.mentions(mentions)}>
+              @
+            </span>
+          )}
+          {unread > 0 && (
+            <span class={of.is_muted ? 'tally is-muted' : 'tally'} role="img" aria-label={common.value.unread(unread)}>
+              {short(unread)}
+            </span>
+          )}
+        </div>
+      </a>
+    </li>
+  );
+};
+
+const Latest = ({ of: { role, latest, kind } }: { of: Conversation }) => {
+  const { invitation, noMessages, you } = texts.value;
+  if (role === 'invited') return <strong>{invitation}</strong>;
+  if (!latest) return noMessages;
+  const isOwn = latest.author?.user === conversations().user;
+  const isNamed = latest.state === 'visible' && (isOwn || kind !== 'direct');
+  return (
+    <>
+      {isNamed && (
+        <>
+          <bdi>{isOwn ? you : nameOf(latest.author)}</bdi>:{' '}
+        </>
+      )}
+      <bdi>{excerptOf(latest)}</bdi>
+    </>
+  );
+};

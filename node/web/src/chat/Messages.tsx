@@ -1,0 +1,189 @@
+import { useSignal } from '@preact/signals';
+import { Fragment } from 'preact';
+import { useLayoutEffect, useMemo } from 'preact/hooks';
+import { connection } from '../api/live';
+import { Empty } from '../parts/Empty';
+import { Ghosts } from '../parts/Ghosts';
+import { Icon } from '../parts/Icon';
+import { Problem } from '../parts/Problem';
+import { type Presence, usePresence } from '../presence/usePresence';
+import { ago, texts as common, date } from '../texts';
+import { Actions } from './Actions';
+import { useActivity, useMarkRead } from './activity';
+import { Bubble, PendingBubble } from './Bubble';
+import { Composer } from './Composer';
+import { conversations } from './conversations';
+import { History } from './history';
+import { outbox } from './outbox';
+import { Emblem, excerptOf, Head, nameOf, titleOf } from './parts';
+import { canWrite, readInThread, unreadOf } from './rules';
+import { useScroll } from './scroll';
+import { texts } from './texts';
+import type { Conversation, Message } from './types';
+
+type Props = { conversation: Conversation; thread: number | null };
+
+/** An open conversation, or one of its threads. */
+export const Messages = ({ conversation, thread }: Props) => {
+  const id = conversation.conversation;
+  const history = useMemo(() => new History(id, thread), []);
+  useLayoutEffect(() => history.open(), []);
+  const [messages, from] = [history.messages.value, history.from.value];
+  const { others, typing } = useActivity(conversation);
+  const { markRead, error } = useMarkRead(id);
+  const scroll = useScroll(history, (last) => {
+    const seen = messages.map((it) => it.seq).filter((it) => it <= last);
+    void markRead(thread ? readInThread(conversation.counts?.read ?? 0, seen) : last);
+  });
+  const unread = thread ? 0 : unreadOf(conversation, conversations().user);
+  const said = texts.value;
+  return (
+    <>
+      <Top conversation={conversation} thread={thread} />
+      <Problem error={history.problem.value ?? error} onRetry={history.refresh} />
+      <div
+        class="chat-history"
+        ref={scroll.element}
+        role="region"
+        aria-label={said.messages}
+        tabIndex={0}
+        onScroll={scroll.onScroll}
+      >
+        <div>
+          {from === null && !history.problem.value && <Ghosts />}
+          {Boolean(from) && (
+            <button type="button" class="button chat-more" onClick={history.readEarlier}>
+              {said.earlier}
+            </button>
+          )}
+          {from !== null && (
+            <Rows conversation={conversation} history={history} positions={others.map((it) => it.read)} />
+          )}
+        </div>
+      </div>
+      <div class="chat-foot">
+        {!scroll.isAtEnd && (
+          <button type="button" class="button" onClick={scroll.toEnd}>
+            <Icon name="down" />
+            {unread ? common.value.unread(unread) : said.toLatest}
+          </button>
+        )}
+        <p class="typing">{typing.length > 0 && said.typing(typing.map(nameOf))}</p>
+      </div>
+      {from !== null && <Spoken latest={messages.at(-1)} />}
+      {canWrite(conversation) ? (
+        <Composer conversation={conversation} history={history} members={others} onSent={scroll.toEnd} />
+      ) : (
+        <p class="end">{common.value.problems['conversation_read_only']}</p>
+      )}
+    </>
+  );
+};
+
+const Top = ({ conversation, thread }: Props) => {
+  const { conversation: id, peer } = conversation;
+  const presence = usePresence(peer ? [peer.user] : []).get(peer?.user ?? '');
+  const said = texts.value;
+  if (thread) return <Head title={said.thread} back={`/chat/${id}`} note={titleOf(conversation)} />;
+  return (
+    <Head
+      title={titleOf(conversation)}
+      back="/chat"
+      emblem={<Emblem of={conversation} presence={presence} />}
+      note={noteOf(conversation, presence)}
+    >
+      <a class="plain tool" href={`/chat/${id}/details`} aria-label={said.details} title={said.details}>
+        <Icon name="details" />
+      </a>
+    </Head>
+  );
+};
+
+function noteOf({ kind, members, peer }: Conversation, presence: Presence | undefined) {
+  const { memberCount, lastSeen, statuses } = texts.value;
+  if (connection.value !== 'live') return common.value.connecting;
+  if (kind !== 'direct') return memberCount(members);
+  if (!presence) return peer ? `@${peer.handle}` : '';
+  return presence.last_seen_at ? lastSeen(ago(presence.last_seen_at)) : statuses[presence.status];
+}
+
+/** Has screen readers say new messages of others. The list itself is not live: earlier pages would be read out. */
+const Spoken = ({ latest }: { latest: Message | undefined }) => {
+  const first = useMemo(() => latest?.seq, []);
+  const isNew = latest?.state === 'visible' && latest.seq !== first && latest.author?.user !== conversations().user;
+  return (
+    <p class="unseen" role="status">
+      {isNew && `${nameOf(latest.author)}: ${excerptOf(latest)}`}
+    </p>
+  );
+};
+
+const dayOf = (message: Message | undefined) => message && new Date(message.sent_at).toDateString();
+
+/** `positions`: how far each of the other members has read. */
+type RowsProps = { conversation: Conversation; history: History; positions: readonly number[] };
+
+const Rows = ({ conversation, history, positions }: RowsProps) => {
+  const { user } = conversations();
+  const { id, thread } = history;
+  const chosen = useSignal<number | null>(null);
+  // The line stays where it was when the conversation was opened.
+  const firstUnread = useMemo(() => {
+    const isUnread = (it: Message) => it.seq > (conversation.counts?.read ?? 0) && it.state !== 'deleted';
+    return history.messages.value.find(isUnread)?.seq;
+  }, []);
+  const messages = history.messages.value;
+  const own = messages.filter((it) => it.author?.user === user);
+  const pending = outbox.value.filter(
+    ({ conversation, message }) =>
+      conversation === id &&
+      (!thread || message.thread === thread) &&
+      !own.some((it) => it.client_id === message.client_id),
+  );
+  const said = texts.value;
+  const isDirect = conversation.kind === 'direct';
+  const receiptOf = ({ seq }: Message) => {
+    const readers = positions.filter((it) => it >= seq).length;
+    return readers ? (isDirect ? said.read : said.readBy(readers)) : '';
+  };
+  const acted = messages.find((it) => it.seq === chosen.value && it.state !== 'deleted');
+  if (!messages.length && !pending.length) return <Empty title={said.noMessages} />;
+  return (
+    <>
+      <ul>
+        {messages.map((it, at) => {
+          const before = messages[at - 1];
+          const isNewDay = dayOf(it) !== dayOf(before);
+          const isFirst = isNewDay || it.seq === firstUnread || it.author?.user !== before?.author?.user;
+          return (
+            <Fragment key={it.seq}>
+              {isNewDay && <li class="divider">{date(it.sent_at)}</li>}
+              {it.seq === firstUnread && <li class="divider new">{said.newMessages}</li>}
+              <Bubble
+                message={it}
+                history={history}
+                isNamed={isFirst && !isDirect}
+                receipt={it === own.at(-1) ? receiptOf(it) : ''}
+                chosen={chosen}
+              />
+            </Fragment>
+          );
+        })}
+        {pending.map((it) => (
+          <PendingBubble key={it.message.client_id} pending={it} history={history} />
+        ))}
+      </ul>
+      {acted && (
+        <Actions
+          key={acted.seq}
+          conversation={conversation}
+          history={history}
+          message={acted}
+          onClose={() => {
+            chosen.value = null;
+          }}
+        />
+      )}
+    </>
+  );
+};

@@ -1,0 +1,17 @@
+// What the user has begun to write in each conversation and thread. It stays while one looks at other pages.
+import { type Signal, signal } from '@preact/signals';
+import type { Upload } from '../pictures/upload';
+import { me } from '../state';
+import type { History } from './history';
+
+type Draft = { body: string; pictures: readonly Upload[]; replyTo: number | null };
+
+export const BLANK: Draft = { body: '', pictures: [], replyTo: null };
+const drafts = new Map<string, Signal<Draft>>();
+
+export function draftOf({ id, thread }: History) {
+  const key = `${me.value?.user} ${id} ${thread}`;
+  const draft = drafts.get(key) ?? signal(BLANK);
+  drafts.set(key, draft);
+  return draft;
+}
