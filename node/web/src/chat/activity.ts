@@ -14,7 +14,7 @@ const MARK_EVERY_MS = 1_000;
 const ROSTER_PAGES = 2;
 
 /** The other members with their read positions, and those of them who are typing. Large conversations tell neither. */
-export function useActivity({ conversation: id, is_large }: Conversation) {
+export function useActivity({ conversation: id, is_large, peer }: Conversation) {
   const { users = [], load } = useRoster(id, 'members', is_large ? 1 : ROSTER_PAGES);
   const positions = useSignal<Record<string, number>>({});
   const typing = useSignal<readonly string[]>([]);
@@ -49,9 +49,13 @@ export function useActivity({ conversation: id, is_large }: Conversation) {
       for (const stop of stops) stop();
     };
   }, [id, is_large]);
-  const others = users
-    .filter((it) => it.profile.user !== conversations().user)
-    .map(({ profile, read }) => ({ ...profile, read: Math.max(read ?? 0, positions.value[profile.user] ?? 0) }));
+  const listed = users.filter((it) => it.profile.user !== conversations().user);
+  // The other user of a direct conversation becomes a member with its next message, and no event tells of that.
+  const members = peer && !listed.length ? [{ profile: peer, read: 0 }] : listed;
+  const others = members.map(({ profile, read }) => ({
+    ...profile,
+    read: Math.max(read ?? 0, positions.value[profile.user] ?? 0),
+  }));
   return { others, typing: others.filter((it) => typing.value.includes(it.user)) };
 }
 
