@@ -2,11 +2,12 @@
 
 use std::process::Command;
 
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Runtime};
 
 use crate::balancer::Balancer;
 use crate::cluster::Cluster;
 use crate::follower::{Follower, named_by, page};
+use crate::watched::is_equipped;
 
 /// The step after which the node may come back.
 const MEANWHILE: &str = "what is written meanwhile appears once";
@@ -17,16 +18,8 @@ fn the_app_goes_on_when_a_node_dies() {
         return;
     }
     let mut cluster = Cluster::new("tour", 3);
-    let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    let runtime = runtime.expect("the system has threads");
-    let balancer = runtime.block_on(Balancer::start(cluster.urls()));
-    let url = format!("http://{}", balancer.address);
-    let open = |_: &str| {
-        let mut command = Command::new("node");
-        command.args([&page("tour.mjs"), &url]);
-        command
-    };
-    let Some(mut tour) = Follower::start("ROOST_CENTRIFUGE_JS", open) else { return };
+    let (_runtime, balancer) = balance(&cluster);
+    let Some(mut tour) = open("tour.mjs", &format!("http://{}", balancer.address)) else { return };
     tour.wait_for(|it| it["wanted"] == "kill");
     cluster.strike("n1");
     tour.tell("killed");
@@ -35,4 +28,47 @@ fn the_app_goes_on_when_a_node_dies() {
     balancer.move_to(cluster.urls());
     // It ends without this when anything was wrong, also in the pages themselves.
     tour.wait_for(|it| it["done"] == true);
+}
+
+#[test]
+fn users_post_chat_and_watch_a_video_although_a_node_dies() {
+    if named_by("ROOST_CHROMIUM").is_none() || !is_equipped() {
+        return;
+    }
+    let mut cluster = Cluster::new("journey", 3);
+    let (_runtime, balancer) = balance(&cluster);
+    let url = format!("http://{}", balancer.address);
+    let Some(mut journey) = open("journey.mjs", &url) else { return };
+    journey.wait_for(|it| it["wanted"] == "kill");
+    cluster.strike("n1");
+    journey.tell("killed");
+    journey.wait_for(|it| it["done"] == true);
+    cluster.revive(&["n1"]);
+}
+
+#[test]
+fn the_app_chats_in_small_and_large_conversations() {
+    if named_by("ROOST_CHROMIUM").is_none() {
+        return;
+    }
+    let cluster = Cluster::with("chat-app", 3, &[("SETTINGS", "chat.large_above_members=2")]);
+    let Some(mut chat) = open("chat.mjs", &cluster.url("n1")) else { return };
+    chat.wait_for(|it| it["done"] == true);
+}
+
+/// Starts a load balancer in front of the nodes. It ends with the runtime.
+fn balance(cluster: &Cluster) -> (Runtime, Balancer) {
+    let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();
+    let runtime = runtime.expect("the system has threads");
+    let balancer = runtime.block_on(Balancer::start(cluster.urls()));
+    (runtime, balancer)
+}
+
+/// Starts a script that uses the app at a URL.
+fn open(script: &str, url: &str) -> Option<Follower> {
+    Follower::start("ROOST_CENTRIFUGE_JS", |_: &str| {
+        let mut command = Command::new("node");
+        command.arg(page(script)).arg(url);
+        command
+    })
 }

@@ -32,7 +32,7 @@ const READY_MAX: Duration = Duration::from_mins(1);
 const LOOK: Duration = Duration::from_millis(20);
 
 /// Whether videos can be made and processed here. Says why not.
-fn is_equipped() -> bool {
+pub(crate) fn is_equipped() -> bool {
     let worker = Path::new(env!("CARGO_BIN_EXE_roost")).with_file_name("media-worker");
     let missing = if !worker.is_file() {
         "media-worker is not built"

@@ -5,7 +5,7 @@
 // The server has the people of `roost dev --demo`.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { enter, launch, moduleAt } from './browser.mjs';
+import { enter, launch, moduleAt, request } from './browser.mjs';
 
 const [base, folder] = process.argv.slice(2);
 const only = process.env.ROOST_PAGES?.split(',');
@@ -22,6 +22,9 @@ const MEMBER = {
   everyone: '/everyone',
   notifications: '/notifications',
   'notification-settings': '/notifications/settings',
+  chat: '/chat',
+  'chat-new': '/chat/new',
+  'chat-unknown': '/chat/nothing',
   people: '/people',
   requests: '/people/requests',
   followers: '/u/ben/followers',
@@ -74,6 +77,36 @@ async function look(page, name, theme, width) {
   if (folder) await page.screenshot({ path: join(folder, `${name}-${width}-${theme}.png`) });
 }
 
+/** Has ann and ben talk. Yields pages: name, address, and what to press there. */
+async function chatPages(ann) {
+  const ben = await browser.newPage();
+  await enter(ben, base, 'login', 'ben', 'correct horse');
+  const { user } = await request(ann, 'GET', '/me');
+  const create = async (page, body) => (await request(page, 'POST', '/conversations', body)).conversation;
+  const write = (page, id, body, more) =>
+    request(page, 'POST', `/conversations/${id}/messages`, { client_id: crypto.randomUUID(), body, ...more });
+  const direct = (await request(ben, 'PUT', `/me/conversations/${user}`)).conversation;
+  await write(ben, direct, 'Do you still have my binoculars, @ann?');
+  const invitation = await create(ben, { name: 'Night owls', invited: [user] });
+  const id = await create(ann, { kind: 'channel', name: 'Sunday walk' });
+  await request(ben, 'POST', `/conversations/${id}/members`);
+  await write(ann, id, 'Who comes to the river on Sunday? The cranes are back.');
+  await write(ben, id, '저도 갈게요!', { reply_to: 1 });
+  await write(ben, id, 'At seven, @ann?', { thread: 1 });
+  await write(ben, id, 'Sent by mistake');
+  await request(ben, 'DELETE', `/conversations/${id}/messages/4`);
+  await request(ann, 'PUT', `/conversations/${id}/messages/2/reactions`, { emoji: '🎉' });
+  await ben.close();
+  return [
+    ['chat-invitation', `/chat/${invitation}`],
+    ['chat-messages', `/chat/${id}`],
+    ['chat-actions', `/chat/${id}`, '.is-own [aria-haspopup]'],
+    ['chat-thread', `/chat/${id}/threads/1`],
+    ['chat-details', `/chat/${id}/details`],
+    ['chat-invite', `/chat/${id}/details`, '.chat-fields .row .button'],
+  ];
+}
+
 async function tour(pages, isMember) {
   const context = await browser.newContext({ locale: process.env.ROOST_LOCALE ?? 'en-GB' });
   const page = await context.newPage();
@@ -83,18 +116,19 @@ async function tour(pages, isMember) {
   });
   await page.goto(base);
   if (isMember) await enter(page, base, 'login', 'ann', 'correct horse');
-  const all = Object.entries(pages);
+  const all = [...Object.entries(pages), ...(isMember ? await chatPages(page) : [])];
   for (const [name, [from, link]] of Object.entries(isMember ? FOUND : {})) {
     await page.goto(base + from);
     all.push([name, await page.locator(link).first().getAttribute('href')]);
   }
-  for (const [name, address] of all) {
+  for (const [name, address, button] of all) {
     if (only && !only.includes(name)) continue;
     for (const theme of ['light', 'dark']) {
       await page.evaluate((it) => localStorage.setItem('theme', it), theme);
       await page.goto(base + address);
-      await page.waitForSelector('.state.live');
+      await page.waitForSelector('.state.live', { state: 'attached' });
       await page.waitForSelector('.ghosts', { state: 'detached' });
+      if (button) await page.click(button);
       for (const width of WIDTHS) {
         await page.setViewportSize({ width, height: width === 390 ? 844 : 900 });
         await page.waitForTimeout(150);

@@ -30,3 +30,37 @@ export async function enter(page, base, way, handle, password) {
   await page.click('form.account button[type=submit]');
   await page.waitForSelector('.composer');
 }
+
+/** A photo of one colour. */
+export async function photo(page, name, colour, width, height) {
+  const draw = async ([colour, width, height]) => {
+    const canvas = new OffscreenCanvas(width, height);
+    const context = canvas.getContext('2d');
+    context.fillStyle = colour;
+    context.fillRect(0, 0, width, height);
+    const file = await canvas.convertToBlob({ type: 'image/jpeg' });
+    return [...new Uint8Array(await file.arrayBuffer())];
+  };
+  return { name, mimeType: 'image/jpeg', buffer: Buffer.from(await page.evaluate(draw, [colour, width, height])) };
+}
+
+/** Calls a route as the account of a page, for what a test needs but does not look at. */
+export const request = (page, method, path, body) =>
+  page.evaluate(
+    async ([method, path, body]) => {
+      const headers = {
+        ...(body && { 'content-type': 'application/json' }),
+        ...(method !== 'GET' && { 'idempotency-key': crypto.randomUUID() }),
+      };
+      const ask = () => fetch(`/v1${path}`, { method, headers, body });
+      let answer = await ask();
+      // Busy nodes ask for another attempt.
+      for (let left = 30; left && [429, 503, 504].includes(answer.status); left--) {
+        await new Promise((resolve) => setTimeout(resolve, 1_000));
+        answer = await ask();
+      }
+      if (!answer.ok) throw new Error(`${method} ${path}: ${await answer.text()}`);
+      return answer.status === 204 ? null : answer.json();
+    },
+    [method, path, JSON.stringify(body)],
+  );

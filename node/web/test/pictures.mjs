@@ -1,7 +1,7 @@
 // A user posts pictures, another one looks at them. It says what they see: one object of JSON.
 //
 // node pictures.mjs MODULES BROWSER URL
-import { enter, launch } from './browser.mjs';
+import { enter, launch, photo } from './browser.mjs';
 
 const [, , base] = process.argv.slice(2);
 const PASSWORD = 'correct horse';
@@ -15,19 +15,6 @@ async function open(handle) {
   page.on('pageerror', (error) => errors.push(error.message));
   await enter(page, base, 'join', handle, PASSWORD);
   return page;
-}
-
-/** A photo of one colour. */
-async function photo(page, name, colour, width, height) {
-  const draw = async ([colour, width, height]) => {
-    const canvas = new OffscreenCanvas(width, height);
-    const context = canvas.getContext('2d');
-    context.fillStyle = colour;
-    context.fillRect(0, 0, width, height);
-    const file = await canvas.convertToBlob({ type: 'image/jpeg' });
-    return [...new Uint8Array(await file.arrayBuffer())];
-  };
-  return { name, mimeType: 'image/jpeg', buffer: Buffer.from(await page.evaluate(draw, [colour, width, height])) };
 }
 
 /** Drops a file on the form, or pastes it. */

@@ -16,6 +16,7 @@ const { clock, positionFor, previewAt } = await load('videos/time.ts');
 const { commandOf, speedAfter } = await load('videos/keys.ts');
 const { rowsOf, runningTasks } = await load('pages/console/tasks.ts');
 const { endsSoon, movedTo } = await load('videos/address.ts');
+const chat = await load('chat/rules.ts');
 
 test('a browser chooses between the sizes that a picture has', () => {
   const cases = [
@@ -133,4 +134,117 @@ test('tasks of a video are shown by rendition, with the node that runs them', ()
     },
     { subject: 'sound', number: 1, cells: [{ state: 'waiting', node: null }] },
   ]);
+});
+
+const message = (seq, version, more) => ({
+  seq,
+  version,
+  state: 'visible',
+  author: { user: 'ben' },
+  sent_at: new Date(seq).toISOString(),
+  ...more,
+});
+const counts = (version, last, read, mentions = 0) => ({ version, last, read, unread: last - read, mentions });
+const conversation = (more) => ({
+  role: 'member',
+  counts: counts(5, 5, 3),
+  latest: message(5, 5),
+  active_at: new Date(5).toISOString(),
+  ...more,
+});
+const orders = (all) =>
+  all.length ? all.flatMap((it, at) => orders(all.toSpliced(at, 1)).map((rest) => [it, ...rest])) : [[]];
+
+test('copies of a message merge to the latest one in any order, with the own reactions', () => {
+  const copies = [message(1, 0), message(1, 2, { own_reactions: ['👍'] }), message(1, 3, { body: 'edited' })];
+  for (const order of orders(copies)) {
+    assert.deepEqual(order.reduce(chat.mergeMessage, null), { ...copies[2], own_reactions: ['👍'] });
+  }
+});
+
+test('only reactions of the reader are own ones, and each is so once', () => {
+  const cases = [
+    ['ann', '🎉', true, '👍🎉'],
+    ['ann', '👍', true, '👍'],
+    ['ann', '👍', false, ''],
+    ['ben', '👍', false, '👍'],
+  ];
+  for (const [user, emoji, is_given, expected] of cases) {
+    const after = chat.withOwnReaction({ own_reactions: ['👍'] }, { reacted: { user, emoji, is_given } }, 'ann');
+    assert.equal(after.own_reactions.join(''), expected);
+  }
+});
+
+test('events and answers lead to the same conversation in any order', () => {
+  const steps = [
+    (it) => chat.mergeConversation(it, conversation()),
+    (it) => chat.advance(it, message(6, 6), counts(6, 6, 3)),
+    (it) => chat.advance(it, message(6, 7), counts(7, 6, 3)),
+    (it) => chat.advance(it, message(2, 8), counts(8, 6, 3)),
+    (it) => chat.advance(it, null, counts(9, 6, 5)),
+  ];
+  const expected = conversation({ counts: counts(9, 6, 5), latest: message(6, 7), active_at: message(6).sent_at });
+  for (const order of orders(steps))
+    assert.deepEqual(
+      order.reduce((it, step) => step(it), conversation()),
+      expected,
+    );
+  assert.deepEqual(chat.mergeConversation(expected, { role: 'banned' }), { role: 'banned' });
+});
+
+test('the badge counts unread messages, invitations, and mentions in muted conversations', () => {
+  const cases = [
+    [{}, 2],
+    [{ latest: message(8, 8) }, 5],
+    [{ latest: message(8, 8, { author: { user: 'ann' } }) }, 0],
+    [{ latest: message(4, 4) }, 2],
+    [{ is_muted: true }, 0],
+    [{ is_muted: true, counts: counts(5, 5, 3, 1) }, 1],
+    [{ role: 'invited', counts: null }, 1],
+  ];
+  for (const [more, expected] of cases)
+    assert.equal(chat.badgeOf(conversation(more), 'ann'), expected, JSON.stringify(more));
+});
+
+test('a conversation is read again when an event does not tell all', () => {
+  const deleted = (seq) => ({ change: { changed: seq }, message: message(seq, 9, { state: 'deleted' }) });
+  const cases = [
+    [{ change: 'settings' }, true],
+    [{ change: { role: { user: 'ben' } } }, true],
+    [{ change: { sent: 6 }, message: message(6, 6) }, false],
+    [deleted(4), true],
+    [deleted(3), false],
+    [{ ...deleted(4), counts: counts(9, 5, 3) }, false],
+  ];
+  for (const [event, expected] of cases)
+    assert.equal(chat.isOutdatedBy(conversation(), event), expected, JSON.stringify(event));
+});
+
+test('reading a thread marks no message outside of it', () => {
+  assert.equal(chat.readInThread(3, [1, 4, 5, 7]), 5);
+  assert.equal(chat.readInThread(2, [1, 4, 5, 7]), 2);
+});
+
+test('admins manage lower roles, and only the owner gives roles', () => {
+  const cases = [
+    ['member', 'invited', ''],
+    ['admin', 'admin', ''],
+    ['admin', 'member', 'remove ban'],
+    ['admin', 'banned', 'unban'],
+    ['owner', 'invited', 'remove ban'],
+    ['owner', 'admin', 'member owner remove ban'],
+  ];
+  for (const [own, role, expected] of cases) assert.equal(chat.memberActions(own, role).join(' '), expected);
+});
+
+test('a mention begins with an @ that is no part of an address', () => {
+  assert.deepEqual(['@', 'hi @Be', '안녕@b', 'a@b', '@ben '].map(chat.begunMention), ['', 'be', 'b', null, null]);
+});
+
+test('Enter sends, but not with Shift or for an input method', () => {
+  const keys = [{}, { shiftKey: true }, { isComposing: true }, { keyCode: 229 }, { key: 'a' }];
+  assert.deepEqual(
+    keys.map((it) => chat.isSendKey({ key: 'Enter', ...it })),
+    [true, false, false, false, false],
+  );
 });
