@@ -34,7 +34,9 @@ const byCode = await search('post_body_size');
 
 // Everything is opened once: what cannot be shown is an error.
 await search('');
-for (const id of all) await page.click(`#${id} > summary`);
+await page.$$eval('.docs-entry > summary', (summaries) => {
+  for (const it of summaries) it.click();
+});
 await page.waitForFunction((count) => document.querySelectorAll('.docs-entry .try').length === count, all.length);
 
 // An address opens its entry, also when a search has hidden it, and a key leads to the search.
