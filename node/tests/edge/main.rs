@@ -7,6 +7,7 @@ mod channels;
 mod chat;
 mod cold;
 mod command_line;
+mod compression;
 mod console;
 mod delivery;
 mod demo;

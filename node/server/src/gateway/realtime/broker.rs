@@ -68,6 +68,11 @@ impl Broker {
         !namespaces.is_empty() || api_key_digest.is_some() || verifier.is_some()
     }
 
+    /// Whether a WebSocket may negotiate compression.
+    pub(crate) fn compresses(&self) -> bool {
+        self.settings.websocket_compression
+    }
+
     /// How long a client has to refresh a token that has expired.
     pub(crate) fn grace(&self) -> Duration {
         self.settings.expired_close_delay.into()

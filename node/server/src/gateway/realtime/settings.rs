@@ -27,6 +27,7 @@ pub struct RealtimeSettings {
     pub(super) verifier: Option<Verifier>,
     pub(super) presence_ttl: Seconds,
     pub(super) expired_close_delay: Seconds,
+    pub(super) websocket_compression: bool,
 }
 
 /// A duration as settings write it: `"300s"`, `"5m"`, `"24h"`.
@@ -44,6 +45,7 @@ struct Written {
     token_issuer: String,
     expired_close_delay: Option<Seconds>,
     presence_ttl: Option<Seconds>,
+    websocket_compression: Option<String>,
 }
 
 impl RealtimeSettings {
@@ -73,6 +75,11 @@ impl RealtimeSettings {
         if presence_ttl.0 < PRESENCE_TTL_SECONDS_MIN {
             return Err(format!("presence_ttl is at least \"{PRESENCE_TTL_SECONDS_MIN}s\""));
         }
+        let websocket_compression = match written.websocket_compression.as_deref() {
+            None | Some("false") => false,
+            Some("true") => true,
+            Some(_) => return Err("websocket_compression is true or false".to_owned()),
+        };
         let verifier = secret(&written.token_hmac_secret_file)?
             .map(|it| Verifier::new(it.as_bytes(), written.token_audience, written.token_issuer));
         Ok(Self {
@@ -81,6 +88,7 @@ impl RealtimeSettings {
             verifier,
             presence_ttl,
             expired_close_delay: written.expired_close_delay.unwrap_or(Seconds(25)),
+            websocket_compression,
         })
     }
 }
@@ -129,6 +137,7 @@ mod tests {
             ("presence_ttl", "60", "is no duration"),
             ("presence_ttl", "4000000000h", "is no duration"),
             ("presence_ttl", "0s", "at least"),
+            ("websocket_compression", "yes", "true or false"),
         ];
         for (name, value, expected) in cases {
             let realtime = [(name.to_owned(), value.to_owned())].into();

@@ -36,7 +36,11 @@ impl Disconnect {
 
     /// How a connection ends that broke the protocol below; none if the client is gone.
     pub(super) fn of(error: &axum::Error) -> Option<Self> {
-        let error = error.source()?.downcast_ref::<Broken>()?;
+        Self::of_broken(error.source()?.downcast_ref()?)
+    }
+
+    /// The same for an error of tungstenite itself.
+    pub(super) fn of_broken(error: &Broken) -> Option<Self> {
         let reset = ProtocolError::ResetWithoutClosingHandshake;
         if matches!(error, Broken::Capacity(_)) {
             Some(TOO_LARGE)
@@ -79,10 +83,13 @@ pub(super) const STALE: Disconnect = Disconnect::new(3502, "stale");
 pub(super) const CHANNEL_LIMIT: Disconnect = Disconnect::new(3505, "channel limit");
 
 /// What was said is longer than a command may be: clients do not come back to say it again.
-const TOO_LARGE: Disconnect = Disconnect::new(1009, "message too large");
+pub(super) const TOO_LARGE: Disconnect = Disconnect::new(1009, "message too large");
 
 /// What was said is none of the protocol below (RFC 6455).
-const NO_FRAME: Disconnect = Disconnect::new(1002, "protocol error");
+pub(super) const NO_FRAME: Disconnect = Disconnect::new(1002, "protocol error");
 
 /// What was said is no text (RFC 6455).
-const NO_TEXT: Disconnect = Disconnect::new(1007, "invalid UTF-8");
+pub(super) const NO_TEXT: Disconnect = Disconnect::new(1007, "invalid UTF-8");
+
+/// What was said cannot be inflated (RFC 7692).
+pub(super) const NO_DEFLATE: Disconnect = Disconnect::new(1007, "invalid compressed data");

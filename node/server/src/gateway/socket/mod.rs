@@ -8,7 +8,7 @@
 //!
 //! - `upgrade`: WebSocket upgrade: origin check and limits
 //! - `stream`: HTTP streams and server-sent events; `emulation`: requests with what their clients say
-//! - `wire`: frames in both directions
+//! - `wire`: frames in both directions; `deflate`: their compression on a WebSocket
 //! - `encoding`: commands and replies as JSON or Protobuf
 //! - `command`: commands of clients, and their JSON
 //! - `reply`: replies, and their JSON; `disconnect`: close codes
@@ -23,6 +23,7 @@
 mod channel_commands;
 mod client;
 mod command;
+mod deflate;
 mod disconnect;
 mod emulation;
 mod encoding;

@@ -3,13 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::body::Body;
 use axum::extract::ws::WebSocketUpgrade;
 use axum::extract::ws::rejection::WebSocketUpgradeRejection;
 use axum::extract::{Extension, State};
-use axum::http::{HeaderMap, Uri};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
 use axum::response::Response;
 use entity::Problem;
+use hyper::upgrade::OnUpgrade;
+use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
+use super::deflate::{DeflateSocket, Offer};
 use super::encoding::Encoding;
 use super::session::Session;
 use super::wire::Wire;
@@ -36,7 +40,7 @@ pub(super) const RPC_BYTES: usize = 1024 * 1024;
 pub(super) const FRAME_BYTES: usize = 16 * 1024;
 
 /// What is read at once from a connection, in bytes.
-const READ_BYTES: usize = 4 * 1024;
+pub(super) const READ_BYTES: usize = 4 * 1024;
 
 /// How long a client may take to say who it is.
 pub(super) const CONNECT_MAX: Duration = Duration::from_secs(10);
@@ -62,10 +66,10 @@ pub(crate) async fn upgrade(
     State(gateway): State<Arc<Gateway>>,
     (Extension(arrival), Extension(peer)): (Extension<Arrival>, Extension<Peer>),
     Extension(connection): Extension<Arc<Connection>>,
-    head: (Uri, HeaderMap),
+    head: (Uri, HeaderMap, Option<Extension<OnUpgrade>>),
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
-    let (uri, headers) = head;
+    let (uri, headers, upgrading) = head;
     if let Err(problem) = check_origin(&gateway, &headers, &peer) {
         return respond(&problem, arrival.trace);
     }
@@ -84,11 +88,41 @@ pub(crate) async fn upgrade(
     let is_protobuf = offered.is_some_and(|it| it == PROTOBUF) || asks_for_protobuf(&uri);
     let encoding = if is_protobuf { Encoding::Protobuf } else { Encoding::Json };
     let cookie = cookie::token(&headers).map(str::to_owned);
+    let offer = if gateway.broker.compresses() { Offer::first(&headers) } else { None };
+    let bytes_max = gateway.body_bytes_max;
     let session = Session::new(gateway, connection, arrival.trace, peer, cookie);
+    // axum has checked the request, but its socket gives no access to frames.
+    // `upgrading` is extracted before `upgrade`, which takes it out of the request.
+    if let (Some(offer), Some(Extension(upgrading)), Some(key)) =
+        (offer, upgrading, headers.get(header::SEC_WEBSOCKET_KEY))
+    {
+        drop(context.clone().spawn(async move {
+            // It fails if the client is gone.
+            let Ok(upgraded) = upgrading.await else { return };
+            let socket = DeflateSocket::new(upgraded, offer, bytes_max).await;
+            // A task of its own keeps no room for the handshake.
+            drop(context.spawn(session.serve(Wire::Deflate(Box::new(socket), encoding))));
+        }));
+        return accept(offer, key, offered);
+    }
     // What was spawned to wait for the socket belongs to nobody.
     upgrade.on_upgrade(async move |socket| {
         drop(context.spawn(session.serve(Wire::Socket(Box::new(socket), encoding))));
     })
+}
+
+/// The response that opens a socket with compression.
+fn accept(offer: Offer, key: &HeaderValue, protocol: Option<&HeaderValue>) -> Response {
+    let mut response = Response::builder()
+        .status(StatusCode::SWITCHING_PROTOCOLS)
+        .header(header::CONNECTION, "upgrade")
+        .header(header::UPGRADE, "websocket")
+        .header(header::SEC_WEBSOCKET_ACCEPT, derive_accept_key(key.as_bytes()))
+        .header(header::SEC_WEBSOCKET_EXTENSIONS, offer.response());
+    if let Some(protocol) = protocol {
+        response = response.header(header::SEC_WEBSOCKET_PROTOCOL, protocol);
+    }
+    response.body(Body::empty()).expect("the headers are ASCII")
 }
 
 /// Whether the query string does so, as clients may write it that cannot offer sub-protocols.

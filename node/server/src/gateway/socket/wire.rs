@@ -5,6 +5,7 @@ use bytes::Bytes;
 use futures::SinkExt;
 use tokio::time::timeout;
 
+use super::deflate::DeflateSocket;
 use super::disconnect::{BAD_REQUEST, Disconnect, SLOW};
 use super::encoding::{Encoding, Frame};
 use super::stream::Stream;
@@ -14,6 +15,8 @@ use super::upgrade::WRITE_MAX;
 pub(super) enum Wire {
     /// A WebSocket.
     Socket(Box<WebSocket>, Encoding),
+    /// A WebSocket with compression. Its futures are boxed, so that other sessions need no room for them.
+    Deflate(Box<DeflateSocket>, Encoding),
     /// A response that does not end, and requests.
     Stream(Stream),
 }
@@ -31,7 +34,7 @@ impl Wire {
     /// Names the session in requests with commands, if those come by themselves.
     pub(super) fn name(&self) -> Option<&str> {
         match self {
-            Self::Socket(..) => None,
+            Self::Socket(..) | Self::Deflate(..) => None,
             Self::Stream(stream) => Some(stream.name()),
         }
     }
@@ -39,7 +42,7 @@ impl Wire {
     /// How the client writes and reads.
     pub(super) fn encoding(&self) -> Encoding {
         match self {
-            Self::Socket(_, encoding) => *encoding,
+            Self::Socket(_, encoding) | Self::Deflate(_, encoding) => *encoding,
             Self::Stream(stream) => stream.encoding(),
         }
     }
@@ -52,6 +55,7 @@ impl Wire {
     pub(super) async fn hear(&mut self) -> Result<Option<Bytes>, Disconnect> {
         match self {
             Self::Socket(socket, encoding) => hear(socket, *encoding).await,
+            Self::Deflate(socket, encoding) => Box::pin(socket.hear(*encoding)).await,
             Self::Stream(stream) => Ok(stream.hear().await),
         }
     }
@@ -64,6 +68,7 @@ impl Wire {
     pub(super) async fn send(&mut self, frame: Frame) -> Result<Sent, Disconnect> {
         let socket = match self {
             Self::Socket(socket, _) => socket,
+            Self::Deflate(socket, _) => return Box::pin(socket.send(frame)).await,
             Self::Stream(stream) => return stream.send(frame).await,
         };
         let message = match frame {
@@ -78,6 +83,7 @@ impl Wire {
     pub(super) async fn end(self, why: Disconnect) {
         let mut socket = match self {
             Self::Socket(socket, _) => socket,
+            Self::Deflate(socket, _) => return Box::pin(socket.end(why)).await,
             Self::Stream(stream) => return stream.end(why).await,
         };
         let Disconnect { code, reason } = why;
@@ -87,8 +93,12 @@ impl Wire {
 
     /// Answers the farewell of a client. One that is gone does not need it.
     pub(super) async fn leave(self) {
-        if let Self::Socket(mut socket, _) = self {
-            timeout(WRITE_MAX, socket.flush()).await.map(drop).ok();
+        match self {
+            Self::Socket(mut socket, _) => {
+                timeout(WRITE_MAX, socket.flush()).await.map(drop).ok();
+            }
+            Self::Deflate(socket, _) => Box::pin(socket.leave()).await,
+            Self::Stream(_) => {}
         }
     }
 }
