@@ -1,7 +1,7 @@
 //! Confines the process before it reads a byte of a file: whatever a file makes a decoder do, it gets at nothing.
 //!
-//! Only standard input, output and error are left, memory, and an end. Limits of resources are always there; `seccomp` and
-//! `landlock` where the kernel has them.
+//! Only standard input, output and error are left, memory, and an end. Limits of resources are always there; namespaces,
+//! `seccomp` and `landlock` where the kernel allows them.
 
 use std::collections::BTreeMap;
 use std::env::consts::ARCH;
@@ -49,10 +49,13 @@ const CALLS: [libc::c_long; 25] = [
 /// Calls that are allowed unless memory is to be executed, which their third argument says.
 const CALLS_FOR_DATA: [libc::c_long; 2] = [libc::SYS_mmap, libc::SYS_mprotect];
 
-/// Confines the process for good, and returns what the kernel does not have.
+/// Confines the process for good, and returns what the kernel does not allow.
 pub(crate) fn confine() -> io::Result<Vec<&'static str>> {
     let mut lacking = Vec::new();
-    // First of all: the limits below would refuse the descriptor that it takes.
+    if !foreign::enter_namespaces() {
+        lacking.push("namespaces");
+    }
+    // Before the limits, which would refuse the descriptor that it takes.
     if !restrict_files().map_err(io::Error::other)? {
         lacking.push("landlock");
     }

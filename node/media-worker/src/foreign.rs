@@ -130,6 +130,14 @@ pub(crate) fn end_with_parent() -> io::Result<()> {
     if done == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
+/// Moves the process into new user, network and IPC namespaces. False if the kernel does not allow it.
+///
+/// Its ids stay as they are, so [`end_with_parent`] still holds.
+pub(crate) fn enter_namespaces() -> bool {
+    // SAFETY: the function takes flags, and changes nothing if it fails.
+    unsafe { libc::unshare(libc::CLONE_NEWUSER | libc::CLONE_NEWNET | libc::CLONE_NEWIPC) == 0 }
+}
+
 /// Limits what the process may take: memory, time, and no file or process.
 pub(crate) fn limit_resources() -> io::Result<()> {
     let limits = [

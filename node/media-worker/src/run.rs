@@ -58,7 +58,7 @@ fn carry_out(order: &str) -> Result<(), Failure> {
     out.flush()?;
     start()?;
     for lacking in confine()? {
-        eprintln!("media-worker: not confined by {lacking}, which this kernel does not have");
+        eprintln!("media-worker: not confined by {lacking}, which this kernel does not allow");
     }
     let report = match made(&order, file, &mut out) {
         Err(Failure::Refused(refusal)) => Report::Refused(Refused { reason: refusal.to_string() }),

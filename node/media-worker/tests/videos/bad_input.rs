@@ -73,6 +73,22 @@ fn files_with_many_tracks_are_refused() {
 }
 
 #[test]
+fn a_file_with_ten_thousand_tracks_is_refused() {
+    let arguments = format!("{} -c:v libx264", numbered("1", 1));
+    let Some(clip) = Clip::make("tracks-1.mp4", &arguments) else { return };
+    let mut bytes = clip.bytes();
+    // A box begins with its length and its name. The last of the file, `moov`, has the tracks.
+    let find = |name: &[u8]| bytes.windows(4).rposition(|it| it == name).unwrap() - 4;
+    let (movie, track) = (find(b"moov"), find(b"trak"));
+    let length = u32::from_be_bytes(bytes[track..][..4].try_into().unwrap());
+    bytes.extend(bytes[track..][..length as usize].repeat(9_999));
+    let length = u32::try_from(bytes.len() - movie).unwrap();
+    bytes[movie..][..4].copy_from_slice(&length.to_be_bytes());
+    // FFmpeg gives up at 1,000 tracks, and calls that a lack of memory.
+    check("tracks-10000.mp4", &bytes, "too much memory");
+}
+
+#[test]
 fn damaged_files_never_crash_the_program() {
     let arguments = format!("{} -f lavfi -i sine=d=4 -c:v libx264 -g 30", numbered("30", 4));
     for (name, seeds) in [("flipped.mp4", 0..2_u32), ("flipped.mkv", 2..4), ("flipped.ts", 4..6)] {
