@@ -5,8 +5,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use actors::accounts::api::UserId;
-use actors::media::api::BUCKET;
-use actors::objects::api::{ListObjects, ObjectList, StorageId};
+use actors::jobs::api::{Enqueue, JobId, NewJob};
+use actors::media::api::{BUCKET, FileId};
+use actors::objects::api::{
+    Condition, ListObjects, NewBody, ObjectHeaders, ObjectList, ObjectPlace, PutObject, StorageId,
+};
+use actors::videos::api::{TaskId, VideoId, VideoJob, Work, queue};
 use config::Config;
 use entity::Id;
 use serde_json::{Value, json};
@@ -61,7 +65,7 @@ async fn wait_for_end(rig: &Rig, user: &User, video: &str) -> Value {
     timeout(ENDED_MAX, wait).await.expect("it ends")
 }
 
-async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
+pub(crate) async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
     let wait = async {
         while !is_so().await {
             sleep(PERIOD).await;
@@ -133,6 +137,38 @@ async fn what_is_made_of_a_video_is_stored_until_it_is_deleted() {
 
     delete(&rig, &ann, video).await;
     until("all is deleted", async || objects(&rig, &ann, video).await.is_empty()).await;
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn what_a_dead_node_has_stored_for_a_deleted_video_is_removed() {
+    let rig = videos().await;
+    let ann = rig.register("ann").await;
+    let id = begun(&rig, &ann, "good").await;
+    wait_for_end(&rig, &ann, &id).await;
+    delete(&rig, &ann, &id).await;
+    let is_empty = async || objects(&rig, &ann, &id).await.is_empty();
+    until("all is deleted", &is_empty).await;
+
+    // Such a node leaves an object that was never reported, and a job that is delivered again.
+    let (owner, video) = (UserId(ann.id.parse().unwrap()), VideoId(FileId(id.parse().unwrap())));
+    let key = TaskId::Pictures.object_key(video, Some(Id(1)));
+    let put = PutObject {
+        place: ObjectPlace { bucket: BUCKET.to_owned(), key },
+        body: NewBody::Inline(b"late".to_vec()),
+        etag: String::new(),
+        headers: ObjectHeaders::default(),
+        metadata: Vec::new(),
+        tags: Vec::new(),
+        checksum: None,
+        condition: Condition::Any,
+    };
+    calls::call(&rig.client, &StorageId(owner), &put).await.unwrap().unwrap();
+    let job =
+        NewJob::new(JobId(Id(1)), &VideoJob { owner, video, work: Work::Task(TaskId::Pictures) });
+    let partition = job.partition(&queue());
+    calls::call(&rig.client, &partition, &Enqueue { jobs: vec![job] }).await.unwrap().unwrap();
+    until("the late object is deleted", &is_empty).await;
     rig.stop().await;
 }
 

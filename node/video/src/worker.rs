@@ -78,7 +78,13 @@ impl VideoWorker {
         let video: VideoJob = job.read()?;
         let task = match video.work {
             Work::Task(task) => task,
-            Work::Delete => return self.delete_all(video).await,
+            Work::Delete => {
+                let retry = |error: AttemptError| Failure::Retry {
+                    error: error.to_string(),
+                    after: Some(DELETE_RETRY),
+                };
+                return self.delete_all(video).await.map_err(retry);
+            }
         };
         let Err(error) = self.attempt(video, task, &handle).await else { return Ok(()) };
         let is_hopeless = error.is_of_file() && job.attempt >= FILE_ATTEMPTS_MAX;
@@ -100,7 +106,9 @@ impl VideoWorker {
         let planned = ask(handle.client(), &video.video, &ReadPlan { task }).await;
         let planned = match planned.map_err(AttemptError::NoAnswer)? {
             Ok(planned) if planned.is_wanted => planned,
-            Ok(_) | Err(UnknownVideoError::Unknown) => return Ok(()),
+            Ok(_) => return Ok(()),
+            // An earlier attempt may have stored its object after the video was deleted, and died with its node.
+            Err(UnknownVideoError::Unknown) => return self.delete_all(video).await,
         };
         let limited = order(task, planned.plan.as_ref()).ok_or(AttemptError::NoTask)?;
         let attempt = self.storage.id();
@@ -178,13 +186,12 @@ impl VideoWorker {
         Ok(Source { size, bytes: self.storage.read(&found, 0..size) })
     }
 
-    async fn delete_all(&self, VideoJob { owner, video, .. }: VideoJob) -> Result<(), Failure> {
+    async fn delete_all(
+        &self,
+        VideoJob { owner, video, .. }: VideoJob,
+    ) -> Result<(), AttemptError> {
         let deleted = self.storage.delete_prefix(owner, &format!("{video}/video/"), None).await;
-        let retry = |problem: Problem| Failure::Retry {
-            error: AttemptError::Storage(problem).to_string(),
-            after: Some(DELETE_RETRY),
-        };
-        deleted.map_err(retry)
+        deleted.map_err(AttemptError::Storage)
     }
 }
 
