@@ -24,6 +24,8 @@ pub enum ImageError {
         /// Its frames. Counting ends behind the most that are allowed.
         frames: u64,
     },
+    /// The deadline has passed.
+    Late,
     /// They are damaged, or use a feature that is not supported.
     Damaged {
         /// What the decoder or encoder says.
@@ -51,6 +53,7 @@ impl fmt::Display for ImageError {
                 f,
                 "an animation of {frames} or more frames; at most {FRAMES_MAX} with {ANIMATION_PIXELS_MAX} pixels in all are read"
             ),
+            Self::Late => f.write_str("takes too long to process; use fewer pixels or frames"),
             Self::Damaged { reason } => write!(f, "damaged or not supported: {reason}"),
         }
     }

@@ -148,10 +148,27 @@ impl<'a> Picture<'a> {
     ///
     /// When the encoder fails.
     pub fn render(&self, shape: Shape, output: Output) -> Result<Vec<u8>, ImageError> {
+        self.render_until(shape, output, &|| false)
+    }
+
+    /// Encodes it in a size, unless a deadline passes: `is_late` is asked at the start, and for each frame.
+    ///
+    /// # Errors
+    ///
+    /// [`ImageError::Late`], or the encoder fails.
+    pub fn render_until(
+        &self,
+        shape: Shape,
+        output: Output,
+        is_late: &dyn Fn() -> bool,
+    ) -> Result<Vec<u8>, ImageError> {
+        if is_late() {
+            return Err(ImageError::Late);
+        }
         match (output, &self.animation) {
             (Output::Jpeg, _) => jpeg(&shape.cut(&self.still)?.flattened()),
             (Output::Webp, None) => webp::still(&shape.cut(&self.still)?),
-            (Output::Webp, Some(source)) => self.animated(shape, source),
+            (Output::Webp, Some(source)) => self.animated(shape, source, is_late),
         }
     }
 
@@ -165,9 +182,17 @@ impl<'a> Picture<'a> {
         Ok(Pixels { width, height, rgb: pixels })
     }
 
-    fn animated(&self, shape: Shape, source: &Source<'_>) -> Result<Vec<u8>, ImageError> {
+    fn animated(
+        &self,
+        shape: Shape,
+        source: &Source<'_>,
+        is_late: &dyn Fn() -> bool,
+    ) -> Result<Vec<u8>, ImageError> {
         let mut animation: Option<Animation> = None;
         for frame in frames::decode(source.bytes, self.facts.format)? {
+            if is_late() {
+                return Err(ImageError::Late);
+            }
             let mut canvas = shape.cut(&reduced(frame.canvas)?)?;
             if let Some(colours) = &source.colours {
                 colours.apply(&mut canvas);

@@ -1,5 +1,6 @@
 //! Reads pictures that the tests make, and looks at what becomes of them.
 
+use std::cell::Cell;
 use std::io::Cursor;
 use std::time::{Duration, Instant};
 
@@ -326,4 +327,15 @@ fn a_picture_has_a_blurred_preview() {
     let pixel = |x: usize, y: usize| &blurred[(y * 6 + x) * 4..][..3];
     assert!(pixel(4, 0)[0] > pixel(4, 0)[2], "red on top");
     assert!(pixel(4, 3)[0] < pixel(4, 3)[2], "blue below");
+}
+
+#[test]
+fn a_deadline_ends_the_work_between_frames_and_sizes() {
+    let file = gif(&moving(6), Duration::from_millis(80));
+    let picture = Picture::read(&file).unwrap();
+    let looks = Cell::new(0);
+    let is_late = || looks.replace(looks.get() + 1) >= 3;
+    assert_eq!(picture.render_until(Shape::Whole, Output::Webp, &is_late), Err(ImageError::Late));
+    assert_eq!(looks.get(), 4, "no later frame is begun");
+    assert_eq!(picture.render_until(Shape::Whole, Output::Jpeg, &is_late), Err(ImageError::Late));
 }

@@ -5,6 +5,7 @@ use actors::media::size::AVATAR_SIDE;
 use bytes::Bytes;
 pub use images::{ImageError, Output, Pixels};
 use images::{Picture, Shape};
+use tokio::time::Instant;
 
 /// A picture in all its sizes.
 #[derive(Debug)]
@@ -16,11 +17,12 @@ pub struct Made {
 }
 
 /// Makes all sizes of a picture. Takes a second of CPU for a photo, so call it on a thread that may block.
+/// The deadline is checked between sizes and frames.
 ///
 /// # Errors
 ///
 /// [`ImageError`]
-pub fn make(file: &[u8]) -> Result<Made, ImageError> {
+pub fn make(file: &[u8], deadline: Instant) -> Result<Made, ImageError> {
     let read = Picture::read(file)?;
     let facts = read.facts();
     let picture = PictureView {
@@ -30,11 +32,12 @@ pub fn make(file: &[u8]) -> Result<Made, ImageError> {
         is_animated: facts.is_animated,
         is_opaque: facts.is_opaque,
     };
+    let is_late = || Instant::now() >= deadline;
     let mut objects = Vec::new();
     for stored in Stored::of_all(&picture) {
         let bytes = match stored {
-            Stored::Jpeg(size) => read.render(shape(size), Output::Jpeg)?,
-            Stored::Webp(size) => read.render(shape(size), Output::Webp)?,
+            Stored::Jpeg(size) => read.render_until(shape(size), Output::Jpeg, &is_late)?,
+            Stored::Webp(size) => read.render_until(shape(size), Output::Webp, &is_late)?,
             Stored::Upload => continue,
         };
         objects.push((stored, Bytes::from(bytes)));

@@ -18,6 +18,7 @@ use images::{Format, ImageError};
 use runtime::client::Client;
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
+use tokio::time::Instant;
 use workers::calls::{ask, call};
 use workers::{Failure, Job, JobHandle, Worker};
 
@@ -31,6 +32,9 @@ const AT_ONCE: u32 = 4;
 
 /// Pictures that a node decodes at once. The largest takes 450 MB meanwhile, and a processor.
 const DECODED_AT_ONCE: usize = 1;
+
+/// How long all sizes of a picture may take. Those that wait for their turn meanwhile stay within [`LASTING_MAX`].
+const DECODING_MAX: Duration = Duration::from_mins(3);
 
 /// How long an attempt may take: longer than clamd may take for a file.
 const LASTING_MAX: Duration = Duration::from_mins(15);
@@ -100,7 +104,7 @@ impl FileWorker {
             Recognised::Other => return Ok(Outcome::Ready(None)),
         };
         // A decoder that panics has met a file that it does not know.
-        let made = spawn_blocking(move || make(&picture)).await;
+        let made = spawn_blocking(move || make(&picture, Instant::now() + DECODING_MAX)).await;
         let made = made.unwrap_or_else(|error| {
             tracing::warn!(file = %job.file, %error, "decoding a picture failed");
             Err(ImageError::Damaged { reason: "the decoder has failed".to_owned() })

@@ -17,6 +17,7 @@ mod files;
 mod forms;
 mod frames;
 mod framing;
+mod full_store;
 mod idempotency;
 mod import;
 mod jobs;

@@ -28,7 +28,7 @@ async fn start(program: &str, folder: &Path, address: SocketAddr) -> Child {
     std::fs::write(folder.join("eicar.hdb"), SIGNATURE).expect("the folder can be written");
     let (place, port) = (folder.display(), address.port());
     let settings = format!(
-        "Foreground yes\nDatabaseDirectory {place}\nTemporaryDirectory {place}\nStreamMaxLength 1M\nTCPAddr 127.0.0.1\nTCPSocket {port}\n"
+        "Foreground yes\nDatabaseDirectory {place}\nTemporaryDirectory {place}\nStreamMaxLength 1M\nMaxRecursion 10\nAlertExceedsMax yes\nTCPAddr 127.0.0.1\nTCPSocket {port}\n"
     );
     let file = folder.join("clamd.conf");
     std::fs::write(&file, settings).expect("the folder can be written");
@@ -42,6 +42,19 @@ async fn start(program: &str, folder: &Path, address: SocketAddr) -> Child {
         sleep(PERIOD).await;
     }
     panic!("clamd does not listen");
+}
+
+/// Packs bytes into a compressed archive, that into another one, and so on. For clamd each is two levels.
+async fn packed(folder: &Path, bytes: &[u8], depth: u32) -> Vec<u8> {
+    let mut bytes = bytes.to_vec();
+    for _ in 0..depth {
+        std::fs::write(folder.join("inner"), bytes).expect("the folder can be written");
+        let packing = Command::new("tar").args(["-czf", "-", "inner"]).current_dir(folder).output();
+        let output = packing.await.expect("there is tar");
+        assert!(output.status.success(), "{output:?}");
+        bytes = output.stdout;
+    }
+    bytes
 }
 
 #[tokio::test]
@@ -71,6 +84,17 @@ async fn files_with_a_virus_are_not_shown() {
     assert_eq!(clean["state"], "ready", "{clean}");
     let large = processed(&rig, &ann, "large.bin", &vec![7; 2 << 20]).await;
     assert_eq!(large["state"], "too_large_to_scan", "{large}");
+
+    for (content, depth, state, reason) in [
+        ("nothing but text", 3, "ready", ""),
+        (&virus.concat(), 3, "infected", "Test-File"),
+        (&virus.concat(), 12, "infected", "Heuristics.Limits.Exceeded"),
+    ] {
+        let archive = packed(&folder, content.as_bytes(), depth).await;
+        let file = processed(&rig, &ann, "nested.tar.gz", &archive).await;
+        assert_eq!(file["state"], state, "{depth}: {file}");
+        assert!(file["reason"].as_str().unwrap_or_default().starts_with(reason), "{file}");
+    }
 
     // What cannot be scanned waits, and is scanned later.
     clamd.kill().await.expect("it runs");
