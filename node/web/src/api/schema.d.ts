@@ -9301,7 +9301,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `message_file_not_ready`, `reactions_full`, `request_expired` */
+            /** @description `message_file_not_ready`, `message_reactions_full`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -9467,7 +9467,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `message_file_not_ready`, `reactions_full`, `request_expired` */
+            /** @description `message_file_not_ready`, `message_reactions_full`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -9626,7 +9626,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `message_file_not_ready`, `reactions_full`, `request_expired` */
+            /** @description `message_file_not_ready`, `message_reactions_full`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -9783,7 +9783,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `message_file_not_ready`, `reactions_full`, `request_expired` */
+            /** @description `message_file_not_ready`, `message_reactions_full`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -9944,7 +9944,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `message_file_not_ready`, `reactions_full`, `request_expired` */
+            /** @description `message_file_not_ready`, `message_reactions_full`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -10287,7 +10287,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `message_file_not_ready`, `reactions_full`, `request_expired` */
+            /** @description `message_file_not_ready`, `message_reactions_full`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
