@@ -72,6 +72,10 @@ named! {
         UploadUnfenced,
         /// An uploaded file is added without the job that processes it.
         FileForgotten,
+        /// A deleted chat message still counts as unread.
+        DeletedStaysUnread,
+        /// Presence is not looked at again after its first wake-up.
+        PresenceStuck,
         /// One of twenty commands that wait for a row is not woken when it has come.
         WakeUpLost,
         /// What a node has read of an entity is kept although the entity has changed.
@@ -107,9 +111,5 @@ named! {
         BlockForgotten,
         /// A post for followers is shown to everyone.
         FollowersPostShown,
-        /// A deleted chat message still counts as unread.
-        DeletedStaysUnread,
-        /// Presence is not looked at again after its first wake-up.
-        PresenceStuck,
     }
 }

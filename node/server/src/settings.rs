@@ -203,7 +203,8 @@ mod tests {
         let error = apply("posts.pull_above_followers", 1).expect_err("too small");
         assert!(error.ends_with("expected a number from 256 to 10000000"), "{error}");
         let error = apply("posts.push", 1).expect_err("unknown");
-        assert!(error.contains("there are: objects.quota_mib, "), "{error}");
+        let (_, known) = error.split_once("there are: ").expect(&error);
+        assert!(known.contains("posts.pull_above_followers"), "{error}");
         assert_eq!(settings.get::<PullAboveFollowers>(), 300);
     }
 }

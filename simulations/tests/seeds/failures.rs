@@ -49,6 +49,17 @@ fn oracle(said: &str) -> &str {
     line.split_once("violations 1: ").and_then(|(_, it)| it.split(':').next()).unwrap()
 }
 
+/// The lines of a trace that tell of an event.
+fn events(trace: &str) -> Vec<&str> {
+    trace.lines().filter(|it| it.starts_with("20")).collect()
+}
+
+/// When an event happened, since the world began at midnight.
+fn seconds(event: &str) -> f64 {
+    let clock = event.split(['T', 'Z']).nth(1).unwrap();
+    clock.split(':').fold(0.0, |sum, it| 60.0 * sum + it.parse::<f64>().unwrap())
+}
+
 fn file(name: &str) -> PathBuf {
     Path::new(env!("CARGO_TARGET_TMPDIR")).join(name)
 }
@@ -57,16 +68,16 @@ fn file(name: &str) -> PathBuf {
 fn a_replay_ends_where_it_is_told_to() {
     let failing = failing();
     let trace = found(sim("replay", &failing, &["--trace"]));
-    let second = |it: &str| it.split('T').nth(1).unwrap()[..8].to_owned();
-    let times: Vec<_> = trace.lines().filter(|it| it.starts_with("20")).map(second).collect();
-    let until = times.iter().find(|it| it.ends_with(":02")).expect("it lasts for two seconds");
-    let output = sim("replay", &failing, &["--trace", "--until", "2"]);
+    let whole = events(&trace);
+    // Half-way, because each new workload changes when the seed fails.
+    let until = seconds(whole[whole.len() / 2]);
+    let output = sim("replay", &failing, &["--trace", "--until", &until.to_string()]);
     let cut = String::from_utf8(output.stdout).unwrap();
     assert!(output.status.success(), "{cut}");
-    let cut: Vec<_> = cut.lines().filter(|it| it.starts_with("20")).collect();
-    let whole: Vec<_> = trace.lines().take(cut.len()).collect();
-    assert_eq!(cut, whole, "it is the beginning of the same history");
-    assert!(!cut.is_empty() && cut.iter().all(|it| second(it) <= *until), "{:?}", cut.last());
+    let cut = events(&cut);
+    assert_eq!(cut, whole[..cut.len()], "it is the beginning of the same history");
+    let (last, next) = (cut[cut.len() - 1], whole[cut.len()]);
+    assert!(seconds(last) <= until && until <= seconds(next), "{until}: {last}, {next}");
 }
 
 #[test]
