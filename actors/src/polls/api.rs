@@ -14,18 +14,23 @@ contract! {
             1: Open -> () | OpenError,
             2: Vote -> () | VoteError,
             3: Close -> (),
+            #[frees_space]
+            4: ErasePoll -> (),
+            #[frees_space]
+            5: EraseVote -> (),
         }
         queries {
             1: Results -> PollView | UnknownPollError,
         }
     }
 
-    /// The family of users as those who open polls, one per user.
+    /// The family of users as those who open polls and vote, one per user.
     pub Pollsters(PollsterId) "polls.pollster" {
         commands {
             1: NoteOpened -> (),
             #[frees_space]
             2: CloseAllPolls -> (),
+            3: NoteVoted -> (),
         }
         queries {
             1: MyPolls -> PollList,
@@ -125,6 +130,13 @@ pub struct NoteOpened {
     pub poll: PollId,
 }
 
+/// Notes that the user has voted in a poll. A repeat changes nothing.
+#[data]
+pub struct NoteVoted {
+    /// In which one.
+    pub poll: PollId,
+}
+
 /// Asks which polls the user has opened, the latest first.
 #[data]
 pub struct MyPolls {}
@@ -136,10 +148,21 @@ pub struct PollList {
     pub polls: Vec<PollId>,
 }
 
-/// Closes all polls of the user and forgets them, page by page, because the account was deleted.
+/// Closes and erases all polls of the user, and erases the user's votes, page by page, because the account was deleted.
 #[data]
 #[derive(Copy)]
 pub struct CloseAllPolls {
     /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
     pub is_last: bool,
+}
+
+/// Erases the poll with its votes, page by page, because its owner's account was deleted.
+#[data]
+pub struct ErasePoll {}
+
+/// Takes a vote out of the poll, because the voter's account was deleted. A repeat changes nothing.
+#[data]
+pub struct EraseVote {
+    /// Whose.
+    pub voter: UserId,
 }

@@ -14,7 +14,7 @@ pub enum PollChannel {}
 #[data]
 #[derive(Copy)]
 pub enum PollEvent {
-    /// An account has voted.
+    /// An account has voted, or was deleted with its vote.
     Voted {
         /// For which choice, counted from 0.
         choice: u8,

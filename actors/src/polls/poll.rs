@@ -7,9 +7,9 @@ use entity::{Answer, Caller, Context, Entity, Handle, Never, Stream, Table, Time
 
 use crate::accounts::api::UserId;
 use crate::polls::api::{
-    CHANGES_MAX, CHOICES_MAX, CHOICES_MIN, Choice, Close, LASTING_SECONDS_MAX, NoteOpened, Open,
-    OpenError, PollView, Polls, PollsterId, Results, TEXT_CHARS_MAX, UnknownPollError, Vote,
-    VoteError,
+    CHANGES_MAX, CHOICES_MAX, CHOICES_MIN, Choice, Close, LASTING_SECONDS_MAX, NoteOpened,
+    NoteVoted, Open, OpenError, PollView, Polls, PollsterId, Results, TEXT_CHARS_MAX,
+    UnknownPollError, Vote, VoteError,
 };
 use crate::polls::channel::PollEvent;
 use crate::polls::open_poll::OpenPoll;
@@ -20,7 +20,7 @@ use crate::text::is_blank;
 #[derive(Default)]
 pub struct Poll {
     question: String,
-    choices: Vec<Choice>,
+    pub(super) choices: Vec<Choice>,
     closes_at: Time,
     is_closed: bool,
 }
@@ -89,13 +89,14 @@ impl Handle<Vote> for Poll {
         let event = PollEvent::Voted { choice, votes: chosen.votes };
         cx.put::<Votes>(&voter, &vote);
         cx.append::<Changes>(&event);
+        cx.send(&PollsterId(voter), &NoteVoted { poll: cx.key() });
         Ok(())
     }
 }
 
 impl Handle<Close> for Poll {
     fn handle(&mut self, _: Close, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        if !self.is_closed {
+        if !self.is_closed && !self.choices.is_empty() {
             self.is_closed = true;
             self.closes_at = self.closes_at.min(cx.now());
             cx.append::<Changes>(&PollEvent::Closed);
