@@ -15,6 +15,10 @@ pub use crate::accounts::refusals::{
     PasswordError, PasswordWrongError, ProfileError, PutProfileError, RegisterError, ResetError,
     StartSessionError, TakenError, VerifySessionError,
 };
+pub use crate::accounts::reserved_list::{
+    AddReservedHandle, IsReservedHandle, ListReservedHandles, RemoveReservedHandle,
+    ReservedHandlesPage, ReservedListId,
+};
 pub use crate::accounts::token::{Digest, Secret, Token};
 pub use crate::accounts::users::UserIds;
 use crate::sagas::api::SagaId;
@@ -61,6 +65,19 @@ contract! {
         }
         queries {
             1: FindOwner -> HandleOwner | FindOwnerError,
+        }
+    }
+
+    /// The family of the one entity that has the handles which operators have reserved.
+    pub ReservedLists(ReservedListId) "accounts.reserved" {
+        commands {
+            1: AddReservedHandle -> (),
+            #[frees_space]
+            2: RemoveReservedHandle -> (),
+        }
+        queries {
+            1: IsReservedHandle -> bool,
+            2: ListReservedHandles -> ReservedHandlesPage,
         }
     }
 }

@@ -26,7 +26,7 @@ impl Operation for PutHandle {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<AccountProfile, Stop> {
         let user = UserId(cx.account()?);
-        if self.handle.is_reserved() && cx.ask(&user, &Profile {})??.handle != self.handle {
+        if self.handle.is_reserved(cx)? && cx.ask(&user, &Profile {})??.handle != self.handle {
             return Err(ChangeHandleError::HandleReserved.into());
         }
         let change = cx.call(&user, &ChangeHandle { handle: self.handle.clone() })??;

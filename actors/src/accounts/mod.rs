@@ -6,7 +6,7 @@
 //!
 //! - [`api`]: contract of accounts, with all `refusals`, [handles](handle_name) and [tokens](token)
 //! - `password`: normal form and length of passwords
-//! - `reserved`: handles that cannot be registered
+//! - `reserved`: handles that cannot be registered; `reserved_list`: those that operators add
 //! - `account`, with `credentials`, `handle_change`, and `profile` with `profile_text`; `handle`: the entities
 //! - [`register`], [`log_in`], [`me`], [`users`], [`change_handle`], [`change_password`], [`reset_password`],
 //!   [`delete_account`], `edit_profile`: operations
@@ -31,6 +31,7 @@ mod profile_text;
 mod refusals;
 pub mod register;
 mod reserved;
+mod reserved_list;
 pub mod reset_password;
 mod service;
 pub mod token;

@@ -42,7 +42,7 @@ impl Operation for Register {
         let secret = Secret(cx.secret()?);
         // A repeat has the same request id, so it finds the account of the first time.
         let user = UserId(cx.request()?);
-        if self.handle.is_reserved() && status(user, cx)? == AccountStatus::Nobody {
+        if self.handle.is_reserved(cx)? && status(user, cx)? == AccountStatus::Nobody {
             return Err(RegisterError::HandleReserved.into());
         }
         let password_hash = PasswordHash(cx.hash_password(&self.password.normalized())?);

@@ -1,6 +1,8 @@
 //! Reserved handles: names that no new account gets, because people or programs would take it for something else.
 
-use crate::accounts::api::HandleName;
+use entity::{Operating, Stop};
+
+use crate::accounts::api::{HandleName, IsReservedHandle, ReservedListId};
 
 /// Names of those who run a site and of what it does by itself: a message from them would be believed.
 const OPERATORS: [&str; 24] = [
@@ -81,9 +83,19 @@ const NO_ONE: [&str; 9] =
     ["all", "anonymous", "everybody", "everyone", "here", "nobody", "null", "undefined", "unknown"];
 
 impl HandleName {
-    /// Whether no new account gets it. Underscores make no other name of it: `_admin_` reads like `admin`.
-    pub(crate) fn is_reserved(&self) -> bool {
-        let name = self.to_string().replace('_', "");
+    /// Whether no new account gets it, at any site or by the operators of this one.
+    pub(super) fn is_reserved(&self, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+        let asked = IsReservedHandle { handle: self.clone() };
+        Ok(self.is_always_reserved() || cx.ask(&ReservedListId::ONLY, &asked)??)
+    }
+
+    /// Underscores make no other name of a reserved handle: `_admin_` reads like `admin`.
+    pub(super) fn without_underscores(&self) -> String {
+        self.to_string().replace('_', "")
+    }
+
+    fn is_always_reserved(&self) -> bool {
+        let name = self.without_underscores();
         let lists = [&OPERATORS[..], &MAILBOXES, &ADDRESSES, &NO_ONE];
         lists.into_iter().any(|it| it.contains(&&*name))
     }
@@ -113,7 +125,7 @@ mod tests {
         ];
         for (name, expected) in cases {
             let handle: HandleName = name.parse().expect("a handle");
-            assert_eq!(handle.is_reserved(), expected, "{name}");
+            assert_eq!(handle.is_always_reserved(), expected, "{name}");
         }
     }
 }

@@ -4,8 +4,8 @@ use entity::route::Of;
 use entity::{Method, Route, Service};
 
 use crate::accounts::api::{
-    AccountClosed, AccountOpened, EndSession, FindOwner, HandleChanged, ListSessions, PutProfile,
-    ReadProfile,
+    AccountClosed, AccountOpened, AddReservedHandle, EndSession, FindOwner, HandleChanged,
+    ListReservedHandles, ListSessions, PutProfile, ReadProfile, RemoveReservedHandle,
 };
 use crate::accounts::change_handle::PutHandle;
 use crate::accounts::change_password::PutPassword;
@@ -13,6 +13,7 @@ use crate::accounts::delete_account::DeleteAccount;
 use crate::accounts::log_in::LogIn;
 use crate::accounts::me::Me;
 use crate::accounts::register::Register;
+use crate::accounts::reserved_list::ReservedList;
 use crate::accounts::reset_password::{MakeResetCode, ResetPassword};
 use crate::accounts::users::Users;
 use crate::accounts::{Account, Holder};
@@ -22,9 +23,11 @@ pub fn service() -> Service {
     // Over a socket, its name is the one that it was released under.
     let mut profile = Route::query::<ReadProfile>("/v1/users/{user}", Of::Path("user"));
     profile.name = "Profile";
+    let (reserved, list) = ("/v1/operator/reserved-handles/{handle}", Of::Only("0"));
     Service::new("accounts")
         .entity::<Account>()
         .entity::<Holder>()
+        .entity::<ReservedList>()
         .publishes::<AccountOpened>()
         .publishes::<HandleChanged>()
         .publishes::<AccountClosed>()
@@ -54,4 +57,9 @@ pub fn service() -> Service {
             .operator()
             .creates(),
         )
+        .route(
+            Route::query::<ListReservedHandles>("/v1/operator/reserved-handles", list).operator(),
+        )
+        .route(Route::command::<AddReservedHandle>(Method::Put, reserved, list).operator())
+        .route(Route::command::<RemoveReservedHandle>(Method::Delete, reserved, list).operator())
 }

@@ -94,6 +94,34 @@ async fn an_account_changes_and_is_deleted() {
     rig.stop().await;
 }
 
+#[tokio::test]
+async fn operators_reserve_handles() {
+    let rig = rig().await;
+    let ann = rig.register("ann").await;
+    let operator = User { id: String::new(), token: rig.operator.clone() };
+    let list = "/v1/operator/reserved-handles";
+    for handle in ["tea_shop", "Ann", "ann", "birds"] {
+        done(&rig, &operator, &format!("PUT {list}/{handle}"), &Value::Null).await;
+    }
+    let first = get(&rig, &operator, &format!("{list}?limit=2")).await;
+    assert_eq!(first, json!({ "handles": ["ann", "birds"], "next": "birds" }));
+    let last = get(&rig, &operator, &format!("{list}?limit=2&cursor=birds")).await;
+    assert_eq!(last, json!({ "handles": ["tea_shop"], "next": null }));
+
+    let register = json!({ "handle": "_TeaShop", "password": "correct horse" });
+    assert_eq!(send(&rig, "POST /v1/accounts", "", &register).await.code(), "handle_reserved");
+    let rename =
+        async |to| send(&rig, "PUT /v1/me/handle", &ann.token, &json!({ "handle": to })).await;
+    assert_eq!(rename("birds").await.code(), "handle_reserved");
+    assert_eq!(rename("ann").await.status, 200, "she had it before");
+
+    let remove = format!("DELETE {list}/teashop");
+    assert_eq!(rig.send(ask(&remove).token(&ann.token)).await.code(), "not_found");
+    done(&rig, &operator, &remove, &Value::Null).await;
+    assert_eq!(send(&rig, "POST /v1/accounts", "", &register).await.status, 201);
+    rig.stop().await;
+}
+
 /// A list of a user, read past the edge: nobody can log in to a deleted account.
 struct List {
     request: Request,
@@ -216,10 +244,8 @@ async fn a_deleted_account_leaves_nothing_behind() {
     becomes(&rig, &operator, dead, ("/jobs", json!([]))).await;
     becomes(&rig, &bob, &reactions, ("/likes", json!(0))).await;
     becomes(&rig, &bob, &reactions, ("/shares", json!(0))).await;
-    for (path, is_closed) in polls.iter().zip([true, false]) {
-        becomes(&rig, &bob, path, ("/is_closed", json!(is_closed))).await;
-        assert_eq!(get(&rig, &bob, path).await["choices"][0]["votes"], 1, "{path}");
-    }
+    answered(&rig, &format!("GET {}", polls[0]), &bob.token, 404).await;
+    becomes(&rig, &bob, &polls[1], ("/choices/0/votes", json!(0))).await;
     answered(&rig, "GET /l/spring", &bob.token, 404).await;
     let taken = send(&rig, "POST /v1/me/links", &bob.token, &link).await;
     assert_eq!(taken.code(), "link_code_taken");
