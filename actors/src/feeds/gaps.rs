@@ -5,9 +5,9 @@
 //!
 //! **Every post of a followed author is in the stream, or on its way there, unless it is in the author's gap or older
 //! than the [window](super::window).** Nothing is known of a new follow, so its gap has no end. The next page that is
-//! read lets the feed ask how far the gap reaches ([`MeasureGaps`]), and the author answers with its newest post of
-//! that time ([`GapMeasured`]). Follow, unfollow and question take the same link, so the author answers while it knows
-//! the follower because of that very follow, or not at all.
+//! read, or one of the next arrivals, lets the feed ask how far the gap reaches ([`MeasureGaps`]), and the author answers
+//! with its newest post of that time ([`GapMeasured`]). Follow, unfollow and question take the same link, so the author
+//! answers while it knows the follower because of that very follow, or not at all.
 
 use entity::{Context, Handle, Id, Never, Table, Time, data};
 

@@ -12,8 +12,9 @@ use entity::limits::SCAN_ROWS_MAX;
 use entity::{Context, Id, Offset, Table, Time};
 
 use crate::accounts::api::UserId;
-use crate::feeds::api::ITEMS_MAX;
+use crate::feeds::api::{ITEMS_MAX, MeasureGaps};
 use crate::feeds::feed::{Feed, FeedItem, Pushed, READ_ITEMS, is_shown};
+use crate::feeds::gaps;
 use crate::posts::api::PostId;
 
 /// Items between two arrivals whose time is noted. A page of ordinary size needs two or three such blocks.
@@ -32,8 +33,12 @@ impl Table for Arrivals {
     type Row = Time;
 }
 
-/// Notes the time at which an item arrived, if it is one of those that count.
+/// Notes the time at which an item arrived, if it is one of those that count, and has new gaps measured.
 pub(super) fn note_arrival(offset: Offset, cx: &mut Context<'_, Feed>) {
+    // Now and then: until a gap is measured it grows with each post, and pages ask its author for what the stream has.
+    if offset.0 % BLOCK_ITEMS == 1 && gaps::has_unknown(cx) {
+        cx.send(&cx.key(), &MeasureGaps {});
+    }
     if !offset.0.is_multiple_of(BLOCK_ITEMS) {
         return;
     }
