@@ -1,7 +1,7 @@
 //! New jobs: payload, priority, earliest time, group, and deduplication key.
 
 use entity::kind::Form;
-use entity::{Context, Entity, Key, Time, data};
+use entity::{Context, Entity, Id, Key, Time, data};
 
 use crate::jobs::api::{
     Enqueue, EnqueueError, GROUP_BYTES_MAX, JobId, PAYLOAD_BYTES_MAX, PartitionId, QueueId,
@@ -102,7 +102,24 @@ impl NewJob {
     /// Enqueues the job if and once the transaction of `cx` commits. A job that breaks a limit becomes a dead letter of
     /// the shard: [`NewJob::check`] tells before.
     pub fn enqueue<E: Entity>(self, cx: &mut Context<'_, E>, queue: &QueueId) -> Place {
-        let place = Place { partition: self.partition(queue), job: self.id };
+        let partition = self.partition(queue);
+        self.send(cx, partition)
+    }
+
+    /// The same for a job without group and deduplication key, in one partition with all that have the same `key`:
+    /// priority and order hold among them.
+    pub fn enqueue_with<E: Entity>(
+        self,
+        key: Id,
+        cx: &mut Context<'_, E>,
+        queue: &QueueId,
+    ) -> Place {
+        assert!(self.group.is_none() && self.unique.is_none(), "these decide the partition");
+        self.send(cx, queue.partition_of(&key.to_bytes()))
+    }
+
+    fn send<E: Entity>(self, cx: &mut Context<'_, E>, partition: PartitionId) -> Place {
+        let place = Place { partition, job: self.id };
         cx.send(&place.partition, &Enqueue { jobs: vec![self] });
         place
     }

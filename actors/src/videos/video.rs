@@ -326,7 +326,7 @@ impl Details {
             TaskId::Encode(..) | TaskId::Captions(_) => Priority::Normal,
         };
         let job = NewJob::new(job_id(video, self.round, task), &job);
-        NewJob { priority, ..job }.enqueue(cx, &queue());
+        NewJob { priority, ..job }.enqueue_with(video.id(), cx, &queue());
     }
 }
 
