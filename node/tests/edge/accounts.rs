@@ -105,8 +105,8 @@ async fn operators_reserve_handles() {
     }
     let first = get(&rig, &operator, &format!("{list}?limit=2")).await;
     assert_eq!(first, json!({ "handles": ["ann", "birds"], "next": "birds" }));
-    let last = get(&rig, &operator, &format!("{list}?limit=2&cursor=birds")).await;
-    assert_eq!(last, json!({ "handles": ["tea_shop"], "next": null }));
+    let second = get(&rig, &operator, &format!("{list}?limit=2&cursor=birds")).await;
+    assert_eq!(second, json!({ "handles": ["tea_shop"], "next": null }));
 
     let register = json!({ "handle": "_TeaShop", "password": "correct horse" });
     assert_eq!(send(&rig, "POST /v1/accounts", "", &register).await.code(), "handle_reserved");
