@@ -10,34 +10,34 @@
 //! - `oracle`: what feeds hold after an import, computed again
 
 mod author;
+mod backup;
 mod balancer;
 mod bench;
-mod chatted;
+mod cache_purges;
+mod chat;
 mod client;
+mod cloned_data;
 mod cluster;
 mod console;
-mod doubled;
+mod ctrl_c;
+mod disk_loss;
 mod faults;
-mod flooded;
-mod followed;
 mod follower;
-mod imported;
-mod interrupted;
+mod import;
 mod jobs;
-mod killed;
+mod join_refusals;
+mod live_feeds;
 mod load;
+mod login_flood;
 mod namespaces;
-mod observed;
-#[path = "../oracle/imported.rs"]
+mod observability;
+#[path = "../oracle/import.rs"]
 mod oracle;
-mod purged;
-mod refused;
-mod remote;
-mod restored;
-mod stopped;
-mod told;
+mod pause;
+mod restarts;
+mod s3_blobs;
+mod status;
 mod tour;
-mod two;
-mod uploaded;
-mod watched;
-mod wiped;
+mod two_nodes;
+mod uploads;
+mod videos;

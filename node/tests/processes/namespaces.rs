@@ -5,8 +5,8 @@ use std::fs;
 use std::process::Command;
 
 use crate::cluster::Cluster;
-use crate::followed::IN_JAVASCRIPT;
 use crate::follower::{Follower, script};
+use crate::live_feeds::IN_JAVASCRIPT;
 
 /// Key of the server API, and secret of tokens.
 const SECRET: &str = "a-secret-that-is-as-long-as-the-longest-digest-that-is-made-with-it";

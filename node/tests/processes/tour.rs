@@ -7,7 +7,7 @@ use tokio::runtime::{Builder, Runtime};
 use crate::balancer::Balancer;
 use crate::cluster::Cluster;
 use crate::follower::{Follower, named_by, page};
-use crate::watched::is_equipped;
+use crate::videos::is_equipped;
 
 /// The step after which the node may come back.
 const MEANWHILE: &str = "what is written meanwhile appears once";

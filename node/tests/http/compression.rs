@@ -66,7 +66,7 @@ async fn messages_are_compressed_both_ways_within_the_limit() {
     };
     let rig = start().await;
     let mut command = Command::new(python);
-    command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/edge/clients/deflate.py"));
+    command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/http/clients/deflate.py"));
     command.args([address(&rig), rig.register("ann").await.token]);
     let output = spawn_blocking(move || command.output()).await.unwrap().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

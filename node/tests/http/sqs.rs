@@ -17,7 +17,7 @@ async fn run(rig: &Rig, script: &str) {
     };
     let token = rig.register("ann").await.token;
     let mut command = Command::new(python);
-    command.arg(format!("{}/tests/edge/clients/{script}", env!("CARGO_MANIFEST_DIR")));
+    command.arg(format!("{}/tests/http/clients/{script}", env!("CARGO_MANIFEST_DIR")));
     command.args([rig.url(), token]).env("AWS_EC2_METADATA_DISABLED", "true");
     let ran = spawn_blocking(move || command.output()).await.expect("no panic");
     let output = ran.expect("it can be started");

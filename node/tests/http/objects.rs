@@ -50,7 +50,7 @@ async fn boto3_uses_objects() {
     let scope = json!({"label": "reports", "is_read_only": true, "bucket": "photos"});
     let key = create_key(&rig, &token, scope).await;
     let mut command = Command::new(python);
-    command.arg(format!("{}/tests/edge/clients/objects.py", env!("CARGO_MANIFEST_DIR")));
+    command.arg(format!("{}/tests/http/clients/objects.py", env!("CARGO_MANIFEST_DIR")));
     command.args([rig.url(), token]).args(key);
     run(command).await;
 }

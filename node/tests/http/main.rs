@@ -1,11 +1,11 @@
-//! The edge of a node, tested from outside: a real server, real sockets, real shards on disk.
+//! A node tested through its HTTP interface: a real server, real sockets, real shards on disk.
 
 mod accounts;
 mod app;
 mod bad_input;
 mod channels;
 mod chat;
-mod cold;
+mod cold_storage;
 mod command_line;
 mod compression;
 mod console;
@@ -30,7 +30,7 @@ mod objects;
 mod openapi;
 mod operations;
 mod operator;
-#[path = "../oracle/imported.rs"]
+#[path = "../oracle/import.rs"]
 mod oracle;
 mod origins;
 mod people;
@@ -46,7 +46,7 @@ mod socket;
 mod sqs;
 mod streams;
 mod tokens;
-mod transcoded;
+mod transcoding;
 mod trends;
 mod upstreams;
 mod videos;

@@ -160,7 +160,7 @@ async fn http_cache_tests_pass() {
         return;
     };
     let mut command = Command::new("node");
-    command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/edge/clients/http_cache.mjs"));
+    command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/http/clients/http_cache.mjs"));
     command.arg(modules).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut tests = command.spawn().expect("node starts");
     let mut lines = BufReader::new(tests.stdout.take().expect("it is piped")).lines();
