@@ -86,7 +86,7 @@ mod tests {
 
     /// What a line of the unit that is packaged says.
     fn unit(name: &str) -> &'static str {
-        let mut lines = include_str!("../package/roost.service").lines();
+        let mut lines = include_str!("../tools/package/roost.service").lines();
         lines.find_map(|line| line.strip_prefix(name)?.strip_prefix('=')).expect(name)
     }
 
@@ -98,7 +98,7 @@ mod tests {
 
     #[test]
     fn packaged_settings_and_unit_name_the_same_files() {
-        let settings = Path::new(env!("CARGO_MANIFEST_DIR")).join("package/roost.toml");
+        let settings = Path::new(env!("CARGO_MANIFEST_DIR")).join("tools/package/roost.toml");
         let config = config::load(Some(&settings)).expect("settings that there are");
         assert_eq!(config.secret_file, Path::new(unit("AssertPathExists")));
         assert_eq!(config.data, Path::new("/var/lib").join(unit("StateDirectory")));

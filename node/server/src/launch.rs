@@ -25,7 +25,8 @@ use entity::registry::Registry;
 use entity::service::registry;
 use entity::{Release, Service};
 use futures::future::join;
-use media::{FileStorage, Settings as MediaSettings};
+use pictures::{FileStorage, Settings as MediaSettings};
+use pool::{Pool, Worker};
 use quic::identity::{Authority, IdentityError};
 use raft::timing::Timing;
 use runtime::client::Client;
@@ -33,7 +34,6 @@ use senders::{Ports as SenderPorts, Senders, Settings as SenderSettings};
 use tokio::time::sleep;
 use video::{Scratch, Settings as VideoSettings};
 use wal::disk::{DiskFolder, RESERVE_BYTES};
-use workers::{Pool, Worker};
 
 use crate::assembly::{
     Founding, Line, Plan, Room, Running, Stamp, StampError, StartError, die, over_quic,
@@ -75,7 +75,7 @@ pub enum LaunchError {
     /// A setting of the blob store is refused.
     Blobs(blobs::SettingError),
     /// A setting of uploaded files is refused.
-    Media(media::settings::SettingError),
+    Media(pictures::settings::SettingError),
     /// A setting of videos is refused.
     Video(video::settings::SettingError),
     /// A setting of a notification channel is refused.
@@ -239,12 +239,12 @@ fn start_workers(
     (media, video): (MediaSettings, VideoSettings),
 ) -> Result<Pool, LaunchError> {
     let files = FileStorage::new(objects.clone());
-    let all = workers::list::workers().into_iter().chain(senders::workers::workers(senders));
+    let all = pool::list::workers().into_iter().chain(senders::workers::workers(senders));
     let of_objects = [
         blobs::check::worker(objects.clone()),
         blobs::collector::worker(objects.clone()),
         blobs::tiering::worker(objects.clone()),
-        media::worker(files.clone(), media.clamd),
+        pictures::worker(files.clone(), media.clamd),
     ];
     let of_videos = video_worker(config, running, &video, files)?;
     let all = all.chain(of_objects).chain(of_videos).collect();
@@ -437,8 +437,8 @@ impl From<blobs::SettingError> for LaunchError {
     }
 }
 
-impl From<media::settings::SettingError> for LaunchError {
-    fn from(error: media::settings::SettingError) -> Self {
+impl From<pictures::settings::SettingError> for LaunchError {
+    fn from(error: pictures::settings::SettingError) -> Self {
         Self::Media(error)
     }
 }

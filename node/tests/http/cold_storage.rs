@@ -8,9 +8,9 @@ use actors::accounts::api::UserId;
 use actors::objects::api::{BlobId, FindReads, ForgetReads, StorageId};
 use config::Config;
 use entity::Id;
+use pool::calls;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
-use workers::calls;
 
 use crate::files::processed;
 use crate::rig::{Rig, ask, folder, quick};

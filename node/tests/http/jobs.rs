@@ -9,10 +9,10 @@ use actors::jobs::api::{
     QueueOwnerId, QueueOwners, QueueSettings,
 };
 use entity::{Address, Key, Kind};
+use pool::{Failure, Job, JobHandle, Pool, Worker};
 use serde_json::{Value, json};
 use tokio::runtime::Handle;
 use tokio::time::sleep;
-use workers::{Failure, Job, JobHandle, Pool, Worker};
 
 use crate::rig::{Answer, Rig, ask, browse, rig};
 

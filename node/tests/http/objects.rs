@@ -12,9 +12,9 @@ use actors::objects::api::{
 };
 use entity::Id;
 use futures::future::join_all;
+use pool::calls::call;
 use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
-use workers::calls::call;
 
 use crate::rig::{Rig, ask, folder, rig, variable};
 

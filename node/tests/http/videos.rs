@@ -13,15 +13,15 @@ use actors::objects::api::{
 use actors::videos::api::{TaskId, VideoId, VideoJob, Work, queue};
 use config::Config;
 use entity::Id;
+use pool::calls;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
-use workers::calls;
 
 use crate::files::processed;
 use crate::rig::{Rig, User, ask, folder, quick};
 
 /// The program; its first lines say what it does.
-const WORKER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/video/tests/media-worker.sh");
+const WORKER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/workers/video/tests/media-worker.sh");
 
 /// Longest time until nothing more is made of a video.
 const ENDED_MAX: Duration = Duration::from_mins(1);

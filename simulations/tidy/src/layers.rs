@@ -27,20 +27,20 @@ const LAYERS: [(&str, &[&str]); 38] = [
     ("workload", &["chance", "entity"]),
     ("actors", &["entity", "probe", "workload"]),
     // What its workers do to the world is theirs: what needs heavy libraries is in a leaf crate of its own.
-    ("workers", &["actors", "cluster", "entity", "runtime", "tasks"]),
+    ("pool", &["actors", "cluster", "entity", "runtime", "tasks"]),
     // Protocols of others are pure functions to operations on services; the server has their sockets.
     ("sqs", &["actors", "entity"]),
     // What stores bytes and speaks HTTP with object storages stays here.
-    ("blobs", &["actors", "cluster", "entity", "runtime", "tasks", "workers"]),
+    ("blobs", &["actors", "cluster", "entity", "runtime", "tasks", "pool"]),
     ("s3", &["actors", "blobs", "entity"]),
-    ("edge", &[]),
+    ("http-cache", &[]),
     ("images", &[]),
     // What a node and the process that runs FFmpeg tell each other.
     ("transcode", &[]),
     // That process: FFmpeg stays here.
     ("media-worker", &["transcode"]),
     // The worker of uploaded files; decoders of pictures are behind `images`.
-    ("media", &["actors", "blobs", "entity", "images", "runtime", "workers"]),
+    ("pictures", &["actors", "blobs", "entity", "images", "runtime", "pool"]),
     // The worker of videos; it starts the process that runs FFmpeg, and links none of it.
     (
         "video",
@@ -49,15 +49,15 @@ const LAYERS: [(&str, &[&str]); 38] = [
             "blobs",
             "cluster",
             "entity",
-            "media",
+            "pictures",
             "runtime",
             "tasks",
             "transcode",
-            "workers",
+            "pool",
         ],
     ),
     // Libraries for mail, push services and their keys stay here.
-    ("senders", &["actors", "config", "entity", "runtime", "tasks", "workers"]),
+    ("senders", &["actors", "config", "entity", "runtime", "tasks", "pool"]),
     (
         "server",
         &[
@@ -65,11 +65,11 @@ const LAYERS: [(&str, &[&str]); 38] = [
             "blobs",
             "cluster",
             "config",
-            "edge",
+            "http-cache",
             "engine",
             "engine-fjall",
             "entity",
-            "media",
+            "pictures",
             "probe",
             "quic",
             "raft",
@@ -81,7 +81,7 @@ const LAYERS: [(&str, &[&str]); 38] = [
             "video",
             "wal",
             "web",
-            "workers",
+            "pool",
         ],
     ),
     ("web", &[]),

@@ -10,6 +10,7 @@ use cluster::slots::META;
 use entity::{Problem, Time};
 use futures::FutureExt;
 use futures::future::join3;
+use pool::survey::{Surveyed, survey};
 use prometheus::proto::MetricFamily;
 use prometheus::{
     Gauge, GaugeVec, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts, Registry,
@@ -19,7 +20,6 @@ use runtime::client::Client;
 use runtime::report::{CopyReport, LedReport, NodeReport};
 use runtime::traffic::Counters;
 use tokio::time::timeout;
-use workers::survey::{Surveyed, survey};
 
 use super::consumers::{ConsumerStatus, Consumers};
 use super::problem::INTERNAL;

@@ -2,7 +2,7 @@
 //!
 //! It is at most as large as what waits for a connection may be, for the largest cluster there can be.
 
-use edge::{Counts, Traffic};
+use http_cache::{Counts, Traffic};
 use schemars::JsonSchema;
 use serde::Serialize;
 

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{Request, Response, Uri, Version};
-use edge::{Body, BodyError, Origin, OriginError};
 use futures::FutureExt;
 use futures::stream::try_unfold;
 use http_body_util::{BodyExt, StreamBody};
+use http_cache::{Body, BodyError, Origin, OriginError};
 use hyper::rt::Executor;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;

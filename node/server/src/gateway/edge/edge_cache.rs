@@ -12,9 +12,9 @@ use axum::http::HeaderValue;
 use axum::http::header::{EXPECT, HOST, HeaderName};
 use axum::response::Response;
 use config::Config;
-use edge::{Body, Cache, Counts, Disk, Origin, OriginError, Setup};
 use futures::FutureExt;
 use http_body_util::BodyExt;
+use http_cache::{Body, Cache, Counts, Disk, Origin, OriginError, Setup};
 use runtime::client::Client;
 
 use super::client::UpstreamClient;

@@ -1,6 +1,6 @@
 //! Metrics of the edge cache.
 
-use edge::{Counts, Traffic};
+use http_cache::{Counts, Traffic};
 use prometheus::proto::MetricFamily;
 use prometheus::{GaugeVec, IntCounterVec, Opts, Registry};
 

@@ -8,8 +8,8 @@ use axum::http::HeaderValue;
 use axum::http::header::{CACHE_CONTROL, HeaderName};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
-use edge::OriginError;
 use entity::{Problem, ProblemClass};
+use http_cache::OriginError;
 
 use crate::gateway::Gateway;
 use crate::gateway::envelope::{Arrival, Panicked, REQUEST_ID, caught};

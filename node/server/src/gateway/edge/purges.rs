@@ -6,8 +6,8 @@ use actors::purges::Purges;
 use actors::purges::api::{Purge as Ordered, PurgeLogId, PurgeLogs, Target};
 use axum::http::Uri;
 use cluster::stream::StreamId;
-use edge::{Cache, Purge};
 use entity::{Address, Data, Key, Kind, Offset, Stream};
+use http_cache::{Cache, Purge};
 use runtime::client::Client;
 use runtime::follow::Event;
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use edge::Cache;
+use http_cache::Cache;
 use tasks::NodeContext;
 
 /// Between two looks.

@@ -8,8 +8,8 @@ use axum::response::Response;
 use bytes::Bytes;
 use cluster::request::Trace;
 use http_range_header::parse_range_header;
-use media::FileStorage;
-use media::storage::Found;
+use pictures::FileStorage;
+use pictures::storage::Found;
 
 use super::super::problem::{RANGE_NOT_SATISFIABLE, respond};
 

@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 use config::{Config, find_program};
 use entity::Problem;
 use futures::TryStreamExt;
-use media::sizes::{ImageError, Output, pixels, resize};
+use pictures::sizes::{ImageError, Output, pixels, resize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
@@ -90,7 +90,7 @@ impl Resizer {
 }
 
 fn avif_encoder(config: &Config) -> Option<PathBuf> {
-    if !media::Settings::read(&config.media).expect("checked before").avif {
+    if !pictures::Settings::read(&config.media).expect("checked before").avif {
         return None;
     }
     let named = video::Settings::read(&config.video).expect("checked before").worker;

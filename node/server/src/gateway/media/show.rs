@@ -15,8 +15,8 @@ use axum::routing::MethodFilter;
 use entity::digest::{hex, sha256};
 use entity::{Caller, Operation, Problem};
 use futures::FutureExt;
-use media::FileStorage;
-use media::sizes::Output;
+use pictures::FileStorage;
+use pictures::sizes::Output;
 use tokio::time::Instant;
 
 use super::super::Gateway;

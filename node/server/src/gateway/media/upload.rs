@@ -17,7 +17,7 @@ use entity::route::Access;
 use entity::{Caller, Operating, Problem, Stop};
 use futures::stream::{BoxStream, try_unfold};
 use futures::{FutureExt, StreamExt, TryStreamExt};
-use media::FileName;
+use pictures::FileName;
 use ring::digest::{Context, SHA256};
 use tokio::time::{Instant, timeout};
 

@@ -17,7 +17,7 @@ use blobs::ObjectClient;
 use entity::route::Access;
 use entity::{Caller, Command, Id, Problem, Query, Time};
 use futures::FutureExt;
-use workers::calls;
+use pool::calls;
 
 use super::protocol::{
     ALGORITHMS, Concat, EXTENSIONS, HEADER, RESUMABLE, TUS_CHECKSUM_ALGORITHM, TUS_EXTENSION,

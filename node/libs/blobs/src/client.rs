@@ -1,0 +1,287 @@
+//! Object client: stores bytes, then commits the object that names them.
+
+use std::fmt;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use actors::objects::api::{
+    BlobStoreId, Discard, INLINE_BYTES_MAX, NewBody, ObjectPut, PutObject, RegisterStore,
+    StorageId, Storages, StoredBlob,
+};
+use bytes::Bytes;
+use cluster::request::Failure;
+use entity::{Command, Id, Problem, ProblemClass, Query, Refusal};
+use futures::{Stream, StreamExt};
+use pool::calls;
+use runtime::client::Client;
+
+use crate::cold::ColdAgreement;
+use crate::reads::ReadLog;
+use crate::store::{BlobName, BlobStore};
+use crate::writer::BlobWriter;
+
+/// The blob store does not work.
+pub const STORE_FAILED: ProblemClass = ProblemClass { status: 503, code: "blob_store_failed" };
+
+/// The node has a blob store of its own, which the other nodes do not see.
+pub const STORE_NOT_SHARED: ProblemClass =
+    ProblemClass { status: 503, code: "blob_store_not_shared" };
+
+/// The content of a request has ended too early.
+pub const CONTENT_INCOMPLETE: ProblemClass =
+    ProblemClass { status: 400, code: "content_incomplete" };
+
+/// Stores and reads objects. Clones are the same.
+#[derive(Clone)]
+pub struct ObjectClient {
+    pub(crate) client: Client,
+    pub(crate) store: BlobStore,
+    pub(crate) ids: Arc<dyn Fn() -> Id + Send + Sync>,
+    is_shared: Arc<AtomicBool>,
+    pub(crate) reads: ReadLog,
+}
+
+/// Whether the blob store of a node is that of its cluster.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Agreement {
+    /// It is.
+    Same,
+    /// It is not, and what to do about it.
+    Other(String),
+}
+
+/// Content that has been stored, and that no object names yet.
+#[derive(Debug)]
+pub struct Received {
+    /// What a command takes.
+    pub body: NewBody,
+    /// How many bytes there are.
+    pub size: u64,
+}
+
+impl fmt::Debug for ObjectClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ObjectClient").field("store", &self.store).finish_non_exhaustive()
+    }
+}
+
+impl ObjectClient {
+    /// A client with its blob store. `ids` draws new ids.
+    pub fn new(client: Client, store: BlobStore, ids: Arc<dyn Fn() -> Id + Send + Sync>) -> Self {
+        let is_shared = Arc::new(AtomicBool::new(true));
+        Self { client, store, ids, is_shared, reads: ReadLog::default() }
+    }
+
+    /// Draws an id.
+    pub fn id(&self) -> Id {
+        (self.ids)()
+    }
+
+    /// Compares the blob store of this node with that of its cluster, which is the one that was used first, and their cold
+    /// storage.
+    ///
+    /// # Errors
+    ///
+    /// The store or the cluster does not answer.
+    pub async fn agree(&self) -> Result<Agreement, Problem> {
+        let store = self.store.identify(self.id()).await.map_err(|it| failed(&it))?;
+        let registered =
+            calls::call(&self.client, &BlobStoreId::ONLY, &RegisterStore { store }).await;
+        let registered =
+            registered.map_err(|it| it.problem())?.unwrap_or_else(|never| match never {});
+        if registered.store != store {
+            return Ok(Agreement::Other(format!(
+                "blob_store_not_shared: {} is not the blob store that the other nodes use. Set `place` in the section [blobs] to a folder that all nodes share, or to S3.",
+                self.store
+            )));
+        }
+        let cold = self.store.agree_on_cold(&*self.ids).await.map_err(|it| failed(&it))?;
+        Ok(match cold {
+            ColdAgreement::Same => Agreement::Same,
+            ColdAgreement::Other | ColdAgreement::Missing => Agreement::Other(
+                "cold_store_not_shared: this node has other cold storage than its cluster, or none. Set `cold_place` in the section [blobs] as on the other nodes, to another place than `place`.".to_owned(),
+            ),
+        })
+    }
+
+    /// Stores no more blobs: other nodes could not read them.
+    pub fn close(&self) {
+        self.is_shared.store(false, Ordering::Relaxed);
+    }
+
+    /// Sends a command to the storage of an account.
+    ///
+    /// # Errors
+    ///
+    /// It is refused, or there is no answer.
+    pub async fn call<C: Command<Kind = Storages>>(
+        &self,
+        owner: StorageId,
+        command: &C,
+    ) -> Result<C::Reply, Problem> {
+        let called = calls::call(&self.client, &owner, command).await;
+        called.map_err(|it| it.problem())?.map_err(|it| it.problem())
+    }
+
+    /// Asks the storage of an account.
+    ///
+    /// # Errors
+    ///
+    /// As [`ObjectClient::call`].
+    pub async fn ask<Q: Query<Kind = Storages>>(
+        &self,
+        owner: StorageId,
+        query: &Q,
+    ) -> Result<Q::Reply, Problem> {
+        let asked = calls::ask(&self.client, &owner, query).await;
+        asked.map_err(|it| it.problem())?.map_err(|it| it.problem())
+    }
+
+    /// Asks the storage of an account. The answer is at most a second old.
+    ///
+    /// # Errors
+    ///
+    /// As [`ObjectClient::call`].
+    pub async fn ask_recent<Q: Query<Kind = Storages>>(
+        &self,
+        owner: StorageId,
+        query: Q,
+    ) -> Result<Q::Reply, Problem> {
+        let asked = calls::ask_recent(&self.client, [(owner, query)]).await;
+        let answer = asked.map_err(|it| it.problem())?.pop().expect("one answer for one question");
+        answer.map_err(|it| it.problem())
+    }
+
+    /// Stores content as it comes: short content is given back, longer content becomes a blob. `inspect` sees all of it.
+    ///
+    /// # Errors
+    ///
+    /// The content breaks off, or the store does not take it. Nothing is left.
+    pub async fn receive(
+        &self,
+        owner: StorageId,
+        body: &mut (impl Stream<Item = io::Result<Bytes>> + Unpin + Send),
+        inspect: &mut (dyn FnMut(&Bytes) + Send),
+    ) -> Result<Received, Problem> {
+        let mut pieces: Vec<Bytes> = Vec::new();
+        let mut bytes = 0;
+        while let Some(piece) = body.next().await {
+            let piece = piece.map_err(|it| incomplete(&it))?;
+            inspect(&piece);
+            bytes += piece.len();
+            pieces.push(piece);
+            if bytes > INLINE_BYTES_MAX {
+                let stored = self.write(owner, pieces, body, inspect).await?;
+                return Ok(Received { size: stored.blob.size, body: NewBody::Stored(stored) });
+            }
+        }
+        Ok(Received { size: bytes as u64, body: NewBody::Inline(pieces.concat()) })
+    }
+
+    /// Stores content as a blob, however short it is.
+    ///
+    /// # Errors
+    ///
+    /// As [`ObjectClient::receive`].
+    pub async fn receive_blob(
+        &self,
+        owner: StorageId,
+        body: &mut (impl Stream<Item = io::Result<Bytes>> + Unpin + Send),
+        inspect: &mut (dyn FnMut(&Bytes) + Send),
+    ) -> Result<StoredBlob, Problem> {
+        self.write(owner, Vec::new(), body, inspect).await
+    }
+
+    async fn write(
+        &self,
+        owner: StorageId,
+        begun: Vec<Bytes>,
+        body: &mut (impl Stream<Item = io::Result<Bytes>> + Unpin + Send),
+        inspect: &mut (dyn FnMut(&Bytes) + Send),
+    ) -> Result<StoredBlob, Problem> {
+        if !self.is_shared.load(Ordering::Relaxed) {
+            return Err(STORE_NOT_SHARED.because(
+                "Other nodes cannot read the blob folder of this node. Set `place` in the section [blobs] to a folder that all nodes share, or to S3.",
+            ));
+        }
+        let mut writer =
+            BlobWriter::new(self.store.clone(), BlobName { owner: owner.0.0, blob: self.id() });
+        let written = async {
+            for piece in begun {
+                writer.write(piece).await.map_err(|it| failed(&it))?;
+            }
+            while let Some(piece) = body.next().await {
+                let piece = piece.map_err(|it| incomplete(&it))?;
+                inspect(&piece);
+                writer.write(piece).await.map_err(|it| failed(&it))?;
+            }
+            Ok(())
+        };
+        match written.await {
+            Ok(()) => writer.finish().await.map_err(|it| failed(&it)),
+            Err(problem) => {
+                if let Err(error) = writer.abort().await {
+                    tracing::warn!(%error, "a broken upload was not removed from the blob store");
+                }
+                Err(problem)
+            }
+        }
+    }
+
+    /// Stores an object with content that was received.
+    ///
+    /// # Errors
+    ///
+    /// It is refused, or there is no answer. Its content is removed.
+    pub async fn put(&self, owner: StorageId, put: &PutObject) -> Result<ObjectPut, Problem> {
+        let blob = match &put.body {
+            NewBody::Inline(_) => None,
+            NewBody::Stored(stored) => Some(*stored),
+        };
+        self.commit(owner, put, blob).await
+    }
+
+    /// Sends a command that takes a blob over. If it does not, the blob is removed.
+    ///
+    /// # Errors
+    ///
+    /// As [`ObjectClient::call`].
+    pub async fn commit<C: Command<Kind = Storages>>(
+        &self,
+        owner: StorageId,
+        command: &C,
+        blob: Option<StoredBlob>,
+    ) -> Result<C::Reply, Problem> {
+        let called = calls::call(&self.client, &owner, command).await;
+        if let (Ok(Err(_)) | Err(_), Some(stored)) = (&called, blob) {
+            self.discard(owner, stored, called.as_ref().err()).await;
+        }
+        called.map_err(|it| it.problem())?.map_err(|it| it.problem())
+    }
+
+    /// Gives back a blob that no object names.
+    pub async fn discard(&self, owner: StorageId, stored: StoredBlob, failure: Option<&Failure>) {
+        let blob = stored.blob.id;
+        let removed = if failure.is_none_or(Failure::is_without_effect) {
+            let name = BlobName { owner: owner.0.0, blob: blob.0 };
+            self.store.remove(vec![name]).await.map_err(|it| it.to_string())
+        } else {
+            // The command may still take it over, so the storage decides.
+            let discarded = calls::call(&self.client, &owner, &Discard { blob }).await;
+            discarded.map(|_| ()).map_err(|it| it.problem().detail)
+        };
+        if let Err(error) = removed {
+            tracing::warn!(%error, blob = %blob, "a blob that no object names was not removed");
+        }
+    }
+}
+
+fn failed(error: &io::Error) -> Problem {
+    STORE_FAILED.because(format!("The blob store does not work: {error}. Try again."))
+}
+
+fn incomplete(error: &io::Error) -> Problem {
+    CONTENT_INCOMPLETE
+        .because(format!("The content has ended too early: {error}. Nothing is stored."))
+}

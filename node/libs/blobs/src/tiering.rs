@@ -1,0 +1,91 @@
+//! Worker that moves blobs to cold storage which were not read for long. One node does it each day.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use actors::accounts::api::UserId;
+use actors::jobs::api::QueueId;
+use actors::objects::api::{AreKnown, BlobId, FindReads, ForgetReads, KnownBlob, StorageId};
+use futures::TryStreamExt;
+use pool::calls::{ask, call};
+use pool::{Failure, Worker};
+
+use crate::client::ObjectClient;
+use crate::cold::ColdAgreement;
+use crate::pages::pages;
+use crate::store::FoundBlob;
+
+/// The queue of moves.
+pub(crate) const QUEUE: &str = "objects.tier";
+
+/// The worker of moves.
+pub fn worker(objects: ObjectClient) -> Worker {
+    let run = move |_, _| {
+        let objects = objects.clone();
+        async move { tier(&objects).await }
+    };
+    let mut worker = Worker::new(QueueId::system(QUEUE), run);
+    (worker.at_once, worker.lasting_max) = (1, Duration::from_hours(12));
+    worker
+}
+
+async fn tier(objects: &ObjectClient) -> Result<(), Failure> {
+    let Some(cold) = objects.store.cold() else { return Ok(()) };
+    if objects.store.agree_on_cold(&*objects.ids).await? != ColdAgreement::Same {
+        return Err(Failure::retry("the cold storage of this node is not that of its cluster"));
+    }
+    let now = Duration::from_micros(objects.client.now().0);
+    // Reads are noted since then.
+    let Some(since) = objects.store.cold_since().await? else { return Ok(()) };
+    if now.saturating_sub(since) < cold.after {
+        return Ok(());
+    }
+    let (mut pages, mut moved) = (pin!(pages(objects.store.list(now))), 0);
+    while let Some(mut page) = pages.try_next().await? {
+        page.retain(|it| it.age >= cold.after);
+        moved += tier_page(objects, &page, cold.after).await?;
+    }
+    tracing::info!(moved, "moved unread blobs to cold storage");
+    Ok(())
+}
+
+/// Moves those blobs of an account that are referred to, and that were not read for so long. Yields how many.
+async fn tier_page(
+    objects: &ObjectClient,
+    page: &[FoundBlob],
+    after: Duration,
+) -> Result<usize, Failure> {
+    let Some(owner) = page.first().map(|it| it.name.owner) else { return Ok(0) };
+    let storage = StorageId(UserId(owner));
+    let blobs: Vec<_> = page.iter().map(|it| BlobId(it.name.blob)).collect();
+    let found = ask(&objects.client, &storage, &FindReads { blobs: blobs.clone() }).await;
+    let found = found.map_err(Failure::retry)?.unwrap_or_else(|never| match never {});
+    let known = objects.ask(storage, &AreKnown { blobs }).await;
+    let known = known.map_err(|it| Failure::retry(it.detail))?.blobs;
+    let now = objects.client.now();
+    let mut moved = Vec::new();
+    for ((blob, known), read_at) in page.iter().zip(known).zip(found.read_at) {
+        // What nothing refers to is about to be removed.
+        let is_referenced = matches!(known, KnownBlob::Referenced(_));
+        if is_referenced && read_at.is_none_or(|it| now.since(it) >= after) {
+            objects.store.cool(blob.name).await?;
+            moved.push(BlobId(blob.name.blob));
+        }
+    }
+    let count = moved.len();
+    forget_reads(objects, storage, moved).await?;
+    Ok(count)
+}
+
+/// Forgets when blobs were read that are removed or cold.
+pub(crate) async fn forget_reads(
+    objects: &ObjectClient,
+    storage: StorageId,
+    blobs: Vec<BlobId>,
+) -> Result<(), Failure> {
+    if blobs.is_empty() || objects.store.cold().is_none() {
+        return Ok(());
+    }
+    let forgotten = call(&objects.client, &storage, &ForgetReads { blobs }).await;
+    forgotten.map_err(Failure::retry)?.map_err(|never| match never {})
+}

@@ -1,0 +1,369 @@
+//! Command line of `roost bench`.
+
+use std::error::Error;
+use std::io::{self, Write};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use futures::FutureExt;
+use futures::future::LocalBoxFuture;
+use raft::timing::Timing;
+use server::world::Cores;
+
+use super::executor::{self, Load};
+use super::figure::{Figure, heading};
+use super::progress::Progress;
+use super::push::Push;
+use super::served::ServedError;
+use super::served::broadcast::Broadcast;
+use super::served::chat::Chat;
+use super::served::durable::Durable;
+use super::served::failover::Failover;
+use super::served::feed::Feed;
+use super::served::files::Files;
+use super::served::jobs::Jobs;
+use super::served::limits::Limits;
+use super::served::restart::Restart;
+use super::served::sockets::Sockets;
+use super::served::video::Video;
+use super::stopping::unless_stopped;
+use super::thumbnails::Thumbnails;
+use super::{cluster, recovery, warnings};
+
+/// Runs benchmarks on this machine or against a running cluster.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = EXAMPLES)]
+pub struct Bench {
+    #[command(subcommand)]
+    what: What,
+    /// Prints one line of JSON per measurement instead of a table.
+    #[arg(long, global = true)]
+    json: bool,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  roost bench broadcast --spawn 3 --subscribers 1000 --rate 20
+  roost bench chat --spawn 3
+  roost bench executor
+  roost bench executor --commands 1000000 --entities 100 --json
+  roost bench cluster --seconds 30
+  roost bench cluster --idle
+  roost bench durable --spawn 3
+  roost bench durable --spawn 3 --wire socket --in-flight 512
+  roost bench durable --spawn 3 --wire etcd,http --rounds 3
+  roost bench durable --to http://a:8080,http://b:8080 --secret-file secret --rate 1000
+  roost bench failover --spawn 3
+  roost bench feed --spawn 3 --follows follows.txt --people-max 1000
+  roost bench jobs --spawn 3
+  roost bench limits --spawn 3
+  roost bench push
+  roost bench restart --spawn 3 --data 1024
+  roost bench sockets --spawn 3
+  roost bench sockets --spawn 1 --count 10000 --tls
+  roost bench thumbnails photo.jpg
+  roost bench video --spawn 3
+  roost bench recovery";
+
+#[derive(Clone, Debug, Subcommand)]
+enum What {
+    /// Fan-out latency: posts of one author are delivered to very many WebSocket connections. Creates accounts in a
+    /// running cluster, or starts a temporary one with `--spawn`.
+    #[command(after_help = OF_BROADCAST)]
+    Broadcast(Broadcast),
+    /// Latency of chat messages, from the sender to the WebSocket connections of all members. Creates accounts in a
+    /// running cluster, or starts a temporary one with `--spawn`.
+    #[command(after_help = OF_CHAT)]
+    Chat(Chat),
+    /// Throughput of one shard on one core with an in-memory log, and memory per idle entity.
+    #[command(after_help = OF_EXECUTOR)]
+    Executor {
+        /// Number of commands to measure.
+        #[arg(long, value_name = "NUMBER", default_value_t = Load::default().commands)]
+        commands: u64,
+        /// Number of entities that receive the commands, round robin.
+        #[arg(long, value_name = "NUMBER", default_value_t = Load::default().entities,
+            value_parser = clap::value_parser!(u64).range(1..))]
+        entities: u64,
+        /// Concurrent commands, 1 to 8192.
+        #[arg(long, value_name = "NUMBER", default_value_t = Load::default().in_flight,
+            value_parser = clap::value_parser!(u16).range(1..=8192))]
+        in_flight: u16,
+        /// Number of idle entities whose memory is measured; 0 skips this.
+        #[arg(long, value_name = "NUMBER", default_value_t = 1_000_000)]
+        idle: u64,
+    },
+    /// Throughput of several nodes in one process, with data on disk and an in-memory network.
+    #[command(after_help = OF_CLUSTER)]
+    Cluster(Cluster),
+    /// Throughput and latency of small durable writes over HTTP or WebSocket, optionally compared with etcd.
+    #[command(after_help = OF_DURABLE)]
+    Durable(Durable),
+    /// Failover time: kills nodes of a cluster that it starts, while clients write.
+    #[command(after_help = OF_FAILOVER)]
+    Failover(Failover),
+    /// Feed latency: posts are delivered to the WebSocket connections of all followers. Creates accounts in a
+    /// running cluster, or starts a temporary one with `--spawn`.
+    #[command(after_help = OF_FEED)]
+    Feed(Feed),
+    /// Object storage: large uploads over S3 and tus with the memory that they take, downloads, small objects, lists.
+    #[command(after_help = OF_FILES)]
+    Files(Files),
+    /// Rate of small jobs, and time from enqueueing to start.
+    #[command(after_help = OF_JOBS)]
+    Jobs(Jobs),
+    /// Accuracy of rate limits that all nodes share: sends more than a rule allows, and counts what passes.
+    #[command(after_help = OF_LIMITS)]
+    Limits(Limits),
+    /// Rate at which messages are encrypted and sent to browsers, with a push service in the same process.
+    #[command(after_help = OF_PUSH)]
+    Push(Push),
+    /// Recovery of a node with much data after a kill.
+    #[command(after_help = OF_RESTART)]
+    Restart(Restart),
+    /// Memory and CPU time of idle WebSocket connections.
+    #[command(after_help = OF_SOCKETS)]
+    Sockets(Sockets),
+    /// CPU time of a thumbnail, compared with `vipsthumbnail`.
+    #[command(after_help = OF_THUMBNAILS)]
+    Thumbnails(Thumbnails),
+    /// Time until an uploaded video can be watched, compared with one `ffmpeg` process.
+    #[command(after_help = OF_VIDEO)]
+    Video(Video),
+    /// Startup time: writes a log and rows, and opens them again.
+    #[command(after_help = OF_RECOVERY)]
+    Recovery {
+        /// Size of the log and of the rows, in MiB.
+        #[arg(long, value_name = "MIB", default_value_t = 1_024,
+            value_parser = clap::value_parser!(u64).range(1..=65_536))]
+        size: u64,
+    },
+}
+
+const OF_BROADCAST: &str = "\
+Examples:
+  roost bench broadcast --spawn 3 --subscribers 1000 --rate 20
+  roost bench broadcast --spawn 3 --subscribers 200 --by followers --json";
+
+const OF_CHAT: &str = "\
+Examples:
+  roost bench chat --spawn 3
+  roost bench chat --spawn 3 --conversations 1 --members 10000 --rate 10";
+
+const OF_EXECUTOR: &str = "\
+Examples:
+  roost bench executor
+  roost bench executor --commands 1000000 --entities 100 --idle 0";
+
+const OF_CLUSTER: &str = "\
+Examples:
+  roost bench cluster --seconds 30
+  roost bench cluster --nodes 5 --copies 5 --quic
+  roost bench cluster --idle";
+
+const OF_DURABLE: &str = "\
+Examples:
+  roost bench durable --spawn 3
+  roost bench durable --spawn 3 --wire etcd,http --rounds 3
+  roost bench durable --to http://a:8080,http://b:8080 --secret-file secret --rate 1000";
+
+const OF_FAILOVER: &str = "\
+Examples:
+  roost bench failover --spawn 3
+  roost bench failover --spawn 5 --shards 32 --kills 5";
+
+const OF_FEED: &str = "\
+Examples:
+  roost bench feed --spawn 3 --follows follows.txt
+  roost bench feed --spawn 3 --follows follows.txt --in-flight 128 --half
+  roost bench feed --spawn 3 --follows follows.txt --people-max 200 --rate 50";
+
+const OF_FILES: &str = "\
+Examples:
+  roost bench files --spawn 1
+  roost bench files --spawn 1 --large 1024
+  roost bench files --spawn 1 --listed 1000000 --in-flight 128
+  roost bench files --spawn 1 --rival http://127.0.0.1:9000 --rival-key key --rival-secret secret";
+
+const OF_JOBS: &str = "\
+Examples:
+  roost bench jobs --spawn 3
+  roost bench jobs --spawn 3 --count 1000000 --single 10";
+const OF_LIMITS: &str = "\
+Examples:
+  roost bench limits --spawn 3
+  roost bench limits --spawn 3 --algorithm token-bucket --rate 20000 --limit 1000";
+
+const OF_PUSH: &str = "\
+Examples:
+  roost bench push
+  roost bench push --count 100000 --in-flight 1000";
+
+const OF_RESTART: &str = "\
+Examples:
+  roost bench restart --spawn 3
+  roost bench restart --spawn 3 --data 4096 --rate 1000";
+
+const OF_SOCKETS: &str = "\
+Examples:
+  roost bench sockets --spawn 3
+  roost bench sockets --spawn 1 --count 10000 --tls";
+
+const OF_THUMBNAILS: &str = "\
+Examples:
+  roost bench thumbnails photo.jpg
+  roost bench thumbnails photo.jpg --count 100";
+
+const OF_VIDEO: &str = "\
+Examples:
+  roost bench video --spawn 3
+  roost bench video --spawn 1 --seconds 600 --rounds 1";
+
+const OF_RECOVERY: &str = "\
+Examples:
+  roost bench recovery
+  roost bench recovery --size 256 --json";
+
+#[derive(Args, Clone, Debug)]
+struct Cluster {
+    /// Number of nodes, 1 to 5.
+    #[arg(long, value_name = "NUMBER", default_value_t = 3,
+        value_parser = clap::value_parser!(u32).range(1..=5))]
+    nodes: u32,
+    /// Number of shards besides the meta group, 1 to 1024. Without it 8, and 32 with `--idle`.
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..=1024))]
+    shards: Option<u32>,
+    /// Replicas of each shard: 1, 3 or 5.
+    #[arg(long, value_name = "NUMBER", default_value_t = 3,
+        value_parser = clap::value_parser!(u8).range(1..=5))]
+    copies: u8,
+    /// Concurrent clients, each with one command in flight.
+    #[arg(long, value_name = "NUMBER", default_value_t = 512,
+        value_parser = clap::value_parser!(u64).range(1..=65536))]
+    in_flight: u64,
+    /// Number of entities that receive the commands.
+    #[arg(long, value_name = "NUMBER", default_value_t = 10_000,
+        value_parser = clap::value_parser!(u64).range(1..))]
+    entities: u64,
+    /// Duration of the measurement.
+    #[arg(long, value_name = "SECONDS", default_value_t = 10)]
+    seconds: u64,
+    /// Worker threads of each node.
+    #[arg(long, value_name = "NUMBER", default_value_t = 1,
+        value_parser = clap::value_parser!(u8).range(1..=64))]
+    threads: u8,
+    /// Heartbeat interval of a leader. The election timeout is 4 to 7 times as long.
+    #[arg(long, value_name = "MILLISECONDS", default_value_t = 300,
+        value_parser = clap::value_parser!(u32).range(20..=10_000))]
+    heartbeat: u32,
+    /// Sends no commands, and measures the idle load.
+    #[arg(long)]
+    idle: bool,
+    /// Uses QUIC over loopback sockets instead of an in-memory network.
+    #[arg(long)]
+    quic: bool,
+    /// Data folder, kept afterwards. The default is a temporary folder that is removed.
+    #[arg(long, value_name = "FOLDER")]
+    folder: Option<PathBuf>,
+}
+
+impl Bench {
+    /// Measures, shows people meanwhile how far it is, and prints the figures in the end.
+    ///
+    /// A cluster that was started for it is gone afterwards, also after Ctrl-C and SIGTERM, which end the
+    /// process. The last figure is what was stolen from the machine meanwhile: with more than a few percent
+    /// the others say more about its host.
+    ///
+    /// # Errors
+    ///
+    /// When something does not start, or nothing can be printed.
+    pub async fn run(self) -> Result<(), Box<dyn Error>> {
+        let progress = if self.json { Progress::hidden() } else { Progress::drawn() };
+        warnings::show(&progress);
+        let before = Cores::now();
+        let figures = self.what.measure(&progress).await;
+        progress.clear();
+        let mut figures = figures?;
+        if let Some(Figure { bench, .. }) = figures.first() {
+            let stolen = Cores::now().stolen_since(before);
+            figures.push(Figure::new(bench, "stolen", stolen, "%"));
+        }
+        Ok(self.print(&figures)?)
+    }
+
+    fn print(&self, figures: &[Figure]) -> io::Result<()> {
+        let mut out = io::stdout().lock();
+        if !self.json {
+            writeln!(out, "{}", heading())?;
+        }
+        for figure in figures {
+            if self.json {
+                serde_json::to_writer(&mut out, figure)?;
+                writeln!(out)?;
+            } else {
+                writeln!(out, "{figure}")?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl What {
+    async fn measure(&self, progress: &Progress) -> Result<Vec<Figure>, Box<dyn Error>> {
+        let served: LocalBoxFuture<'_, Result<_, ServedError>> = match self {
+            Self::Broadcast(broadcast) => broadcast.run(progress).boxed_local(),
+            Self::Chat(chat) => chat.run(progress).boxed_local(),
+            Self::Durable(durable) => durable.run(progress).boxed_local(),
+            Self::Failover(failover) => failover.run(progress).boxed_local(),
+            Self::Feed(feed) => feed.run(progress).boxed_local(),
+            Self::Files(files) => files.run(progress).boxed_local(),
+            Self::Jobs(jobs) => jobs.run(progress).boxed_local(),
+            Self::Limits(limits) => limits.run(progress).boxed_local(),
+            Self::Restart(restart) => restart.run(progress).boxed_local(),
+            Self::Sockets(sockets) => sockets.run(progress).boxed_local(),
+            Self::Video(video) => video.run(progress).boxed_local(),
+            Self::Cluster(cluster) => return Ok(cluster.run()?),
+            Self::Executor { commands, entities, in_flight, idle } => {
+                let (commands, entities, in_flight) = (*commands, *entities, *in_flight);
+                let load = Load { commands, entities, in_flight, ..Load::default() };
+                let mut figures = executor::run(load);
+                if *idle > 0 {
+                    figures.extend(executor::idle(*idle));
+                }
+                return Ok(figures);
+            }
+            Self::Push(push) => return push.run(progress).await,
+            Self::Thumbnails(thumbnails) => return thumbnails.run(progress),
+            Self::Recovery { size } => return Ok(recovery::run(size << 20)?),
+        };
+        Ok(unless_stopped(served, progress).await??)
+    }
+}
+
+impl Cluster {
+    fn run(&self) -> Result<Vec<Figure>, cluster::BenchError> {
+        let heartbeat = Duration::from_millis(self.heartbeat.into());
+        let timing = Timing {
+            heartbeat,
+            election_min: 4 * heartbeat,
+            election_max: 7 * heartbeat,
+            ..Timing::default()
+        };
+        let load = cluster::Load {
+            nodes: self.nodes,
+            shards: self.shards.unwrap_or(if self.idle { 32 } else { 8 }),
+            copies: self.copies,
+            threads: self.threads.into(),
+            in_flight: if self.idle { 0 } else { self.in_flight },
+            entities: self.entities,
+            lasting: Duration::from_secs(self.seconds),
+            timing,
+            is_quic: self.quic,
+            folder: self.folder.clone(),
+        };
+        // The nodes have threads of their own, and wait for them: not on one of the caller's.
+        std::thread::scope(|scope| scope.spawn(|| cluster::run(&load)).join())
+            .expect("a panic has been told already")
+    }
+}

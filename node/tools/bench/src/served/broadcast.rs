@@ -1,0 +1,81 @@
+//! One publication that reaches many sockets.
+
+use std::time::Duration;
+
+use clap::{Args, ValueEnum};
+use import::{Account, Graph};
+use server::world;
+
+use super::audience::Audience;
+use super::publishing::{Author, Publishing, people};
+use super::target::{ServedError, Target};
+use crate::figure::Figure;
+use crate::progress::Progress;
+
+/// Who publish, each one post after the other: enough for posts to be published when they are due.
+const IN_FLIGHT: u64 = 16;
+
+/// Opens sockets on all nodes that get whatever one author publishes, and publishes at fixed times.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Broadcast {
+    #[command(flatten)]
+    target: Target,
+    /// Number of WebSocket connections, spread over all nodes.
+    #[arg(long, value_name = "NUMBER", default_value_t = 1_000,
+          value_parser = clap::value_parser!(u16).range(1..=15_000))]
+    subscribers: u16,
+    /// Channels that they subscribe to.
+    #[arg(long, value_enum, default_value = "channel")]
+    by: By,
+    /// Posts per second.
+    #[arg(long, value_name = "NUMBER", default_value_t = 20,
+          value_parser = clap::value_parser!(u64).range(1..=10_000))]
+    rate: u64,
+    /// Duration of the measurement.
+    #[arg(long, value_name = "SECONDS", default_value_t = 15,
+          value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    seconds: u64,
+}
+
+/// Where sockets listen.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
+enum By {
+    /// All to one channel: the author's posts.
+    Channel,
+    /// Each to a channel of its own: the feed of somebody who follows the author.
+    Followers,
+}
+
+impl Broadcast {
+    /// Measures.
+    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+        world::raise_files();
+        let cluster = self.target.open(progress).await?;
+        // The first one is the author.
+        let count = usize::from(self.subscribers);
+        let follows = match self.by {
+            By::Channel => Vec::new(),
+            By::Followers => (1..=count).map(|it| (it, 0)).collect(),
+        };
+        let graph = Graph { people: (0..=count as u64).collect(), follows };
+        let mut people = people(&graph, &cluster, progress).await?;
+        let author = people.remove(0);
+        let feed = |of: &Account| format!("feed:{}", of.user);
+        let channel = |of: &Account| match self.by {
+            By::Channel => format!("posts:{}", author.user),
+            By::Followers => feed(of),
+        };
+        let alone = Audience::open(&cluster, std::slice::from_ref(&author), feed, progress).await?;
+        let voice = alone.voices()[0].clone();
+        let audience = Audience::open(&cluster, &people, channel, progress).await?;
+        let publishing = Publishing {
+            bench: "broadcast",
+            case: "",
+            rate: Some(self.rate),
+            in_flight: IN_FLIGHT,
+            lasting: Duration::from_secs(self.seconds),
+        };
+        let authors = vec![Author { voice, reach: count as u64 }];
+        publishing.measure(&cluster, authors, audience, progress).await
+    }
+}

@@ -1,0 +1,244 @@
+//! Accuracy of rate limits: how many requests pass a limit that all nodes share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::http::Method;
+use clap::{Args, ValueEnum};
+use serde_json::json;
+use server::api::{Api, Call};
+use server::world;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::pace::Pace;
+use super::socket::Socket;
+use super::target::{Cluster, ServedError, Target};
+use super::way::Told;
+use crate::figure::{Figure, as_float};
+use crate::progress::Progress;
+
+/// Name of the rule that is set for this, and deleted afterwards.
+const RULE: &str = "/v1/operator/limits/bench";
+
+/// Until every node applies a rule.
+const RULE_SPREADS: Duration = Duration::from_secs(3);
+
+/// Clients that wait for answers: enough for commands to be sent when they are due.
+const IN_FLIGHT: usize = 512;
+
+/// Probes that are read: that costs the nodes little beside counting.
+const PROBES: u64 = 1_000;
+
+/// The code of a command above the limit.
+const REFUSED: &str = "too_many_requests";
+
+/// Sends more than a rule allows to all nodes, and counts what passes.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Limits {
+    #[command(flatten)]
+    target: Target,
+    /// Algorithms of the rule.
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "NAME,...",
+          default_values = ["token-bucket", "fixed-window", "sliding-counter", "sliding-log"])]
+    algorithm: Vec<Algorithm>,
+    /// Spread of the commands over the nodes.
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "NAME,...",
+          default_values = ["even", "skewed"])]
+    spread: Vec<Spread>,
+    /// Commands per second.
+    #[arg(long, value_name = "NUMBER", default_value_t = 10_000,
+          value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    rate: u64,
+    /// Commands per second that the rule allows.
+    #[arg(long, value_name = "NUMBER", default_value_t = 5_000,
+          value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    limit: u64,
+    /// Length of the rule's window. Reports take a while to reach a counter, so short windows are less exact.
+    #[arg(long, value_name = "SECONDS", default_value_t = 5,
+          value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    window: u64,
+    /// Duration of each measurement, in windows. Two more pass before, until what a window holds is used up.
+    #[arg(long, value_name = "NUMBER", default_value_t = 2,
+          value_parser = clap::value_parser!(u64).range(1..=1_000))]
+    windows: u64,
+}
+
+/// How requests are counted.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
+enum Algorithm {
+    TokenBucket,
+    FixedWindow,
+    SlidingLog,
+    SlidingCounter,
+}
+
+/// Where commands go.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
+enum Spread {
+    /// Equally many to each node.
+    Even,
+    /// Half of them to the first node, half of the rest to the next one, and so on.
+    Skewed,
+}
+
+/// What clients have seen.
+#[derive(Clone, Copy, Default)]
+struct Seen {
+    passed: u64,
+    refused: u64,
+    errors: u64,
+}
+
+impl Limits {
+    /// Measures each algorithm with each spread.
+    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+        world::raise_files();
+        let cluster = self.target.open(progress).await?;
+        let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
+        let api = Api::any(&urls)?;
+        let mut figures = Vec::new();
+        for algorithm in &self.algorithm {
+            let name = name(algorithm);
+            let mut rule = json!({
+                "algorithm": name.replace('-', "_"),
+                "limit": self.limit * self.window,
+                "window_seconds": self.window,
+                "routes": ["/v1/operator/probes/*"],
+            });
+            if *algorithm == Algorithm::TokenBucket {
+                rule["burst"] = json!(self.limit);
+            }
+            api.send(&call(&cluster, Method::PUT, Some(rule))).await?;
+            progress.sleep(format!("{name}: setting the rule"), RULE_SPREADS).await;
+            for spread in &self.spread {
+                let case = format!("{name} {}", self::name(spread));
+                let seen = self.measure(&cluster, *spread, &case, progress).await?;
+                figures.extend(self.figures(&case, seen));
+            }
+        }
+        api.send(&call(&cluster, Method::DELETE, None)).await?;
+        Ok(figures)
+    }
+
+    async fn measure(
+        &self,
+        cluster: &Cluster,
+        spread: Spread,
+        case: &str,
+        progress: &Progress,
+    ) -> Result<Seen, ServedError> {
+        let mut sockets = Vec::new();
+        for url in cluster.map.urls.values() {
+            let socket = Socket::open(url, &cluster.token, None).await;
+            sockets.push(socket.map_err(ServedError::Other)?);
+        }
+        let lasting = Duration::from_secs(self.windows * self.window);
+        let warm_up = Duration::from_secs(2 * self.window);
+        let pace = Arc::new(Pace::new(Some(self.rate), warm_up, lasting));
+        let mut clients = JoinSet::new();
+        for client in 0..IN_FLIGHT {
+            let socket = sockets[spread.node(client, sockets.len())].clone();
+            clients.spawn(work(Arc::clone(&pace), socket));
+        }
+        progress.sleep(format!("{case}: warming up"), warm_up).await;
+        progress.sleep(format!("{case}: measuring"), lasting).await;
+        let all = pace.join(clients).await;
+        let late = pace.missed().count() as u64;
+        if late > 0 {
+            tracing::warn!(case, late, "commands were not sent in time");
+        }
+        Ok(all.into_iter().fold(Seen::default(), Seen::and))
+    }
+
+    fn figures(&self, case: &str, seen: Seen) -> Vec<Figure> {
+        let Seen { passed, refused, errors } = seen;
+        let figure = |metric, value, unit| Figure {
+            case: case.to_owned(),
+            ..Figure::new("limits", metric, value, unit)
+        };
+        let (seconds, limit) = (as_float(self.windows * self.window), as_float(self.limit));
+        let passed = as_float(passed) / seconds;
+        if refused == 0 {
+            tracing::warn!(case, "the machine sent no more than the rule allows; lower --limit");
+        }
+        vec![
+            figure("rate", passed + as_float(refused) / seconds, "1/s"),
+            figure("passed", passed, "1/s"),
+            figure("error", (passed / limit - 1.0) * 100.0, "%"),
+            figure("errors", as_float(errors), "1"),
+        ]
+    }
+}
+
+impl Spread {
+    /// To which of so many nodes a client is connected.
+    fn node(self, client: usize, nodes: usize) -> usize {
+        match self {
+            Self::Even => client % nodes,
+            Self::Skewed => {
+                let behind = usize::try_from((client + 1).trailing_zeros()).expect("at most 64");
+                behind.min(nodes - 1)
+            }
+        }
+    }
+}
+
+impl Seen {
+    fn and(self, other: Self) -> Self {
+        Self {
+            passed: self.passed + other.passed,
+            refused: self.refused + other.refused,
+            errors: self.errors + other.errors,
+        }
+    }
+}
+
+/// Reads whenever something is due, until it is over.
+async fn work(pace: Arc<Pace>, socket: Socket) -> Seen {
+    let mut seen = Seen::default();
+    // By when they were answered: what a slow machine sends late is late here as well.
+    let measured = pace.measured();
+    while pace.due().await.is_some() {
+        let told = socket.read(world::chance() % PROBES).await;
+        if !measured.contains(&Instant::now()) {
+            continue;
+        }
+        match told {
+            Told::Done(_) => seen.passed += 1,
+            Told::Again(code) if code == REFUSED => seen.refused += 1,
+            Told::Again(_) | Told::Refused(_) => {
+                seen.errors += 1;
+                // A connection that has broken answers at once.
+                sleep(Duration::from_millis(10)).await;
+            }
+        }
+    }
+    seen
+}
+
+fn call(cluster: &Cluster, method: Method, body: Option<serde_json::Value>) -> Call {
+    let (path, token) = (RULE.to_owned(), Some(cluster.token.clone()));
+    Call { method, path, token, key: world::chance().to_string(), body }
+}
+
+/// As the command line names it.
+fn name(it: &impl ValueEnum) -> String {
+    it.to_possible_value().map(|it| it.get_name().to_owned()).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_are_spread_as_named() {
+        let count = |spread: Spread| {
+            let mut counts = [0; 3];
+            (0..IN_FLIGHT).for_each(|client| counts[spread.node(client, 3)] += 1);
+            counts
+        };
+        assert_eq!(count(Spread::Even), [171, 171, 170]);
+        assert_eq!(count(Spread::Skewed), [256, 128, 128]);
+    }
+}

@@ -1,0 +1,153 @@
+//! Target cluster of a benchmark: a running one, or a temporary one.
+
+use std::io;
+
+use axum::http::Method;
+use clap::Args;
+use serde_json::json;
+use server::api::{Api, ApiError, Call};
+use server::operate::proof::{Proof, ProofError};
+use server::world;
+
+use super::map::{Map, Until};
+use super::members::Members;
+use super::spawned::Spawned;
+use crate::progress::Progress;
+
+/// Which cluster is measured.
+#[derive(Args, Clone, Debug)]
+pub(super) struct Target {
+    /// Addresses of the nodes of a running cluster, in any order.
+    #[arg(
+        long,
+        value_name = "URL,...",
+        value_delimiter = ',',
+        conflicts_with = "spawn",
+        default_value = "http://127.0.0.1:8080"
+    )]
+    to: Vec<String>,
+    #[command(flatten)]
+    proof: Proof,
+    /// Starts a temporary cluster of this many nodes on this machine, 1 to 9.
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=9))]
+    spawn: Option<u16>,
+    /// Number of shards of the temporary cluster, 1 to 256.
+    #[arg(long, value_name = "NUMBER", default_value_t = 8, requires = "spawn",
+          value_parser = clap::value_parser!(u32).range(1..=256))]
+    shards: u32,
+}
+
+/// A cluster that answers.
+pub(super) struct Cluster {
+    /// The processes, if they were started for this.
+    pub(super) spawned: Option<Spawned>,
+    /// Who operates it.
+    pub(super) token: String,
+    /// Who leads what.
+    pub(super) map: Map,
+}
+
+/// Why nothing was measured.
+#[derive(Debug)]
+pub(crate) enum ServedError {
+    /// Nothing proves who operates it.
+    Proof(ProofError),
+    /// As the system has it.
+    Io(io::Error),
+    /// The cluster does not tell what it is made of.
+    Api(ApiError),
+    /// It tells it otherwise than this program knows.
+    Answer(serde_json::Error),
+    /// Something was refused that never should be, or the cluster is not what is needed.
+    Other(String),
+}
+
+impl Target {
+    /// Starts an etcd cluster instead, if one is to be started, and yields where it serves.
+    pub(super) async fn open_etcd(
+        &self,
+        progress: &Progress,
+    ) -> Result<(Option<Members>, Vec<String>), ServedError> {
+        let Some(count) = self.spawn else { return Ok((None, self.to.clone())) };
+        progress.begin(format!("starting etcd with {}", nodes(count)));
+        let members = Members::start(count).await?;
+        let urls = members.urls.clone();
+        Ok((Some(members), urls))
+    }
+
+    /// Starts the cluster, if that was asked for, and asks who leads what.
+    pub(super) async fn open(&self, progress: &Progress) -> Result<Cluster, ServedError> {
+        let spawned = match self.spawn {
+            Some(count) => {
+                progress.begin(format!("starting {}", nodes(count)));
+                Some(Spawned::start(count, self.shards).await?)
+            }
+            None => None,
+        };
+        let (urls, proof) = match &spawned {
+            Some(spawned) => (spawned.urls(), Proof::of(spawned.secret())),
+            None => (self.to.clone(), self.proof.clone()),
+        };
+        let token = proof.token()?.text().to_owned();
+        let (until, waiting) = match &spawned {
+            Some(_) => (Until::AtRest, "waiting until leaders are spread as planned"),
+            None => (Until::Serving, "waiting until every shard has a leader"),
+        };
+        progress.begin(waiting);
+        let map = Map::settled(&urls, &token, until).await?;
+        Ok(Cluster { spawned, token, map })
+    }
+}
+
+/// Registers an account, and yields its token.
+pub(super) async fn register(api: &Api) -> Result<String, ServedError> {
+    let name = world::id().to_string();
+    let body = Some(json!({ "handle": format!("b{}", &name[10..]), "password": name }));
+    let (method, path, key) = (Method::POST, "/v1/accounts".to_owned(), name);
+    let account = api.send(&Call { method, path, token: None, key, body }).await?;
+    let token = account["token"].as_str().map(str::to_owned);
+    token.ok_or_else(|| ServedError::Other("the new account has no token".to_owned()))
+}
+
+/// So many, for people.
+fn nodes(count: u16) -> String {
+    if count == 1 { "a node".to_owned() } else { format!("{count} nodes") }
+}
+
+impl std::fmt::Display for ServedError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Proof(error) => error.fmt(f),
+            Self::Io(error) => error.fmt(f),
+            Self::Api(error) => error.fmt(f),
+            Self::Answer(error) => write!(f, "the node runs another release: {error}"),
+            Self::Other(what) => f.write_str(what),
+        }
+    }
+}
+
+impl std::error::Error for ServedError {}
+
+impl From<ProofError> for ServedError {
+    fn from(error: ProofError) -> Self {
+        Self::Proof(error)
+    }
+}
+
+impl From<io::Error> for ServedError {
+    fn from(error: io::Error) -> Self {
+        Self::Io(error)
+    }
+}
+
+impl From<ApiError> for ServedError {
+    fn from(error: ApiError) -> Self {
+        Self::Api(error)
+    }
+}
+
+impl From<serde_json::Error> for ServedError {
+    fn from(error: serde_json::Error) -> Self {
+        Self::Answer(error)
+    }
+}

@@ -1,0 +1,190 @@
+//! Worker of the queue `media.process`.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actors::jobs::api::{Backoff, QueueSettings};
+use actors::media::api::{
+    FileState, FileView, LibraryId, MediaJob, NoteProcessed, Outcome, ReadFile, Stored, Task,
+    UnknownFileError, queue,
+};
+use blobs::ByteStream;
+use bytes::{Bytes, BytesMut};
+use entity::Problem;
+use futures::{StreamExt, stream};
+use images::limits::FILE_BYTES_MAX;
+use images::{Format, ImageError};
+use pool::calls::{ask, call};
+use pool::{Failure, Job, JobHandle, Worker};
+use runtime::client::Client;
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+
+use crate::clamd::{Clamd, Verdict};
+use crate::sizes::{Made, make};
+use crate::storage::{FileName, FileStorage, is_quota};
+use crate::videos::{START_BYTES, is_video};
+
+/// Files that a node works on at once: most of the time it waits for the scanner and the storage.
+const AT_ONCE: u32 = 4;
+
+/// Pictures that a node decodes at once. The largest takes 450 MB meanwhile, and a processor.
+const DECODED_AT_ONCE: usize = 1;
+
+/// How long all sizes of a picture may take. Those that wait for their turn meanwhile stay within [`LASTING_MAX`].
+const DECODING_MAX: Duration = Duration::from_mins(3);
+
+/// How long an attempt may take: longer than clamd may take for a file.
+const LASTING_MAX: Duration = Duration::from_mins(15);
+
+/// Attempts at a file before its job is a dead letter. They take more than an hour: so long clamd may be away.
+const ATTEMPTS_MAX: u32 = 12;
+
+/// The worker of uploaded files. Without a scanner every file counts as clean.
+pub fn worker(storage: FileStorage, scanner: Option<Clamd>) -> Worker {
+    let decoding = Semaphore::new(DECODED_AT_ONCE);
+    let files = Arc::new(FileWorker { storage, scanner, decoding });
+    let run = move |job: Job, handle: JobHandle| {
+        let files = Arc::clone(&files);
+        async move { files.run(job.read()?, handle.client()).await }
+    };
+    let backoff = Backoff { first_seconds: 5, max_seconds: 3_600 };
+    let attempts_max = Some(ATTEMPTS_MAX);
+    let settings = QueueSettings { attempts_max, backoff, ..QueueSettings::default() };
+    let mut worker = Worker::new(queue(), run);
+    (worker.settings, worker.at_once, worker.lasting_max) = (settings, AT_ONCE, LASTING_MAX);
+    worker
+}
+
+struct FileWorker {
+    storage: FileStorage,
+    scanner: Option<Clamd>,
+    /// Held while a picture is in memory.
+    decoding: Semaphore,
+}
+
+impl FileWorker {
+    async fn run(&self, job: MediaJob, client: &Client) -> Result<(), Failure> {
+        match job.task {
+            Task::Process => self.process(job, client).await,
+            Task::Delete => self.delete(job, Stored::all().collect()).await,
+        }
+    }
+
+    /// Processes a file, unless an attempt before has reported it, and removes what is not shown of it.
+    async fn process(&self, job: MediaJob, client: &Client) -> Result<(), Failure> {
+        let (library, file) = (LibraryId(job.owner), job.file);
+        let find = async || ask(client, &library, &ReadFile { file }).await.map_err(Failure::retry);
+        if find().await?.is_ok_and(|it| it.state == FileState::Waiting) {
+            let note = NoteProcessed { file, outcome: self.judge(job).await? };
+            let noted = call(client, &library, &note).await.map_err(Failure::retry)?;
+            noted.map_err(|never| match never {})?;
+        }
+        match find().await? {
+            Ok(found) => self.delete(job, needless(&found)).await,
+            Err(UnknownFileError::Unknown) => self.delete(job, Stored::all().collect()).await,
+        }
+    }
+
+    /// Scans a file, and makes its sizes if it is a picture.
+    async fn judge(&self, job: MediaJob) -> Result<Outcome, Failure> {
+        if let Some(scanner) = &self.scanner {
+            match scanner.scan(self.read(job).await?).await? {
+                Verdict::Clean => {}
+                Verdict::Infected(signature) => return Ok(Outcome::Infected(signature)),
+                Verdict::TooLarge => return Ok(Outcome::TooLargeToScan),
+            }
+        }
+        let _turn = self.decoding.acquire().await?;
+        let picture = match recognise(self.read(job).await?).await? {
+            Recognised::Picture(picture) => picture,
+            Recognised::Video => return Ok(Outcome::Video),
+            Recognised::Other => return Ok(Outcome::Ready(None)),
+        };
+        // A decoder that panics has met a file that it does not know.
+        let made = spawn_blocking(move || make(&picture, Instant::now() + DECODING_MAX)).await;
+        let made = made.unwrap_or_else(|error| {
+            tracing::warn!(file = %job.file, %error, "decoding a picture failed");
+            Err(ImageError::Damaged { reason: "the decoder has failed".to_owned() })
+        });
+        let Made { picture, objects } = match made {
+            Ok(made) => made,
+            Err(error) => return Ok(Outcome::Unreadable(error.to_string())),
+        };
+        for (stored, bytes) in objects {
+            let mut bytes = stream::iter([Ok(bytes)]);
+            match self.storage.write(name(job), stored, &mut bytes).await {
+                Ok(_) => {}
+                // Its owner has to delete something first, so another attempt would not help.
+                Err(problem) if is_quota(&problem) => {
+                    return Ok(Outcome::Unreadable(problem.detail));
+                }
+                Err(problem) => return Err(retry(&problem)),
+            }
+        }
+        Ok(Outcome::Ready(Some(picture)))
+    }
+
+    async fn read(&self, job: MediaJob) -> Result<ByteStream, Failure> {
+        let key = Stored::Upload.key(job.file);
+        let found = self.storage.find(job.owner, key).await.map_err(|it| retry(&it))?;
+        let found = found.ok_or_else(|| Failure::retry("the uploaded bytes are not there"))?;
+        Ok(self.storage.read(&found, 0..found.size()))
+    }
+
+    async fn delete(&self, job: MediaJob, objects: Vec<Stored>) -> Result<(), Failure> {
+        if objects.is_empty() {
+            return Ok(());
+        }
+        self.storage.delete(name(job), objects).await.map_err(|it| retry(&it))
+    }
+}
+
+/// The objects that a reported file does not need.
+fn needless(file: &FileView) -> Vec<Stored> {
+    match file.state {
+        FileState::Waiting => Vec::new(),
+        FileState::Ready if file.picture.is_none() => Vec::new(),
+        FileState::Ready => vec![Stored::Upload],
+        FileState::Infected | FileState::TooLargeToScan | FileState::Unreadable => {
+            Stored::all().collect()
+        }
+    }
+}
+
+fn name(MediaJob { owner, file, .. }: MediaJob) -> FileName {
+    FileName { owner, file }
+}
+
+fn retry(problem: &Problem) -> Failure {
+    Failure::retry(format!("{}: {}", problem.class.code, problem.detail))
+}
+
+/// What a file is, as far as its beginning tells.
+enum Recognised {
+    /// A picture, up to the first byte that is too much.
+    Picture(Bytes),
+    Video,
+    Other,
+}
+
+/// Reads the beginning of a file, and all of it if that is how a picture begins.
+async fn recognise(mut file: ByteStream) -> io::Result<Recognised> {
+    let mut read = BytesMut::new();
+    while let Some(piece) = file.next().await.transpose()? {
+        read.extend_from_slice(&piece);
+        if read.len() >= START_BYTES && Format::of(&read).is_none() {
+            break;
+        }
+        if read.len() > FILE_BYTES_MAX {
+            break;
+        }
+    }
+    Ok(match Format::of(&read) {
+        Some(_) => Recognised::Picture(read.freeze()),
+        None if is_video(&read) => Recognised::Video,
+        None => Recognised::Other,
+    })
+}

@@ -1,0 +1,162 @@
+//! Workers of the notification queues: make messages of deliveries, send them, and report what became of them.
+
+use std::time::Duration;
+
+use actors::accounts::api::Profile;
+use actors::jobs::api::{Backoff, QueueSettings};
+use actors::notifications::api::{
+    Address, Channel, Delivery, DispatcherId, FindTemplates, Known, NoteDelivery, Outcome,
+    TemplateBookId, compose,
+};
+use pool::calls::{ask_recent, call};
+use pool::{Failure, Job, JobHandle, Worker};
+use runtime::client::Client;
+use serde::{Deserialize, Serialize};
+
+use crate::message::Message;
+use crate::outcome::{NotSent, Sent};
+use crate::relay::CONNECTIONS_MAX;
+use crate::senders::{CHANNELS, Senders};
+
+/// Messages of a queue that are sent at once by a node: each mostly waits for a service.
+const AT_ONCE: u32 = 256;
+
+/// How long an attempt may take: longer than all steps of a mail.
+const LASTING_MAX: Duration = Duration::from_mins(5);
+
+/// What an attempt leaves to the next one.
+#[derive(Debug, Deserialize, Serialize)]
+enum Step {
+    /// The message was being sent.
+    Sending,
+    /// It is to be sent again.
+    Waiting,
+    /// This became of it, and is to be reported.
+    Ended(Outcome),
+}
+
+/// The workers of all channels. A channel that is off has one as well, which says so.
+pub fn workers(senders: &Senders) -> Vec<Worker> {
+    let worker = |channel: Channel| {
+        let senders = senders.clone();
+        let run = move |job, handle| {
+            let senders = senders.clone();
+            async move { run(&senders, &job, &handle).await }
+        };
+        let at_once = if channel == Channel::Mail { CONNECTIONS_MAX } else { AT_ONCE };
+        // A notification ends by its own time, not after some attempts.
+        let backoff = Backoff { first_seconds: 5, max_seconds: 600 };
+        let settings = QueueSettings { attempts_max: None, backoff, ..QueueSettings::default() };
+        let mut worker = Worker::new(channel.queue(), run);
+        (worker.settings, worker.at_once, worker.lasting_max) = (settings, at_once, LASTING_MAX);
+        worker
+    };
+    CHANNELS.map(worker).into()
+}
+
+async fn run(senders: &Senders, job: &Job, handle: &JobHandle) -> Result<(), Failure> {
+    let delivery: Delivery = job.read()?;
+    if !senders.is_on(delivery.address.channel()) {
+        let why =
+            "the channel has no settings on this node: see [notifications] in the configuration";
+        report(&delivery, failed(why), handle.client()).await?;
+        return Err(Failure::Hopeless(why.to_owned()));
+    }
+    let before = job.checkpoint.as_deref().map(serde_json::from_str).transpose()?;
+    // Devices show a message that comes again in the place of the first one. A mail would be there twice.
+    let is_mail = matches!(delivery.address, Address::Mail { .. });
+    let outcome = match before {
+        Some(Step::Ended(outcome)) => outcome,
+        Some(Step::Sending) if is_mail => failed("it may have been sent"),
+        Some(Step::Sending | Step::Waiting) | None => {
+            if is_mail {
+                note(handle, &Step::Sending).await?;
+            }
+            let sent = send(senders, &delivery, &job.key(), handle.client()).await;
+            let outcome = match consequence(sent, &delivery, handle.client()) {
+                Ok(outcome) => outcome,
+                Err(failure) => {
+                    if is_mail {
+                        note(handle, &Step::Waiting).await?;
+                    }
+                    return Err(failure);
+                }
+            };
+            note(handle, &Step::Ended(outcome.clone())).await?;
+            outcome
+        }
+    };
+    report(&delivery, outcome, handle.client()).await
+}
+
+/// Reports what became of a delivery: a target that is gone is removed, and after a failure another channel follows.
+async fn report(delivery: &Delivery, outcome: Outcome, client: &Client) -> Result<(), Failure> {
+    let note = NoteDelivery { delivery: delivery.delivery, outcome };
+    let noted = call(client, &DispatcherId(delivery.user), &note).await;
+    noted.map_err(Failure::retry)?.map_err(|never| match never {})
+}
+
+async fn note(handle: &JobHandle, step: &Step) -> Result<(), Failure> {
+    handle.checkpoint(serde_json::to_string(step)?).await
+}
+
+fn failed(reason: impl Into<String>) -> Outcome {
+    Outcome::Failed { reason: reason.into() }
+}
+
+/// What is to be reported of an attempt, or why there is to be another.
+fn consequence(
+    sent: Result<Sent, NotSent>,
+    delivery: &Delivery,
+    client: &Client,
+) -> Result<Outcome, Failure> {
+    let error = match sent {
+        Ok(Sent) => return Ok(Outcome::Sent),
+        Err(error) => error,
+    };
+    let after = match &error {
+        NotSent::Gone(_) => return Ok(Outcome::TargetGone),
+        NotSent::Refused(_) | NotSent::Unknown(_) => {
+            return Ok(failed(error.to_string()));
+        }
+        NotSent::Later { after, .. } => *after,
+        NotSent::Misconfigured(_) => Some(crate::holds::PAUSE),
+    };
+    // Another channel may be quicker than the next attempt.
+    if delivery.is_expired(client.now() + after.unwrap_or_default()) {
+        return Ok(failed(error.to_string()));
+    }
+    Err(Failure::Retry { error: error.to_string(), after })
+}
+
+async fn send(
+    senders: &Senders,
+    delivery: &Delivery,
+    key: &str,
+    client: &Client,
+) -> Result<Sent, NotSent> {
+    if delivery.is_expired(client.now()) {
+        return Err(NotSent::Refused("it is too late".to_owned()));
+    }
+    let is_person = delivery.address.of_person().is_some();
+    // Apps open paths; people need a URL.
+    let origin = if is_person { senders.public_url() } else { "" };
+    let known = known(delivery, origin, client).await?;
+    let message = Message::of(delivery, compose(delivery, &known));
+    senders.send(&delivery.address, &message, key).await
+}
+
+/// Looks up what the texts of a delivery need.
+async fn known(delivery: &Delivery, origin: &str, client: &Client) -> Result<Known, NotSent> {
+    let people = delivery.people().into_iter().map(|it| (it, Profile {}));
+    let templates: [(_, FindTemplates); 1] = [(TemplateBookId::ONLY, delivery.templates())];
+    let found = futures::future::join(ask_recent(client, people), ask_recent(client, templates));
+    let (profiles, templates) = found.await;
+    let profiles = profiles.map_err(NotSent::later)?.into_iter().flatten();
+    let templates = templates.map_err(NotSent::later)?.into_iter().flatten();
+    Ok(Known {
+        handles: profiles.map(|it| (it.user, it.handle)).collect(),
+        templates: templates.flat_map(|it| it.templates).collect(),
+        origin: origin.to_owned(),
+    })
+}

@@ -1,0 +1,251 @@
+//! Worker of the queue `videos.process`.
+
+use std::io;
+use std::path::PathBuf;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use actors::accounts::api::UserId;
+use actors::jobs::api::{Backoff, QueueSettings};
+use actors::media::api::Stored;
+use actors::videos::api::{
+    NoteTask, Outcome, ReadPlan, TaskId, TaskNoted, UnknownVideoError, VideoId, VideoJob, Work,
+    queue,
+};
+use entity::{Id, Problem};
+use futures::stream::poll_fn;
+use futures::{FutureExt, StreamExt};
+use pictures::FileStorage;
+use pictures::storage::is_quota;
+use pool::calls::{ask, call};
+use pool::{Failure, Job, JobHandle, Worker};
+use tasks::NodeContext;
+use tokio::time::sleep;
+
+use crate::copies::{Copies, Source};
+use crate::failure::AttemptError;
+use crate::order::{LASTING_MAX, Limited, order};
+use crate::outcome::failed;
+use crate::output::Output;
+use crate::process::ProcessError;
+
+/// Attempts at a task whose process fails: a file that ends it does so every time. What the file has not caused is tried
+/// as often as the queue allows.
+const FILE_ATTEMPTS_MAX: u32 = 4;
+
+/// How long an attempt may take besides its process: it may wait for a copy of the file first.
+const COPYING_MAX: Duration = Duration::from_hours(1);
+
+/// How long a copy of an uploaded file is kept for the next task of its video.
+const COPY_KEPT: Duration = Duration::from_secs(30);
+
+/// Before what was made of a deleted video is deleted again: the attempts last longer than most disturbances.
+const DELETE_RETRY: Duration = Duration::from_mins(10);
+
+/// How often an attempt asks whether its task is still wanted.
+const WANTED_PERIOD: Duration = Duration::from_secs(2);
+
+/// What progress is counted in.
+const THOUSANDTHS: u64 = 1_000;
+
+/// Runs the tasks of videos.
+pub(crate) struct VideoWorker {
+    /// The path of `media-worker`.
+    pub(crate) program: PathBuf,
+    pub(crate) copies: Copies,
+    pub(crate) storage: FileStorage,
+}
+
+/// The worker of videos.
+pub(crate) fn worker(videos: VideoWorker, at_once: u32) -> Worker {
+    let videos = Arc::new(videos);
+    let run = move |job: Job, handle: JobHandle| {
+        let videos = Arc::clone(&videos);
+        async move { videos.run(job, handle).await }
+    };
+    let backoff = Backoff { first_seconds: 1, max_seconds: 60 };
+    let settings = QueueSettings { backoff, ..QueueSettings::default() };
+    let mut worker = Worker::new(queue(), run);
+    (worker.settings, worker.at_once) = (settings, at_once);
+    worker.lasting_max = COPYING_MAX + LASTING_MAX;
+    worker
+}
+
+impl VideoWorker {
+    async fn run(&self, job: Job, handle: JobHandle) -> Result<(), Failure> {
+        let video: VideoJob = job.read()?;
+        let task = match video.work {
+            Work::Task(task) => task,
+            Work::Delete => {
+                let retry = |error: AttemptError| Failure::Retry {
+                    error: error.to_string(),
+                    after: Some(DELETE_RETRY),
+                };
+                return self.delete_all(video).await.map_err(retry);
+            }
+        };
+        let Err(error) = self.attempt(video, task, &handle).await else { return Ok(()) };
+        let is_hopeless = error.is_of_file() && job.attempt >= FILE_ATTEMPTS_MAX;
+        if job.is_last || is_hopeless {
+            tracing::warn!(video = %video.video, ?task, %error, "video task failed for good");
+            note(video.video, task, failed(error.advice().to_owned()), None, &handle).await?;
+            return Ok(());
+        }
+        Err(error.into())
+    }
+
+    /// Runs a task, unless it is done or not wanted any more, and reports what has become of it.
+    async fn attempt(
+        &self,
+        video: VideoJob,
+        task: TaskId,
+        handle: &JobHandle,
+    ) -> Result<(), AttemptError> {
+        let planned = ask(handle.client(), &video.video, &ReadPlan { task }).await;
+        let planned = match planned.map_err(AttemptError::NoAnswer)? {
+            Ok(planned) if planned.is_wanted => planned,
+            Ok(_) => return Ok(()),
+            // An earlier attempt may have stored its object after the video was deleted, and died with its node.
+            Err(UnknownVideoError::Unknown) => return self.delete_all(video).await,
+        };
+        let limited = order(task, planned.plan.as_ref()).ok_or(AttemptError::NoTask)?;
+        let attempt = self.storage.id();
+        let Some(outcome) = self.make(video, (task, attempt), limited, handle).await? else {
+            return Ok(());
+        };
+        let VideoJob { owner, video, .. } = video;
+        if !matches!(outcome, Outcome::Made(_)) {
+            return note(video, task, outcome, None, handle).await.map(drop);
+        }
+
+        let noted = note(video, task, outcome, Some(attempt), handle).await?;
+        let own = task.object_key(video, Some(attempt));
+        let deleted = if noted == TaskNoted::Taken {
+            // What earlier attempts have left can never count.
+            self.storage.delete_prefix(owner, &task.object_key(video, None), Some(&own)).await
+        } else {
+            self.storage.delete_objects(owner, [own]).await
+        };
+        deleted.map_err(AttemptError::Storage)?;
+        match noted {
+            TaskNoted::Obsolete if is_wanted(video, task, handle).await? => {
+                Err(AttemptError::Superseded)
+            }
+            TaskNoted::Taken | TaskNoted::Obsolete => Ok(()),
+            TaskNoted::OtherEncoder => Err(AttemptError::OtherEncoder),
+        }
+    }
+
+    /// Runs the process of a task, and stores what it makes. None if the task is not wanted any more: the process is
+    /// killed then.
+    async fn make(
+        &self,
+        VideoJob { owner, video, .. }: VideoJob,
+        (task, attempt): (TaskId, Id),
+        limited: Limited,
+        handle: &JobHandle,
+    ) -> Result<Option<Outcome>, AttemptError> {
+        let copy = self.copies.copy(video, self.upload(owner, video)).await?;
+        let progress = |done: u16| handle.progress(done.into(), Some(THOUSANDTHS));
+        let output = Output::start(&self.program, limited, copy.read()?, progress);
+        let mut output = output.map_err(AttemptError::Process)?;
+        let mut is_stopped = false;
+        let stored = {
+            let (mut made, mut unwanted) =
+                (pin!(output.stream()), pin!(unwanted(video, task, handle)));
+            // An error in the stream has the storage remove what it has written.
+            let mut made = poll_fn(|cx| {
+                is_stopped = is_stopped || unwanted.poll_unpin(cx).is_ready();
+                if is_stopped {
+                    return Poll::Ready(Some(Err(io::Error::other("the task was stopped"))));
+                }
+                made.poll_next_unpin(cx)
+            });
+            self.storage.write_object(owner, task.object_key(video, Some(attempt)), &mut made).await
+        };
+        if is_stopped {
+            return Ok(None);
+        }
+        let ended = output.ended();
+        if let Some(Err(error)) = &ended {
+            let said = output.said();
+            tracing::info!(%video, ?task, %error, said, "video task failed");
+        }
+        keep(copy, handle);
+        outcome(ended, stored).map(Some)
+    }
+
+    /// The file as it was uploaded.
+    async fn upload(&self, owner: UserId, video: VideoId) -> Result<Source, AttemptError> {
+        let key = Stored::Upload.key(video.0);
+        let found = self.storage.find(owner, key).await.map_err(AttemptError::Storage)?;
+        let found = found.ok_or(AttemptError::NoFile)?;
+        let size = found.size();
+        Ok(Source { size, bytes: self.storage.read(&found, 0..size) })
+    }
+
+    async fn delete_all(
+        &self,
+        VideoJob { owner, video, .. }: VideoJob,
+    ) -> Result<(), AttemptError> {
+        let deleted = self.storage.delete_prefix(owner, &format!("{video}/video/"), None).await;
+        deleted.map_err(AttemptError::Storage)
+    }
+}
+
+async fn note(
+    video: VideoId,
+    task: TaskId,
+    outcome: Outcome,
+    attempt: Option<Id>,
+    handle: &JobHandle,
+) -> Result<TaskNoted, AttemptError> {
+    let node = handle.client().router().peers().me().0;
+    let noted = call(handle.client(), &video, &NoteTask { task, node, outcome, attempt }).await;
+    noted.map_err(AttemptError::NoAnswer)?.map_err(|never| match never {})
+}
+
+async fn is_wanted(video: VideoId, task: TaskId, handle: &JobHandle) -> Result<bool, AttemptError> {
+    let planned = ask(handle.client(), &video, &ReadPlan { task }).await;
+    Ok(planned.map_err(AttemptError::NoAnswer)?.is_ok_and(|it| it.is_wanted))
+}
+
+/// Waits until a video is cancelled or deleted, or another attempt has done the task. Work goes on while the video does
+/// not answer.
+async fn unwanted(video: VideoId, task: TaskId, handle: &JobHandle) {
+    loop {
+        sleep(WANTED_PERIOD).await;
+        if matches!(is_wanted(video, task, handle).await, Ok(false)) {
+            return;
+        }
+    }
+}
+
+/// Keeps a copy for a while: the next task of its video often begins when this one has ended.
+fn keep<T: Send + 'static>(copy: T, handle: &JobHandle) {
+    let context: NodeContext = handle.client().router().peers().context().clone();
+    let sleep = context.sleep(COPY_KEPT);
+    context.spawn(async move {
+        sleep.await;
+        drop(copy);
+    });
+}
+
+/// What has become of a task whose process has ended so, and whose output was stored or not.
+fn outcome(
+    ended: Option<Result<Outcome, ProcessError>>,
+    stored: Result<u64, Problem>,
+) -> Result<Outcome, AttemptError> {
+    match (ended, stored) {
+        (Some(Err(error)), _) => Err(AttemptError::Process(error)),
+        // Nothing was to be stored, or all of it is.
+        (Some(Ok(outcome @ (Outcome::Probed(_) | Outcome::Failed(_)))), _)
+        | (Some(Ok(outcome @ Outcome::Made(_))), Ok(_)) => Ok(outcome),
+        // Its owner has to delete something first, so another attempt would not help.
+        (_, Err(problem)) if is_quota(&problem) => Ok(failed(problem.detail)),
+        (_, Err(problem)) => Err(AttemptError::Storage(problem)),
+        (None, Ok(_)) => unreachable!("what is stored has ended"),
+    }
+}
