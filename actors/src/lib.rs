@@ -34,6 +34,7 @@ pub mod schedules;
 mod services;
 pub mod text;
 pub mod trends;
+pub mod url;
 pub mod videos;
 pub mod waiting;
 pub mod zone;

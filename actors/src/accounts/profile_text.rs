@@ -2,8 +2,8 @@
 
 use crate::accounts::api::PutProfileError;
 use crate::accounts::profile::{ABOUT_CHARS_MAX, LINK_URL_CHARS_MAX};
-use crate::links::api::Target;
 use crate::text::is_blank;
+use crate::url::normalize;
 
 /// Checks a text of one line. An empty one is fine.
 pub(super) fn check_line(
@@ -24,7 +24,7 @@ pub(super) fn check_paragraphs(text: &str) -> Result<(), PutProfileError> {
 pub(super) fn check_url(url: &str) -> Result<(), PutProfileError> {
     let too_long = |chars| PutProfileError::LinkUrlSize { chars };
     check_line(url, LINK_URL_CHARS_MAX, too_long)?;
-    Target::read(url).map(drop).map_err(|_why| PutProfileError::LinkUrl)
+    normalize(url).map(drop).map_err(|_why| PutProfileError::LinkUrl)
 }
 
 fn check(

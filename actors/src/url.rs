@@ -1,0 +1,139 @@
+//! Validation of web addresses that users enter.
+
+use std::fmt::Write;
+
+/// Longest address, in characters as people read it: an escape counts as the character that it is a part of. Browsers
+/// and proxies take so many for sure.
+pub const URL_CHARS_MAX: usize = 2_048;
+
+/// Characters besides letters and digits that stand for themselves in an address (RFC 3986, 2.2 and 2.3), and the one
+/// that begins an escape.
+const PLAIN: &str = "-._~:/?#[]@!$&'()*+,;=%";
+
+/// Why a text is not a web address.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum UrlError {
+    /// It does not begin with `http://` or `https://`.
+    Scheme,
+    /// The host is missing, is not ASCII, or comes with a user name.
+    Host,
+    /// It is longer than [`URL_CHARS_MAX`].
+    Size {
+        /// Its length, in characters.
+        chars: u64,
+    },
+}
+
+/// Turns a pasted `http` or `https` address into ASCII. What is not ASCII behind the host is escaped.
+///
+/// # Errors
+///
+/// [`UrlError`]
+pub fn normalize(text: &str) -> Result<String, UrlError> {
+    let text = text.trim();
+    let (scheme, rest) = text.split_once("://").ok_or(UrlError::Scheme)?;
+    let scheme = scheme.to_ascii_lowercase();
+    if scheme != "http" && scheme != "https" {
+        return Err(UrlError::Scheme);
+    }
+    let end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
+    let (authority, place) = rest.split_at(end);
+    if !is_authority(authority) {
+        return Err(UrlError::Host);
+    }
+    let mut address = format!("{scheme}://{}", authority.to_ascii_lowercase());
+    for character in place.chars() {
+        if character.is_ascii_alphanumeric() || PLAIN.contains(character) {
+            address.push(character);
+        } else {
+            let mut bytes = [0; 4];
+            for byte in character.encode_utf8(&mut bytes).bytes() {
+                write!(address, "%{byte:02X}").expect("a string takes any text");
+            }
+        }
+    }
+    match chars(&address) {
+        0..=URL_CHARS_MAX => Ok(address),
+        chars => Err(UrlError::Size { chars: chars as u64 }),
+    }
+}
+
+/// Characters of an address that is escaped: as many as the text had that it was read from.
+fn chars(address: &str) -> usize {
+    let digit = |it: &u8| char::from(*it).to_digit(16);
+    let (mut bytes, mut rest) = (Vec::with_capacity(address.len()), address.as_bytes());
+    while let [first, behind @ ..] = rest {
+        let escape = behind.split_first_chunk().filter(|_| *first == b'%');
+        let escaped = escape.and_then(|([high, low], behind)| {
+            Some((u8::try_from(digit(high)? << 4 | digit(low)?).ok()?, behind))
+        });
+        let (byte, behind) = escaped.unwrap_or((*first, behind));
+        bytes.push(byte);
+        rest = behind;
+    }
+    String::from_utf8_lossy(&bytes).chars().count()
+}
+
+/// Whether it is a host, perhaps with a port. Names and passwords do not belong into links: they hide where one goes.
+fn is_authority(text: &str) -> bool {
+    let (host, port) = match text.rsplit_once(':') {
+        Some((host, port)) if !port.contains(']') => (host, Some(port)),
+        _ => (text, None),
+    };
+    let is_name = |it: u8| it.is_ascii_alphanumeric() || matches!(it, b'.' | b'-' | b'_');
+    let is_number = |it: u8| it.is_ascii_hexdigit() || matches!(it, b':' | b'.');
+    let inner = host.strip_prefix('[').and_then(|it| it.strip_suffix(']'));
+    let is_host = match inner {
+        Some(address) => !address.is_empty() && address.bytes().all(is_number),
+        None => !host.is_empty() && host.len() <= 253 && host.bytes().all(is_name),
+    };
+    is_host && port.is_none_or(|it| it.parse::<u16>().is_ok_and(|number| number > 0))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn addresses_are_read_as_people_paste_them() {
+        let cases = [
+            ("https://example.org", Ok("https://example.org")),
+            (" HTTP://Example.ORG/A?b=c#d ", Ok("http://example.org/A?b=c#d")),
+            ("https://ko.wikipedia.org/wiki/새", Ok("https://ko.wikipedia.org/wiki/%EC%83%88")),
+            ("https://a.b/c d\"e", Ok("https://a.b/c%20d%22e")),
+            ("https://a.b/\r\nSet-Cookie: x", Ok("https://a.b/%0D%0ASet-Cookie:%20x")),
+            ("http://[::1]:8080/a", Ok("http://[::1]:8080/a")),
+            ("http://a.b:80?c", Ok("http://a.b:80?c")),
+            ("javascript:alert(1)", Err(UrlError::Scheme)),
+            ("ftp://a.b", Err(UrlError::Scheme)),
+            ("example.org", Err(UrlError::Scheme)),
+            ("https://", Err(UrlError::Host)),
+            ("https:///a", Err(UrlError::Host)),
+            ("https://user:pass@a.b", Err(UrlError::Host)),
+            ("https://a.b:0", Err(UrlError::Host)),
+            ("https://a.b:99999", Err(UrlError::Host)),
+            ("https://a b.c", Err(UrlError::Host)),
+            ("https://새.kr", Err(UrlError::Host)),
+        ];
+        for (text, expected) in cases {
+            assert_eq!(normalize(text), expected.map(str::to_owned), "{text}");
+        }
+    }
+
+    #[test]
+    fn an_address_is_as_long_as_people_read_it() {
+        for letter in ["a", "é", "語", "😀", "\""] {
+            let address = |letters: usize| format!("https://a.b/{}", letter.repeat(letters));
+            let longest = normalize(&address(URL_CHARS_MAX - 12)).expect("it fits");
+            // A client may send back what it got.
+            assert_eq!(normalize(&longest), Ok(longest));
+            let too_long = normalize(&address(URL_CHARS_MAX - 11));
+            assert_eq!(too_long, Err(UrlError::Size { chars: 2_049 }), "{letter}");
+        }
+        // What is no UTF-8 has no characters to count, but a length.
+        for escape in ["%80", "%f0", "%"] {
+            let text = format!("https://a.b/{}", escape.repeat(URL_CHARS_MAX));
+            assert_eq!(normalize(&text), Err(UrlError::Size { chars: 2_060 }), "{escape}");
+        }
+    }
+}
