@@ -9,7 +9,7 @@
 //! - `reserved`: handles that cannot be registered; `reserved_list`: those that operators add
 //! - `account`, with `credentials`, `handle_change`, and `profile` with `profile_text`; `handle`: the entities
 //! - [`register`], [`log_in`], [`me`], [`users`], [`change_handle`], [`change_password`], [`reset_password`],
-//!   [`delete_account`], `edit_profile`: operations
+//!   [`delete_account`]: operations
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 
@@ -19,7 +19,6 @@ pub mod change_handle;
 pub mod change_password;
 mod credentials;
 pub mod delete_account;
-mod edit_profile;
 mod handle;
 mod handle_change;
 pub mod handle_name;

@@ -5,7 +5,7 @@ use entity::{Method, Route, Service};
 
 use crate::accounts::api::{
     AccountClosed, AccountOpened, AddReservedHandle, EndSession, FindOwner, HandleChanged,
-    ListReservedHandles, ListSessions, PutProfile, ReadProfile, RemoveReservedHandle,
+    ListReservedHandles, ListSessions, ReadProfile, RemoveReservedHandle,
 };
 use crate::accounts::change_handle::PutHandle;
 use crate::accounts::change_password::PutPassword;
@@ -36,7 +36,6 @@ pub fn service() -> Service {
         .route(Route::operation::<ResetPassword>(Method::Post, "/v1/password-resets").anyone())
         .route(Route::operation::<Me>(Method::Get, "/v1/me"))
         .route(Route::query::<ReadProfile>("/v1/me/profile", Of::Caller))
-        .route(Route::operation::<PutProfile>(Method::Put, "/v1/me/profile"))
         .route(Route::operation::<PutHandle>(Method::Put, "/v1/me/handle"))
         .route(Route::operation::<PutPassword>(Method::Put, "/v1/me/password"))
         .route(Route::operation::<DeleteAccount>(Method::Post, "/v1/me/deletion"))

@@ -7,6 +7,7 @@
 //! - [`size`]: named sizes of pictures, and the objects that hold them
 //! - `custom_size`: sizes that are made on request
 //! - `library`: the files of one user
+//! - `edit_profile`: operation that replaces a profile, and checks its avatar
 //! - [`find_file`]: operation that finds the object of a file in a size
 //! - [`sign_picture`]: operation that signs the address of a picture in a size that is made on request
 //! - [`service`]: service definition
@@ -14,6 +15,7 @@
 
 pub mod api;
 mod custom_size;
+mod edit_profile;
 pub mod find_file;
 mod library;
 mod refusals;

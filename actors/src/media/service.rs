@@ -6,12 +6,12 @@ use entity::route::Of;
 use entity::{Method, Route, Service};
 
 use crate::accounts::api::AccountClosed;
-use crate::media::Library;
 use crate::media::api::{
     DeleteAllFiles, DeleteFile, DescribeFile, FileAdded, FileDeleted, FileReady, FileRefused,
     LibraryId, ListFiles, ReadFile, VideoUploaded,
 };
 use crate::media::sign_picture::SignPicture;
+use crate::media::{Library, edit_profile};
 
 /// Entity, events, subscription, routes of uploaded files.
 pub fn service() -> Service {
@@ -24,6 +24,7 @@ pub fn service() -> Service {
         .publishes::<FileRefused>()
         .publishes::<FileDeleted>()
         .on(|it: &AccountClosed| vec![(LibraryId(it.user), DeleteAllFiles { is_last: false })])
+        .route(edit_profile::route())
         .route(Route::query::<ListFiles>("/v1/me/files", me))
         .route(Route::query::<ReadFile>(one, me))
         .route(Route::command::<DescribeFile>(Method::Put, one, me))

@@ -1,11 +1,24 @@
-//! Operation that replaces the profile of the caller.
+//! Operation that replaces the profile of the caller. It is here because it checks the avatar, a file.
 
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop};
+use entity::export::schemars::JsonSchema;
+use entity::{Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
 
 use crate::accounts::api::{ProfileError, PutProfile, PutProfileError, ReadProfile, UserId};
 use crate::media::api::{FileId, FileState, LibraryId, ReadFile, UnknownFileError};
 
-impl Operation for PutProfile {
+/// [`PutProfile`], after a check that the avatar is a picture of the caller.
+#[data]
+#[serde(transparent)]
+struct EditProfile(PutProfile);
+
+/// The route, which clients know as `PutProfile` of accounts.
+pub(super) fn route() -> Route {
+    let mut route = Route::operation::<EditProfile>(Method::Put, "/v1/me/profile");
+    (route.name, route.service, route.fields) = ("PutProfile", "accounts", PutProfile::json_schema);
+    route
+}
+
+impl Operation for EditProfile {
     type Reply = ();
 
     fn problems() -> Vec<ProblemClass> {
@@ -14,7 +27,7 @@ impl Operation for PutProfile {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let user = UserId(cx.account()?);
-        if let Some(avatar) = self.avatar {
+        if let Some(avatar) = self.0.avatar {
             // One that stays may be deleted by now: that is no reason to refuse another name.
             let before = cx.ask(&user, &ReadProfile {})??.avatar;
             if before != Some(avatar) {
@@ -24,6 +37,6 @@ impl Operation for PutProfile {
                 }
             }
         }
-        Ok(cx.call(&user, self)??)
+        Ok(cx.call(&user, &self.0)??)
     }
 }
