@@ -7,7 +7,7 @@
 //! - [`api`]: contract of accounts, with all `refusals`, [handles](handle_name) and [tokens](token)
 //! - `password`: normal form and length of passwords
 //! - `reserved`: handles that cannot be registered; `reserved_list`: those that operators add
-//! - `account`, with `credentials`, `handle_change`, and `profile` with `profile_text`; `handle`: the entities
+//! - `account`, with `credentials`, `handle_change`, and `profile` with `profile_text` and `unlocking`; `handle`: the entities
 //! - [`register`], [`log_in`], [`me`], [`users`], [`change_handle`], [`change_password`], [`reset_password`],
 //!   [`delete_account`]: operations
 //! - [`service`]: service definition
@@ -34,6 +34,7 @@ mod reserved_list;
 pub mod reset_password;
 mod service;
 pub mod token;
+mod unlocking;
 pub mod users;
 #[cfg(feature = "simulated")]
 pub mod workload;

@@ -6,7 +6,7 @@ use crate::accounts::Account;
 use crate::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, UserId};
 use crate::accounts::profile_text::{check_line, check_paragraphs, check_url};
 use crate::accounts::refusals::PutProfileError;
-use crate::follows::api::{AcceptAll, FollowerId};
+use crate::accounts::unlocking::accept_follow_requests;
 
 /// Longest name that is shown beside the handle, in characters.
 pub const DISPLAY_NAME_CHARS_MAX: usize = 50;
@@ -132,7 +132,7 @@ impl Handle<PutProfile> for Account {
         let PutProfile { display_name, about, avatar, links, is_locked } = put;
         let display_name = written(display_name);
         if !is_locked && cx.get::<Names>(&()).is_some_and(|it| it.is_locked) {
-            cx.send(&FollowerId(cx.key()), &AcceptAll {});
+            accept_follow_requests(cx);
         }
         cx.put::<Names>(&(), &NameRow { display_name, avatar, is_locked });
         let trim = |ProfileLink { label, url }| ProfileLink {
