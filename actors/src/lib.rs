@@ -1,44 +1,13 @@
-//! The services of roost, one folder each. They see the entity model and nothing else.
+//! All services of roost, gathered from the crates in this folder. They see the entity model and nothing else.
 //!
-//! A service is a contract (`api`), one file per entity, one per operation that needs more than one command or
-//! query, and a [`Service`](entity::Service) that names what a node takes of it. Services use each other's `api` only.
-//! What all of them share is in [`closing`], [`page`], [`text`], [`waiting`] and [`zone`].
+//! A service is a folder in the `src` of one of these crates: a contract (`api`), one file per entity, one per operation
+//! that needs more than one command or query, and a [`Service`](entity::Service) that names what a node takes of it.
+//! Services use each other's `api` only. [`exports`] is here because it reads services of every crate.
 //!
-//! **The modules below are the list of all services.** Code that runs, describes or simulates services uses
-//! [`services`] and `workloads`, which `build.rs` makes of it.
+//! **A service is registered by its `pub mod` line** in the `lib.rs` of its crate. From these lines `build.rs` makes
+//! [`services()`], `workloads()`, and the re-exports of this crate.
 
-pub mod accounts;
-pub mod blocks;
-pub mod chat;
-pub mod closing;
 pub mod exports;
-pub mod feeds;
-pub mod follows;
-pub mod ids;
-pub mod jobs;
-pub mod limits;
-pub mod links;
-pub mod lists;
-pub mod media;
-pub mod notifications;
-pub mod objects;
-pub mod page;
-pub mod polls;
-pub mod posts;
-pub mod presence;
-pub mod purges;
-pub mod reactions;
-pub mod realtime;
-pub mod sagas;
-pub mod schedules;
 mod services;
-pub mod text;
-pub mod trends;
-pub mod url;
-pub mod videos;
-pub mod waiting;
-pub mod zone;
 
-pub use services::services;
-#[cfg(feature = "simulated")]
-pub use services::workloads;
+pub use services::*;

@@ -1,3 +1,3 @@
-//! The list of all services, which `build.rs` makes of the modules in `lib.rs`.
+//! The list of all services, which `build.rs` generates.
 
 include!(concat!(env!("OUT_DIR"), "/services.rs"));

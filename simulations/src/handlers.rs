@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
 
 use bytes::Bytes;
 use entity::registry::{Family, Live, Outcome, Ran, Registry};
@@ -10,6 +9,7 @@ use entity::setting::Settings;
 use entity::transaction::{Effects, Order, Range, Read, Scope, State};
 use entity::{Address, Caller, Id, Release, Time};
 
+use crate::golden::service::folder_of;
 use crate::workloads::catalogue::{self, Shape};
 
 /// What there is.
@@ -132,13 +132,11 @@ fn run_all(registry: &Registry, families: &[&Family], bytes: &[u8]) {
 
 /// Every command and query of which there are golden bytes, alone.
 fn golden(families: &[&Family]) -> Vec<Vec<u8>> {
-    let services = Path::new(env!("CARGO_MANIFEST_DIR")).join("../actors/src");
-    let entries = fs::read_dir(services).unwrap().map(Result::unwrap);
+    let services = actors::services();
+    let files = services.iter().map(|it| folder_of(it).unwrap().join("golden/wire.hex"));
     // A service without entities has none.
-    let files = entries.map(|it| it.path().join("golden/wire.hex")).filter(|it| it.is_file());
-    let mut files: Vec<_> = files.collect();
-    files.sort();
-    let text: String = files.iter().map(fs::read_to_string).map(Result::unwrap).collect();
+    let files = files.filter(|it| it.is_file());
+    let text: String = files.map(fs::read_to_string).map(Result::unwrap).collect();
     let mut found = Vec::new();
     for line in text.lines() {
         let mut words = line.split(' ');

@@ -4,13 +4,12 @@
 #![expect(clippy::disallowed_methods, reason = "whoever runs it says whether to rewrite")]
 
 use std::env;
-use std::path::Path;
 
 use entity::Service;
 use entity::registry::Registry;
 use entity::service::registry;
 use simulations::golden::file::perform;
-use simulations::golden::service::check;
+use simulations::golden::service::{check, folder_of};
 
 fn services() -> Registry {
     registry(&actors::services())
@@ -18,9 +17,8 @@ fn services() -> Registry {
 
 #[test]
 fn services_are_as_reviewed() {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../actors/src");
     let is_update = env::var("UPDATE_GOLDEN").is_ok_and(|it| it == "1");
-    let check = |it: &Service| check(it, &folder.join(it.name), services, is_update).unwrap();
+    let check = |it: &Service| check(it, &folder_of(it).unwrap(), services, is_update).unwrap();
     let faults: Vec<String> = actors::services().iter().flat_map(check).collect();
     assert!(
         faults.is_empty(),

@@ -1,19 +1,18 @@
 //! Contract of exports: what they have, and limits.
 
+use base::accounts::api::{UserId, UserProfile};
+use base::page::PageLimit;
+use chat::chat::api::{ChatMessage, ConversationId};
 use entity::{Time, data};
-
-use crate::accounts::api::{UserId, UserProfile};
-use crate::blocks::api::BarredUser;
-use crate::chat::api::{ChatMessage, ConversationId};
-use crate::follows::api::Followed;
-use crate::links::api::LinkView;
-use crate::lists::api::ListId;
-use crate::media::api::FileView;
-use crate::notifications::api::SetPreferences;
-use crate::page::PageLimit;
-use crate::polls::api::{PollId, PollView};
-use crate::posts::api::{PostRef, PostView};
-use crate::reactions::api::Reaction;
+use files::media::api::FileView;
+use links::links::api::LinkView;
+use social::blocks::api::BarredUser;
+use social::follows::api::Followed;
+use social::lists::api::ListId;
+use social::notifications::api::SetPreferences;
+use social::polls::api::{PollId, PollView};
+use social::posts::api::{PostRef, PostView};
+use social::reactions::api::Reaction;
 
 /// Most items of one page.
 pub const ITEMS_MAX: PageLimit = PageLimit::MAX;

@@ -3,12 +3,12 @@
 use std::fmt;
 use std::str::FromStr;
 
+use base::accounts::api::UserId;
+use base::text::text;
 use entity::{Id, Operating, Operation, ProblemClass, Stop, data};
 
-use crate::accounts::api::UserId;
 use crate::exports::api::{ExportItem, ITEMS_MAX};
 use crate::exports::section::{Part, Section};
-use crate::text::text;
 
 /// Asks for everything of one's own, page by page. What is added meanwhile may be left out; nothing comes twice.
 #[data]

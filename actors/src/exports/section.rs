@@ -1,22 +1,22 @@
 //! Sections of an export: each is a list of another service.
 
+use base::accounts::api::{ReadProfile, UserId};
+use base::page::PageLimit;
+use chat::chat::api::{ChatInboxId, PageWritten, find_messages};
 use entity::{Id, Operating, Stop, data};
+use files::media::api::{FileId, LibraryId, ListFiles};
+use links::links::api::{LinkOwnerId, ListLinks, ReadLink};
+use social::blocks::api::{BarredPage, BarredUser, BlockerId, ListBlocked, ListMuted};
+use social::follows::api::{FollowerId, Following};
+use social::lists::api::{AllMembers, ListId, ListOwnerId, ListView, MyLists};
+use social::notifications::api::{DispatcherId, ReadPreferences};
+use social::polls::api::{PagePolls, PollId, PollsterId, Results};
+use social::posts::api::{AuthorId, Comments, FindFollowers, PostId, PostView, Posts, PostsPage};
+use social::reactions::api::{ListOwn, Reaction, ReactorId};
 
-use crate::accounts::api::{ReadProfile, UserId};
-use crate::blocks::api::{BarredPage, BarredUser, BlockerId, ListBlocked, ListMuted};
-use crate::chat::api::{ChatInboxId, PageWritten, find_messages};
 use crate::exports::api::{
     ExportItem, GivenReaction, OpenedPoll, OwnFollower, OwnList, OwnMessage,
 };
-use crate::follows::api::{FollowerId, Following};
-use crate::links::api::{LinkOwnerId, ListLinks, ReadLink};
-use crate::lists::api::{AllMembers, ListId, ListOwnerId, ListView, MyLists};
-use crate::media::api::{FileId, LibraryId, ListFiles};
-use crate::notifications::api::{DispatcherId, ReadPreferences};
-use crate::page::PageLimit;
-use crate::polls::api::{PagePolls, PollId, PollsterId, Results};
-use crate::posts::api::{AuthorId, Comments, FindFollowers, PostId, PostView, Posts, PostsPage};
-use crate::reactions::api::{ListOwn, Reaction, ReactorId};
 
 /// What an export reads, in this order.
 #[data]

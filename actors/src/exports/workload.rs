@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
+use base::accounts::api::UserId;
 use entity::setting::Settings;
 use entity::{Caller, Id};
+use social::follows::api::{Follow, FollowerId};
+use social::posts::api::{AuthorId, PostId, PostRef, Publish};
+use social::reactions::api::{React, Reaction, ReactorId};
 use workload::{Call, Chance, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
 
-use crate::accounts::api::UserId;
 use crate::exports::api::ExportItem;
 use crate::exports::export::Export;
-use crate::follows::api::{Follow, FollowerId};
-use crate::posts::api::{AuthorId, PostId, PostRef, Publish};
-use crate::reactions::api::{React, Reaction, ReactorId};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 12_000_000;

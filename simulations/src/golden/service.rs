@@ -1,6 +1,6 @@
 //! All that a service is held to: its transcripts, and the bytes that it stores and sends.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use entity::Service;
@@ -11,6 +11,18 @@ use super::wire::compare;
 
 /// Where a service keeps what it is held to, below its own folder.
 pub const FOLDER: &str = "golden";
+
+/// Finds the folder of one of our services, in `actors` or one of the crates below it.
+///
+/// # Errors
+///
+/// When no crate has it.
+pub fn folder_of(service: &Service) -> io::Result<PathBuf> {
+    let actors = Path::new(env!("CARGO_MANIFEST_DIR")).join("../actors");
+    let crates = fs::read_dir(&actors)?.flatten().map(|it| it.path()).chain([actors]);
+    let found = crates.map(|it| it.join("src").join(service.name)).find(|it| it.is_dir());
+    found.ok_or_else(|| io::Error::other(format!("no crate has the service {}", service.name)))
+}
 
 /// Holds a service in `folder` to its transcripts and bytes, or writes them anew. What came of it is empty when all
 /// is as it was reviewed. `registry` has every service that a transcript may need.

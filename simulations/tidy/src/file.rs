@@ -53,6 +53,13 @@ impl File {
         self.path.split('/').any(|part| matches!(part, "tests" | "tests.rs"))
     }
 
+    /// The service that the file belongs to, with its folder: `actors/CRATE/src/SERVICE` or `actors/src/SERVICE`.
+    pub fn service(&self) -> Option<(&str, &str)> {
+        let (_, within) = self.path.strip_prefix("actors/")?.split_once("src/")?;
+        let (name, rest) = within.split_once('/')?;
+        Some((name, &self.path[..self.path.len() - rest.len() - 1]))
+    }
+
     /// Whether the file is a table of contents.
     pub fn is_contents(&self) -> bool {
         matches!(self.name(), "lib.rs" | "mod.rs")

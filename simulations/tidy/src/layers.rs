@@ -8,7 +8,7 @@ use crate::manifest;
 use crate::paths::{Path, paths};
 
 /// Our crates, and which of ours each is built with. A new edge is a decision.
-const LAYERS: [(&str, &[&str]); 38] = [
+const LAYERS: [(&str, &[&str]); 43] = [
     ("entity-derive", &[]),
     ("entity", &["entity-derive"]),
     ("config", &[]),
@@ -25,7 +25,12 @@ const LAYERS: [(&str, &[&str]); 38] = [
     ("runtime", &["cluster", "engine", "entity", "probe", "raft", "tasks", "wal"]),
     // What a service is simulated with is in its folder, and in nothing that ships.
     ("workload", &["chance", "entity"]),
-    ("actors", &["entity", "probe", "workload"]),
+    ("base", &["entity", "probe", "workload"]),
+    ("files", &["base", "entity", "probe", "workload"]),
+    ("links", &["base", "entity", "probe", "workload"]),
+    ("social", &["base", "entity", "files", "probe", "workload"]),
+    ("chat", &["base", "entity", "files", "probe", "social", "workload"]),
+    ("actors", &["base", "chat", "entity", "files", "links", "probe", "social", "workload"]),
     // What its workers do to the world is theirs: what needs heavy libraries is in a leaf crate of its own.
     ("pool", &["actors", "cluster", "entity", "runtime", "tasks"]),
     // Protocols of others are pure functions to operations on services; the server has their sockets.
@@ -139,7 +144,8 @@ const LAYERS: [(&str, &[&str]); 38] = [
 ];
 
 /// The crates that must not see a runtime or I/O, so that a handler cannot either.
-const PURE: [&str; 3] = ["actors", "entity", "workload"];
+const PURE: [&str; 8] =
+    ["actors", "base", "chat", "entity", "files", "links", "social", "workload"];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
 const PURE_DEPENDENCIES: [&str; 10] = [
@@ -184,12 +190,15 @@ pub fn edges(file: &File) -> Vec<Fault> {
 /// Finds services that use more of another one than its `api`; workloads use each other as well.
 pub fn insides(files: &[File]) -> Vec<Fault> {
     let services: BTreeSet<&str> = files.iter().filter_map(service).collect();
+    // What the path of a service begins with: the name of its crate, or `crate`.
+    let folders = files.iter().filter_map(|it| it.service()?.1.split('/').nth(1));
+    let roots: BTreeSet<&str> = folders.chain(["crate"]).collect();
     let mut faults = Vec::new();
     for file in files.iter().filter(|it| it.is_rust() && !it.is_contents()) {
         let Some(user) = service(file) else { continue };
-        for path in paths(file) {
-            if let Some(other) = reached(&path, user, &services) {
-                let message = format!("reaches into `{other}`; use `crate::{other}::api`");
+        for path in paths(file).iter().filter(|it| roots.iter().any(|root| it.begins(&[root]))) {
+            if let Some(other) = reached(path, user, &services) {
+                let message = format!("reaches into `{other}`; use `{other}::api`");
                 faults.push(Fault::new(&file.path, path.line, "insides", message));
             }
         }
@@ -211,15 +220,15 @@ pub fn raft_library(file: &File) -> Vec<Fault> {
     first.into_iter().map(|it| Fault::new(&file.path, it.line, "openraft", &*message)).collect()
 }
 
-/// The service a file belongs to: its folder in `actors/src`.
+/// The service a file belongs to: the name of its folder.
 fn service(file: &File) -> Option<&str> {
-    Some(file.path.strip_prefix("actors/src/")?.split_once('/')?.0)
+    file.service().map(|(name, _)| name)
 }
 
 /// The other service whose insides `path` names.
 fn reached<'a>(path: &'a Path, user: &str, services: &BTreeSet<&str>) -> Option<&'a str> {
     let other = path.parts.get(1)?.as_str();
-    let is_other = path.begins(&["crate"]) && other != user && services.contains(other);
+    let is_other = other != user && services.contains(other);
     let is_open = |it: &String| it == "api" || it == "workload";
     (is_other && !path.parts.get(2).is_some_and(is_open)).then_some(other)
 }
@@ -248,9 +257,9 @@ mod tests {
     #[track_caller]
     fn check_insides(text: &str, expected: &[usize]) {
         let files = [
-            File::new("actors/src/chat/room.rs", text),
-            File::new("actors/src/feeds/api.rs", ""),
-            File::new("actors/src/ids.rs", ""),
+            File::new("actors/chat/src/chat/room.rs", text),
+            File::new("actors/social/src/feeds/api.rs", ""),
+            File::new("actors/base/src/ids.rs", ""),
         ];
         let lines: Vec<usize> = insides(&files).iter().map(|it| it.line).collect();
         assert_eq!(lines, expected, "{text}");
@@ -265,6 +274,7 @@ mod tests {
         );
         check_insides("fn f() {\n    crate::feeds::g();\n}\n", &[2]);
         check_insides("use crate::feeds;\n", &[1]);
+        check_insides("use social::feeds::Inbox;\nuse social::feeds::api::Add;\n", &[1]);
         check_insides(
             "/// See [`crate::feeds::inbox`].\nuse crate::feeds::api::{self, Add};\n",
             &[],

@@ -12,8 +12,7 @@ const STATEMENTS: [&str; 4] = ["_MAX`]", "at most", "At most", "bytes"];
 /// Finds fields of an `api.rs` that hold a `String` or `Vec` and do not say how long it may get.
 /// A field without a name is documented by the struct or variant it is in.
 pub fn unstated_limits(file: &File) -> Vec<Fault> {
-    let is_service = file.path.starts_with("actors/src/");
-    let is_api = is_service && file.name() == "api.rs";
+    let is_api = file.service().is_some() && file.name() == "api.rs";
     let mut faults = Vec::new();
     for at in (0..file.tokens.len()).filter(|_| is_api) {
         let is_item = file.tokens[at].is("struct") || file.tokens[at].is("enum");
@@ -141,7 +140,7 @@ mod tests {
 
     #[track_caller]
     fn check(text: &str, expected: &[usize]) {
-        let faults = unstated_limits(&File::new("actors/src/chat/api.rs", text));
+        let faults = unstated_limits(&File::new("actors/chat/src/chat/api.rs", text));
         let lines: Vec<usize> = faults.iter().map(|it| it.line).collect();
         assert_eq!(lines, expected, "{text}");
     }
@@ -177,7 +176,7 @@ mod tests {
             "fn f(a: String) -> Vec<u8> {}\nstruct A { a: BTreeMap<u8, u8>, f: fn(u8) -> u8 }",
             &[],
         );
-        let other = File::new("actors/src/chat/room.rs", "struct A { a: String }");
+        let other = File::new("actors/chat/src/chat/room.rs", "struct A { a: String }");
         assert_eq!(unstated_limits(&other), []);
     }
 }

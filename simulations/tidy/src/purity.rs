@@ -118,7 +118,7 @@ mod tests {
             "println!(\"a\");",
             "use serde_json::{Map, Value};",
         ] {
-            check("actors/src/chat/room.rs", text, 1);
+            check("actors/chat/src/chat/room.rs", text, 1);
         }
         check("cluster/entity/src/kind.rs", "use std::fs;", 1);
     }
@@ -144,7 +144,7 @@ mod tests {
             "const A: &str = \"std::fs .await\";",
             "operand::f(); let rand = 1; use std::network;",
         ] {
-            check("actors/src/chat/room.rs", text, 0);
+            check("actors/chat/src/chat/room.rs", text, 0);
         }
         check("cluster/src/wire.rs", "use serde_json::Value;", 0);
         check("cluster/tests/port.rs", "use std::fs;", 0);

@@ -14,11 +14,9 @@ const PARTS: [&str; 4] = ["api.rs", "mod.rs", "service.rs", "workload.rs"];
 /// Finds services without one of `PARTS`, or without a golden transcript.
 pub fn incomplete_services(files: &[File]) -> Vec<Fault> {
     let paths: BTreeSet<&str> = files.iter().map(|it| it.path.as_str()).collect();
-    let services: BTreeSet<&str> = paths.iter().copied().filter_map(service).collect();
     let mut faults = Vec::new();
-    for service in services {
-        let folder = format!("actors/src/{service}");
-        let mut miss = |what: String| faults.push(Fault::new(&folder, 1, "service", what));
+    for folder in folders(files) {
+        let mut miss = |what: String| faults.push(Fault::new(folder, 1, "service", what));
         for path in PARTS.map(|it| format!("{folder}/{it}")) {
             if !paths.contains(path.as_str()) {
                 miss(format!("{path} is missing"));
@@ -36,7 +34,7 @@ pub fn incomplete_services(files: &[File]) -> Vec<Fault> {
 pub fn untold_settings(files: &[File]) -> Vec<Fault> {
     let told = files.iter().find(|it| it.path == SETTINGS).map_or("", |it| &it.text);
     let mut faults = Vec::new();
-    for file in files.iter().filter(|it| service(&it.path).is_some()) {
+    for file in files.iter().filter(|it| it.service().is_some()) {
         let declared = file.text.split("impl Setting for ").skip(1);
         // The first text within is its name.
         for name in declared.filter_map(|it| it.split('"').nth(1)) {
@@ -49,8 +47,9 @@ pub fn untold_settings(files: &[File]) -> Vec<Fault> {
     faults
 }
 
-fn service(path: &str) -> Option<&str> {
-    Some(path.strip_prefix("actors/src/")?.split_once('/')?.0)
+/// The folders of all services, as every check sees them.
+pub fn folders(files: &[File]) -> BTreeSet<&str> {
+    files.iter().filter_map(File::service).map(|(_, folder)| folder).collect()
 }
 
 #[cfg(test)]
@@ -58,11 +57,11 @@ mod tests {
     use super::*;
 
     const WHOLE: [&str; 5] = [
-        "actors/src/chat/api.rs",
-        "actors/src/chat/golden/hold.txt",
-        "actors/src/chat/mod.rs",
-        "actors/src/chat/service.rs",
-        "actors/src/chat/workload.rs",
+        "actors/chat/src/chat/api.rs",
+        "actors/chat/src/chat/golden/hold.txt",
+        "actors/chat/src/chat/mod.rs",
+        "actors/chat/src/chat/service.rs",
+        "actors/chat/src/chat/workload.rs",
     ];
 
     #[test]
@@ -77,7 +76,7 @@ mod tests {
         let code = "impl Kind for Rooms { const NAME: &str = \"chat.room\"; }\n\
                     impl Setting for Most { const NAME: &str = \"chat.most\"; }";
         for (told, expected) in [("\n\"chat.most\" = 7\n", 0), ("\n\"chat.room\" = 7\n", 1)] {
-            let files = [File::new("actors/src/chat/api.rs", code), File::new(SETTINGS, told)];
+            let files = [File::new("actors/chat/src/chat/api.rs", code), File::new(SETTINGS, told)];
             assert_eq!(untold_settings(&files).len(), expected, "{told}");
         }
     }
@@ -89,7 +88,7 @@ mod tests {
             let files: Vec<File> = paths.map(|it| File::new(it, "")).collect();
             let faults = incomplete_services(&files);
             assert_eq!(faults.len(), 1, "without {missing}");
-            assert_eq!(faults[0].path, "actors/src/chat");
+            assert_eq!(faults[0].path, "actors/chat/src/chat");
         }
     }
 }

@@ -2,12 +2,17 @@
 
 use std::path::Path;
 
-use tidy::{exceptions, file, run};
+use tidy::{exceptions, file, run, services};
+
+/// Fewest services that the checks must see: they would pass if they saw none.
+const SERVICES_MIN: usize = 24;
 
 #[test]
 fn workspace_is_tidy() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let files = file::read(&root).expect("the workspace can be read");
+    let folders = services::folders(&files);
+    assert!(folders.len() >= SERVICES_MIN, "only these services were found: {folders:?}");
     let list = files.iter().find(|it| it.path == exceptions::PATH).expect("the list is there");
     let faults = exceptions::excuse(&list.text, run::run(&files));
     let lines: Vec<String> = faults.iter().map(ToString::to_string).collect();

@@ -1,0 +1,261 @@
+//! Names of queues and of their partitions.
+
+use std::fmt;
+use std::str::FromStr;
+
+use entity::{Id, Key, data};
+
+use crate::accounts::api::UserId;
+use crate::text::text;
+
+/// Longest name of a queue without its account, in bytes. Source: the quotas of SQS.
+pub const NAME_BYTES_MAX: usize = 80;
+
+/// Partitions of a queue of the system. They are spread over the shards, and with them the work.
+pub const PARTITIONS_SYSTEM: u8 = 8;
+
+/// Partitions of a queue of an account: one has one order, one window for duplicates and exact counts.
+pub const PARTITIONS_ACCOUNT: u8 = 1;
+
+/// What tells the queue of an account from its account, and a partition from its queue.
+const SEPARATOR: char = ':';
+
+/// End of the name of a queue of an account that keeps an order.
+const FIFO: &str = ".fifo";
+
+/// Names a queue. One of the system is `service.queue`, of a-z, 0-9 and `_`; one of an account is the account's id, a
+/// colon and a name of 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`.
+#[data]
+#[derive(Ord, PartialOrd)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend("maxLength" = 107, "examples" = ["notifications.push"]))]
+pub struct QueueId(String);
+
+/// Names a partition of a queue: the queue, a colon and a number from 0.
+#[data]
+#[derive(Ord, PartialOrd)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend("maxLength" = 111, "examples" = ["notifications.push:0"]))]
+pub struct PartitionId {
+    queue: QueueId,
+    number: u8,
+}
+
+/// The text names no queue.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct NoQueue;
+
+impl QueueId {
+    /// A queue of the system.
+    ///
+    /// # Panics
+    ///
+    /// When the name is not `service.queue`: an error of the programmer.
+    pub fn system(name: &'static str) -> Self {
+        assert!(is_system(name), "{name} is no name of a queue of the system");
+        Self(name.to_owned())
+    }
+
+    /// A queue of an account.
+    ///
+    /// # Errors
+    ///
+    /// [`NoQueue`] when `name` is none.
+    pub fn of_account(account: UserId, name: &str) -> Result<Self, NoQueue> {
+        is_own(name).then(|| Self(format!("{account}{SEPARATOR}{name}"))).ok_or(NoQueue)
+    }
+
+    /// Whose queue it is; none if it is the system's.
+    pub fn account(&self) -> Option<UserId> {
+        let (account, _) = self.0.split_once(SEPARATOR)?;
+        Some(UserId(account.parse().ok()?))
+    }
+
+    /// Whether it is the name of a queue. One that comes in a command of a program may be none.
+    pub(super) fn is_valid(&self) -> bool {
+        self.0.parse::<Self>().is_ok()
+    }
+
+    /// Its name among the queues of its account, or of the system.
+    pub fn name(&self) -> &str {
+        self.0.split_once(SEPARATOR).map_or(&self.0, |it| it.1)
+    }
+
+    /// How many partitions it has, for ever.
+    pub fn partition_count(&self) -> u8 {
+        if self.account().is_some() { PARTITIONS_ACCOUNT } else { PARTITIONS_SYSTEM }
+    }
+
+    /// All its partitions.
+    pub fn partitions(&self) -> impl Iterator<Item = PartitionId> {
+        let queue = self.clone();
+        (0..self.partition_count()).map(move |number| PartitionId { queue: queue.clone(), number })
+    }
+
+    /// The partition for everything that has the same `key`.
+    pub fn partition_of(&self, key: &[u8]) -> PartitionId {
+        // FNV-1a, folded: the lowest bits alone would be spread less well.
+        let mix = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+        let hash = key.iter().fold(0x811c_9dc5, mix);
+        let number = (hash ^ (hash >> 16)) % u32::from(self.partition_count());
+        PartitionId { queue: self.clone(), number: number.try_into().expect("below the count") }
+    }
+}
+
+impl PartitionId {
+    /// Its queue.
+    pub fn queue(&self) -> &QueueId {
+        &self.queue
+    }
+
+    /// Its number among the partitions of its queue.
+    pub fn number(&self) -> u8 {
+        self.number
+    }
+}
+
+/// The place of the first queue of an account, or of the system, whose name begins with `prefix`. It need not exist.
+pub(super) fn first_of(account: Option<UserId>, prefix: &str) -> QueueId {
+    let prefix = &prefix[..prefix.floor_char_boundary(NAME_BYTES_MAX)];
+    QueueId(account.map_or_else(|| prefix.to_owned(), |it| format!("{it}{SEPARATOR}{prefix}")))
+}
+
+fn is_system(name: &str) -> bool {
+    let is_word = |it: &str| {
+        !it.is_empty() && it.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'_'))
+    };
+    // An id has no full stop, so no account is taken for a queue.
+    name.len() <= NAME_BYTES_MAX && name.contains('.') && name.split('.').all(is_word)
+}
+
+fn is_own(name: &str) -> bool {
+    let is_character = |it: u8| it.is_ascii_alphanumeric() || matches!(it, b'-' | b'_');
+    let plain = name.strip_suffix(FIFO).unwrap_or(name);
+    name.len() <= NAME_BYTES_MAX && !plain.is_empty() && plain.bytes().all(is_character)
+}
+
+impl FromStr for QueueId {
+    type Err = NoQueue;
+
+    fn from_str(text: &str) -> Result<Self, NoQueue> {
+        match text.split_once(SEPARATOR) {
+            Some((account, name)) => {
+                Self::of_account(UserId(account.parse::<Id>().or(Err(NoQueue))?), name)
+            }
+            None => is_system(text).then(|| Self(text.to_owned())).ok_or(NoQueue),
+        }
+    }
+}
+
+impl FromStr for PartitionId {
+    type Err = NoQueue;
+
+    fn from_str(text: &str) -> Result<Self, NoQueue> {
+        let (queue, number) = text.rsplit_once(SEPARATOR).ok_or(NoQueue)?;
+        let queue: QueueId = queue.parse()?;
+        let partition = queue.partitions().find(|it| it.number.to_string() == number);
+        partition.ok_or(NoQueue)
+    }
+}
+
+impl fmt::Display for QueueId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0)
+    }
+}
+
+impl fmt::Display for PartitionId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{SEPARATOR}{}", self.queue, self.number)
+    }
+}
+
+impl fmt::Display for NoQueue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "expected the name of a queue, such as notifications.push")
+    }
+}
+
+impl std::error::Error for NoQueue {}
+
+impl Key for QueueId {
+    fn encode(&self, to: &mut Vec<u8>) {
+        self.0.encode(to);
+    }
+
+    fn decode(from: &mut &[u8]) -> Option<Self> {
+        String::decode(from)?.parse().ok()
+    }
+}
+
+impl Key for PartitionId {
+    fn encode(&self, to: &mut Vec<u8>) {
+        self.queue.encode(to);
+        self.number.encode(to);
+    }
+
+    fn decode(from: &mut &[u8]) -> Option<Self> {
+        let (queue, number) = <(QueueId, u8)>::decode(from)?;
+        (number < queue.partition_count()).then_some(Self { queue, number })
+    }
+}
+
+text! { QueueId PartitionId }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const ANN: &str = "0000000000000g000000000001";
+
+    #[test]
+    fn names_are_checked() {
+        let longest = "a".repeat(NAME_BYTES_MAX);
+        let cases = [
+            ("mail.send".to_owned(), true),
+            ("mail".to_owned(), false),
+            ("Mail.send".to_owned(), false),
+            ("mail..send".to_owned(), false),
+            (format!("a.{longest}"), false),
+            (format!("{ANN}:a"), true),
+            (format!("{ANN}:{longest}"), true),
+            (format!("{ANN}:{longest}a"), false),
+            (format!("{ANN}:a.fifo"), true),
+            (format!("{ANN}:.fifo"), false),
+            (format!("{ANN}:a.b"), false),
+            (format!("{ANN}:"), false),
+            ("ann:a".to_owned(), false),
+        ];
+        for (text, expected) in cases {
+            let queue = text.parse::<QueueId>();
+            assert_eq!(queue.is_ok(), expected, "{text}");
+            assert!(queue.is_err() || queue.map(|it| it.to_string()) == Ok(text));
+        }
+    }
+
+    #[test]
+    fn partitions_have_one_text_and_one_key() {
+        let own = format!("{ANN}:3:0");
+        let cases =
+            [("mail.send:7", true), ("mail.send:8", false), ("mail.send:07", false), (&own, true)];
+        for (text, expected) in cases {
+            let Ok(partition) = text.parse::<PartitionId>() else {
+                assert!(!expected, "{text}");
+                continue;
+            };
+            assert!(expected && partition.to_string() == text, "{text}");
+            assert_eq!(PartitionId::from_bytes(&partition.to_bytes()), Some(partition));
+        }
+        assert_eq!(format!("{ANN}:3").parse::<PartitionId>(), Err(NoQueue), "that is a queue");
+    }
+
+    #[test]
+    fn jobs_are_spread() {
+        let queue = QueueId::system("mail.send");
+        let mut counts = [0; PARTITIONS_SYSTEM as usize];
+        for key in 0..8_000_u32 {
+            counts[usize::from(queue.partition_of(&key.to_bytes()).number)] += 1;
+        }
+        assert!(counts.iter().all(|it| (800..1_200).contains(it)), "{counts:?}");
+    }
+}

@@ -1,0 +1,17 @@
+//! Foundation of all services: accounts, jobs, sagas, schedules, ids, rate limits and realtime channels.
+//!
+//! Each folder is a service. Helpers for all services are in [`closing`], [`page`], [`text`], [`url`], [`waiting`] and [`zone`].
+
+pub mod accounts;
+pub mod closing;
+pub mod ids;
+pub mod jobs;
+pub mod limits;
+pub mod page;
+pub mod realtime;
+pub mod sagas;
+pub mod schedules;
+pub mod text;
+pub mod url;
+pub mod waiting;
+pub mod zone;

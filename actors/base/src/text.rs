@@ -1,0 +1,128 @@
+//! Texts: whether people see anything in one, and the encoding of values that clients see as one string.
+
+use std::fmt;
+use std::ops::RangeInclusive;
+
+/// Characters that show nothing, besides white space and control characters. Source: what Unicode calls
+/// `Default_Ignorable_Code_Point`, and format characters without a glyph; the blank pattern of Braille and the
+/// musical note without a head are called symbols and look like spaces.
+const INVISIBLE: [RangeInclusive<char>; 20] = [
+    '\u{AD}'..='\u{AD}',
+    '\u{34F}'..='\u{34F}',
+    '\u{61C}'..='\u{61C}',
+    '\u{115F}'..='\u{1160}',
+    '\u{17B4}'..='\u{17B5}',
+    '\u{180B}'..='\u{180F}',
+    '\u{200B}'..='\u{200F}',
+    '\u{202A}'..='\u{202E}',
+    '\u{2060}'..='\u{206F}',
+    '\u{2800}'..='\u{2800}',
+    '\u{3164}'..='\u{3164}',
+    '\u{FE00}'..='\u{FE0F}',
+    '\u{FEFF}'..='\u{FEFF}',
+    '\u{FFA0}'..='\u{FFA0}',
+    '\u{FFF0}'..='\u{FFFB}',
+    '\u{13430}'..='\u{1343F}',
+    '\u{1BCA0}'..='\u{1BCA3}',
+    '\u{1D159}'..='\u{1D159}',
+    '\u{1D173}'..='\u{1D17A}',
+    '\u{E0000}'..='\u{E0FFF}',
+];
+
+/// Whether a text shows nothing: it has no characters but spaces, line ends, and others without a glyph.
+pub fn is_blank(text: &str) -> bool {
+    let is_invisible = |it: char| {
+        it.is_whitespace() || it.is_control() || INVISIBLE.iter().any(|range| range.contains(&it))
+    };
+    text.chars().all(is_invisible)
+}
+
+/// Gives a type the JSON form that its `FromStr` and `Display` say.
+///
+/// The type carries `#[serde(try_from = "String", into = "String")]`: then there is one place that
+/// checks the text, whether it comes from a path, a query string or a body.
+#[macro_export]
+macro_rules! text_form {
+    ($($type:ty)+) => { $(
+        impl TryFrom<String> for $type {
+            type Error = <$type as ::std::str::FromStr>::Err;
+
+            fn try_from(text: String) -> Result<Self, Self::Error> {
+                text.parse()
+            }
+        }
+
+        impl From<$type> for String {
+            fn from(value: $type) -> Self {
+                value.to_string()
+            }
+        }
+    )+ };
+}
+pub use text_form as text;
+
+/// Writes bytes as hexadecimal digits in lower case.
+pub fn write_hex(bytes: &[u8], to: &mut fmt::Formatter<'_>) -> fmt::Result {
+    bytes.iter().try_for_each(|byte| write!(to, "{byte:02x}"))
+}
+
+/// Reads exactly `N` bytes from hexadecimal digits in lower case; `None` for any other text.
+pub fn read_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
+    let (pairs, []) = text.as_bytes().as_chunks::<2>() else { return None };
+    let bytes: Option<Vec<u8>> = pairs.iter().map(|[high, low]| byte(*high, *low)).collect();
+    bytes?.try_into().ok()
+}
+
+fn byte(high: u8, low: u8) -> Option<u8> {
+    Some(digit(high)? << 4 | digit(low)?)
+}
+
+fn digit(character: u8) -> Option<u8> {
+    match character {
+        b'0'..=b'9' => Some(character - b'0'),
+        b'a'..=b'f' => Some(character - b'a' + 10),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_needs_a_visible_character() {
+        let blank = [
+            "",
+            " \r\n\t",
+            "\u{A0}\u{3000}",
+            "\0\u{7F}\u{85}",
+            "\u{AD}",
+            "\u{200B}\u{200D}",
+            "\u{2060}",
+            "\u{FEFF}",
+            "\u{115F}\u{1160}\u{3164}\u{FFA0}",
+            "\u{202E}",
+            "\u{FE0F}",
+            "\u{2800}",
+            "\u{E0041}",
+        ];
+        assert!(blank.iter().all(|it| is_blank(it)));
+        // An accent, a flag and an Arabic sign that is a format character are drawn.
+        let visible = ["a", "\u{200B}.", "글", "❤\u{FE0F}", "\u{301}", "\u{1F1F0}", "\u{6DD}"];
+        assert!(!visible.iter().any(|it| is_blank(it)));
+    }
+
+    #[test]
+    fn only_full_lower_case_hexadecimal_is_read() {
+        let cases = [
+            ("00ff", Some([0, 255])),
+            ("00f", None),
+            ("00FF", None),
+            ("00ff00", None),
+            ("0g00", None),
+        ];
+        for (text, expected) in cases {
+            assert_eq!(read_hex::<2>(text), expected, "{text}");
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! One conversation: its state, how it begins, and its settings.
+
+use base::accounts::api::UserId;
+use base::text::is_blank;
+use entity::registry::{Items, Rows};
+use entity::{Answer, Caller, Context, Entity, Handle, Time, data};
+
+use crate::chat::api::{
+    ChatChange, ChatRole, ConversationError, ConversationId, ConversationKind, Conversations,
+    CreateConversation, EditConversation, INVITED_MAX, Invite, MuteConversation, NAME_CHARS_MAX,
+    NoMemberError, Seq, StartDirect, Summarize, Summary,
+};
+use crate::chat::members::role_of;
+use crate::chat::tables::{
+    Activities, Admins, Bans, Changes, ClientIds, Deletions, Invitations, Member, Members,
+    Messages, Notified, Reactions, Threads,
+};
+
+/// A conversation. Until it is created it is a group that has no member, and so can get none.
+#[data]
+#[derive(Default)]
+pub(super) struct Conversation {
+    pub(super) kind: ConversationKind,
+    pub(super) name: Option<String>,
+    /// The users of a direct conversation, whether or not it is in their lists.
+    pub(super) pair: Vec<UserId>,
+    pub(super) members: u32,
+    /// It stays large when members leave: clients switch channels once at most.
+    pub(super) is_large: bool,
+    pub(super) is_read_only: bool,
+    /// Rises with every change of a message or of a count.
+    pub(super) version: u64,
+    pub(super) last: Seq,
+    pub(super) last_at: Time,
+    /// No message behind this one is deleted.
+    pub(super) last_deleted: Seq,
+    /// Whether a `Remind` is to come.
+    pub(super) is_reminding: bool,
+}
+
+pub(super) type Cx<'a> = Context<'a, Conversation>;
+
+impl Entity for Conversation {
+    type Kind = Conversations;
+    type Tables = (
+        Rows<Members>,
+        Rows<Invitations>,
+        Rows<Bans>,
+        Rows<Messages>,
+        Rows<ClientIds>,
+        Rows<Threads>,
+        Rows<Reactions>,
+        Rows<Deletions>,
+        Rows<Notified>,
+        Rows<Admins>,
+        Items<Changes>,
+        Items<Activities>,
+    );
+}
+
+impl Handle<CreateConversation> for Conversation {
+    fn handle(
+        &mut self,
+        create: CreateConversation,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), ConversationError> {
+        create.check()?;
+        let owner = caller(cx)?;
+        if self.version > 0 {
+            return Ok(());
+        }
+
+        (self.kind, self.name) = (create.kind, Some(create.name));
+        self.is_read_only = create.is_read_only;
+        self.set_role(owner, Some(ChatRole::Owner), cx);
+        create.invited.into_iter().try_for_each(|user| self.handle(Invite { user }, cx))
+    }
+}
+
+impl Handle<StartDirect> for Conversation {
+    fn handle(&mut self, start: StartDirect, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
+        let user = caller(cx)?;
+        if user == start.user || cx.key() != ConversationId::direct(user, start.user) {
+            return Err(ConversationError::Direct);
+        }
+
+        (self.kind, self.pair) = (ConversationKind::Direct, vec![user, start.user]);
+        self.set_role(user, Some(ChatRole::Member), cx);
+        Ok(())
+    }
+}
+
+impl Handle<EditConversation> for Conversation {
+    fn handle(&mut self, edit: EditConversation, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
+        self.require(ChatRole::Admin, cx)?;
+        if let Some(name) = edit.name {
+            check_name(&name)?;
+            self.name = Some(name);
+        }
+        self.is_read_only = edit.is_read_only.unwrap_or(self.is_read_only);
+
+        self.tell_all(&ChatChange::Settings, None, cx);
+        Ok(())
+    }
+}
+
+impl Handle<MuteConversation> for Conversation {
+    fn handle(&mut self, mute: MuteConversation, cx: &mut Cx<'_>) -> Result<(), NoMemberError> {
+        let (user, member) = calling_member(cx)?;
+        cx.put::<Members>(&user, &Member { is_muted: mute.is_muted, ..member });
+        self.tell(user, ChatChange::Settings, cx);
+        Ok(())
+    }
+}
+
+impl Answer<Summarize> for Conversation {
+    fn answer(&self, _: Summarize, cx: &Cx<'_>) -> Result<Summary, NoMemberError> {
+        let user = caller(cx)?;
+        let role = role_of(user, cx);
+        if role < Some(ChatRole::Invited) && !self.is_open() {
+            return Err(NoMemberError::Unknown);
+        }
+        let member = cx.get::<Members>(&user);
+        let active_at = match &member {
+            Some(member) => member.since.max(self.last_at),
+            None => cx.get::<Invitations>(&user).unwrap_or(self.last_at),
+        };
+        Ok(Summary {
+            kind: self.kind,
+            name: self.name.clone(),
+            peer: self.pair.iter().copied().find(|it| *it != user),
+            members: self.members,
+            is_large: self.is_large,
+            is_read_only: self.is_read_only,
+            role,
+            is_muted: member.as_ref().is_some_and(|it| it.is_muted),
+            counts: member.map(|it| self.counts(&it, cx)),
+            active_at,
+        })
+    }
+}
+
+impl Conversation {
+    /// Whether users join without an invitation.
+    pub(super) fn is_open(&self) -> bool {
+        self.kind == ConversationKind::Channel && self.members > 0
+    }
+}
+
+impl CreateConversation {
+    pub(super) fn check(&self) -> Result<(), ConversationError> {
+        if self.kind == ConversationKind::Direct {
+            return Err(ConversationError::Direct);
+        }
+        if self.invited.len() > INVITED_MAX {
+            return Err(ConversationError::InvitedCount);
+        }
+        check_name(&self.name)
+    }
+}
+
+fn check_name(name: &str) -> Result<(), ConversationError> {
+    if is_blank(name) || name.chars().count() > NAME_CHARS_MAX {
+        return Err(ConversationError::Name);
+    }
+    Ok(())
+}
+
+/// The user who calls.
+pub(super) fn caller(cx: &Cx<'_>) -> Result<UserId, NoMemberError> {
+    let Caller::Account(account) = *cx.caller() else { return Err(NoMemberError::Unknown) };
+    Ok(UserId(account))
+}
+
+/// The member who calls. Other users do not learn whether the conversation exists.
+pub(super) fn calling_member(cx: &Cx<'_>) -> Result<(UserId, Member), NoMemberError> {
+    let user = caller(cx)?;
+    Ok((user, cx.get::<Members>(&user).ok_or(NoMemberError::Unknown)?))
+}

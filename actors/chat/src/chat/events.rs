@@ -1,0 +1,65 @@
+//! Events of chat.
+
+use base::accounts::api::UserId;
+use entity::{data, event};
+
+use crate::chat::api::{ConversationId, Seq};
+
+event! {
+    MessageWritten "chat.written"
+    MessageDeleted "chat.deleted"
+    MessageMissed "chat.missed"
+    UserInvited "chat.invited"
+}
+
+/// A message was sent or edited: a search index replaces what it has of it.
+#[data]
+pub struct MessageWritten {
+    /// Where.
+    pub conversation: ConversationId,
+    /// Which message.
+    pub seq: Seq,
+    /// Who wrote it.
+    pub author: UserId,
+    /// Its text.
+    pub body: String,
+}
+
+/// A message was deleted.
+#[data]
+pub struct MessageDeleted {
+    /// Where.
+    pub conversation: ConversationId,
+    /// Which message.
+    pub seq: Seq,
+}
+
+/// Members have not read a message in time.
+#[data]
+pub struct MessageMissed {
+    /// Where.
+    pub conversation: ConversationId,
+    /// Which message.
+    pub seq: Seq,
+    /// Who wrote it.
+    pub author: UserId,
+    /// The beginning of its text.
+    pub excerpt: String,
+    /// Who has not read it.
+    pub users: Vec<UserId>,
+    /// Whether it mentions them.
+    pub is_mention: bool,
+}
+
+/// A user was invited to a conversation.
+#[data]
+pub struct UserInvited {
+    /// To which.
+    pub conversation: ConversationId,
+    /// Its name.
+    pub name: String,
+    /// Who has invited.
+    pub actor: UserId,
+    /// Whom.
+    pub user: UserId,
+}

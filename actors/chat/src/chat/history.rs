@@ -1,0 +1,61 @@
+//! History of a conversation: pages of messages in both directions.
+
+use base::page::page;
+use entity::limits::ANSWER_BYTES_MAX;
+use entity::{Answer, Data, Table};
+
+use crate::chat::api::{
+    ChatMessage, FindMessage, FoundMessage, MessageError, NoMemberError, PageMessages, Seq,
+    StoredMessages,
+};
+use crate::chat::conversation::{Conversation, Cx, calling_member};
+use crate::chat::messages::{reactions_of, stored};
+use crate::chat::tables::{Messages, Threads};
+
+/// Most bytes of the messages of a page. One of long messages ends early.
+const PAGE_BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
+
+impl Answer<PageMessages> for Conversation {
+    fn answer(&self, asked: PageMessages, cx: &Cx<'_>) -> Result<StoredMessages, NoMemberError> {
+        let (user, _) = calling_member(cx)?;
+        let rows = match asked.thread {
+            None => asked.scan::<Messages>(|seq| seq, cx),
+            Some(first) => {
+                let keys = asked.scan::<Threads>(|seq| (first, seq), cx).into_iter().map(|it| it.0);
+                let row = |(_, seq)| (seq, stored(seq, cx).expect("messages keep their place"));
+                keys.take_while(|it| it.0 == first).map(row).collect()
+            }
+        };
+        let mut bytes = 0;
+        let fitting = rows.iter().take(asked.limit.items()).take_while(|(_, it)| {
+            bytes += it.encoded(cx.release()).len();
+            bytes <= PAGE_BYTES_MAX
+        });
+        let fitting = fitting.count();
+        let (rows, next) = page(rows, fitting);
+        let messages = rows.into_iter().map(|(seq, message)| {
+            let has_none = message.reactions.is_empty();
+            let own_reactions = if has_none { Vec::new() } else { reactions_of(user, seq, cx) };
+            FoundMessage { message, own_reactions }
+        });
+        Ok(StoredMessages { messages: messages.collect(), next })
+    }
+}
+
+impl Answer<FindMessage> for Conversation {
+    fn answer(&self, find: FindMessage, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
+        stored(find.seq, cx)
+    }
+}
+
+impl PageMessages {
+    /// Reads the rows next to the cursor: one more than wanted.
+    fn scan<T: Table>(&self, key: impl Fn(Seq) -> T::Key, cx: &Cx<'_>) -> Vec<(T::Key, T::Row)> {
+        let wanted = self.limit.items() + 1;
+        if self.is_forward {
+            cx.scan::<T>(&key(Seq(self.cursor.map_or(0, |it| it.0.saturating_add(1)))), wanted)
+        } else {
+            cx.scan_back::<T>(&key(self.cursor.unwrap_or(Seq(u64::MAX))), wanted)
+        }
+    }
+}

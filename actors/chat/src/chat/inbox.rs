@@ -1,0 +1,159 @@
+//! Chat inbox: one user's conversations, and the changes that the user's devices follow.
+
+use base::closing::go_on;
+use base::page::page;
+use entity::limits::SCAN_ROWS_MAX;
+use entity::registry::{Items, Rows};
+use entity::{Answer, Context, Entity, Handle, Id, Never, Stream, Table, data};
+
+use crate::chat::api::{
+    CHANGES_MAX, CONVERSATIONS_MAX, ChatInboxes, ChatRole, CheckRoom, ConversationId,
+    ConversationIds, DeliverChange, DeliveredChanges, EraseInbox, EraseUser, InboxFullError,
+    IsMember, ListedConversations, NoteRole, NoteWritten, PageWritten, ReadDeliveries, WrittenPage,
+};
+
+/// Most rows of each table that are removed at once for a deleted account.
+const ERASED_MAX: usize = 200;
+
+/// A user as a member of conversations.
+#[data]
+#[derive(Default)]
+pub(super) struct ChatInbox {
+    /// Rows of [`Listed`].
+    listed: u32,
+}
+
+type Cx<'a> = Context<'a, ChatInbox>;
+
+impl Entity for ChatInbox {
+    type Kind = ChatInboxes;
+    type Tables = (Rows<Listed>, Rows<Known>, Rows<Written>, Items<Deliveries>);
+}
+
+/// Conversations that the user is in, or is invited to.
+pub(super) enum Listed {}
+
+impl Table for Listed {
+    const NAME: &'static str = "listed";
+    const TAG: u8 = 1;
+    type Key = ConversationId;
+    type Row = ChatRole;
+}
+
+/// Conversations in which the user has ever had a role: they are told when the account is deleted.
+pub(super) enum Known {}
+
+impl Table for Known {
+    const NAME: &'static str = "known";
+    const TAG: u8 = 2;
+    type Key = ConversationId;
+    type Row = ();
+}
+
+/// The user's messages, in the order in which they were written.
+pub(super) enum Written {}
+
+impl Table for Written {
+    const NAME: &'static str = "written";
+    const TAG: u8 = 3;
+    type Key = Id;
+    type Row = NoteWritten;
+}
+
+/// Changes of the user's conversations.
+pub enum Deliveries {}
+
+impl Stream for Deliveries {
+    const NAME: &'static str = "deliveries";
+    const TAG: u8 = 4;
+    const ITEMS_MAX: u64 = CHANGES_MAX;
+    type Item = DeliverChange;
+}
+
+impl Handle<DeliverChange> for ChatInbox {
+    fn handle(&mut self, told: DeliverChange, cx: &mut Cx<'_>) -> Result<(), Never> {
+        cx.append_telling::<Deliveries>(&told.stored(), &told);
+        Ok(())
+    }
+}
+
+impl Handle<NoteRole> for ChatInbox {
+    fn handle(&mut self, note: NoteRole, cx: &mut Cx<'_>) -> Result<(), InboxFullError> {
+        let NoteRole { conversation, role } = note;
+        let was_listed = cx.get::<Listed>(&conversation).is_some();
+        if let Some(role) = role.filter(|it| *it >= ChatRole::Invited) {
+            self.answer(CheckRoom { conversation }, cx)?;
+            self.listed += u32::from(!was_listed);
+            cx.put::<Listed>(&conversation, &role);
+        } else if was_listed {
+            self.listed -= 1;
+            cx.remove::<Listed>(&conversation);
+        }
+        cx.put::<Known>(&conversation, &());
+        Ok(())
+    }
+}
+
+impl Handle<NoteWritten> for ChatInbox {
+    fn handle(&mut self, written: NoteWritten, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let id = cx.id();
+        cx.put::<Written>(&id, &written);
+        Ok(())
+    }
+}
+
+impl Handle<EraseInbox> for ChatInbox {
+    fn handle(&mut self, erase: EraseInbox, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let (known, written) =
+            (cx.scan_all::<Known>(ERASED_MAX), cx.scan_all::<Written>(ERASED_MAX));
+        for (conversation, ()) in &known {
+            cx.remove::<Known>(conversation);
+            cx.send(conversation, &EraseUser { user: cx.key().0 });
+        }
+        for (id, _) in &written {
+            cx.remove::<Written>(id);
+        }
+        let removed = known.len() + written.len() + cx.forget::<Deliveries>(ERASED_MAX);
+        go_on(removed > 0, erase.is_last, |is_last| EraseInbox { is_last }, cx);
+        Ok(())
+    }
+}
+
+impl Answer<ListedConversations> for ChatInbox {
+    fn answer(&self, _: ListedConversations, cx: &Cx<'_>) -> Result<ConversationIds, Never> {
+        let rows = cx.scan_all::<Listed>(CONVERSATIONS_MAX);
+        Ok(ConversationIds { conversations: rows.into_iter().map(|it| it.0).collect() })
+    }
+}
+
+impl Answer<CheckRoom> for ChatInbox {
+    fn answer(&self, asked: CheckRoom, cx: &Cx<'_>) -> Result<(), InboxFullError> {
+        let is_full = self.listed as usize >= CONVERSATIONS_MAX;
+        if is_full && cx.get::<Listed>(&asked.conversation).is_none() {
+            return Err(InboxFullError::Full);
+        }
+        Ok(())
+    }
+}
+
+impl Answer<IsMember> for ChatInbox {
+    fn answer(&self, asked: IsMember, cx: &Cx<'_>) -> Result<bool, Never> {
+        Ok(cx.get::<Listed>(&asked.conversation) >= Some(ChatRole::Member))
+    }
+}
+
+impl Answer<PageWritten> for ChatInbox {
+    fn answer(&self, asked: PageWritten, cx: &Cx<'_>) -> Result<WrittenPage, Never> {
+        let items_max = asked.limit.items();
+        let rows = cx.scan_back::<Written>(&asked.cursor.unwrap_or(Id::MAX), items_max + 1);
+        let (rows, next) = page(rows, items_max);
+        Ok(WrittenPage { messages: rows.into_iter().map(|it| it.1).collect(), next })
+    }
+}
+
+impl Answer<ReadDeliveries> for ChatInbox {
+    fn answer(&self, asked: ReadDeliveries, cx: &Cx<'_>) -> Result<DeliveredChanges, Never> {
+        let items = cx.read::<Deliveries>(asked.from, SCAN_ROWS_MAX);
+        Ok(DeliveredChanges { changes: items.into_iter().map(|it| it.1).collect() })
+    }
+}

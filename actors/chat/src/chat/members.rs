@@ -1,0 +1,240 @@
+//! Members of a conversation: invitations, roles and bans.
+
+use base::accounts::api::UserId;
+use base::page::page;
+use entity::{Answer, Handle, Id, Never, Time};
+
+use crate::chat::api::{
+    Ban, CHANNEL_MEMBERS_MAX, ChatChange, ChatInboxId, ChatRole, ConversationError,
+    ConversationKind, Evict, GROUP_MEMBERS_MAX, Invite, Join, LargeAboveMembers, LiftBan, NoteRole,
+    PageRoster, RemoveFromConversation, RoleChange, Roster, RosterEntry, RosterPage, Seq,
+    SetChatRole, UserInvited,
+};
+use crate::chat::conversation::{Conversation, Cx, caller, calling_member};
+use crate::chat::tables::{Admins, Bans, Invitations, Member, Members};
+
+impl Handle<Invite> for Conversation {
+    fn handle(
+        &mut self,
+        Invite { user }: Invite,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), ConversationError> {
+        self.require(ChatRole::Member, cx)?;
+        match role_of(user, cx) {
+            Some(ChatRole::Banned) => return Err(ConversationError::Banned),
+            Some(_) => return Ok(()),
+            None => self.check_room()?,
+        }
+
+        self.set_role(user, Some(ChatRole::Invited), cx);
+        let name = self.name.clone().expect("groups and channels have names");
+        cx.publish(&UserInvited { conversation: cx.key(), name, actor: caller(cx)?, user });
+        Ok(())
+    }
+}
+
+impl Handle<Join> for Conversation {
+    fn handle(&mut self, _: Join, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
+        let user = caller(cx)?;
+        match role_of(user, cx) {
+            Some(ChatRole::Banned) => return Err(ConversationError::Banned),
+            Some(ChatRole::Member | ChatRole::Admin | ChatRole::Owner) => return Ok(()),
+            None if !self.is_open() => return Err(ConversationError::Unknown),
+            Some(ChatRole::Invited) | None => self.check_room()?,
+        }
+
+        // An invitation may outlive all members.
+        let role = if self.members == 0 { ChatRole::Owner } else { ChatRole::Member };
+        self.set_role(user, Some(role), cx);
+        if !self.is_large && u64::from(self.members) > cx.setting::<LargeAboveMembers>() {
+            self.tell_all(&ChatChange::Settings, None, cx);
+            self.is_large = true;
+        }
+        Ok(())
+    }
+}
+
+impl Handle<RemoveFromConversation> for Conversation {
+    fn handle(
+        &mut self,
+        remove: RemoveFromConversation,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), ConversationError> {
+        if remove.user != caller(cx)? {
+            self.require_above(remove.user, cx)?;
+        }
+        self.remove(remove.user, cx);
+        Ok(())
+    }
+}
+
+impl Handle<Evict> for Conversation {
+    fn handle(&mut self, Evict { user }: Evict, cx: &mut Cx<'_>) -> Result<(), Never> {
+        self.remove(user, cx);
+        Ok(())
+    }
+}
+
+impl Handle<Ban> for Conversation {
+    fn handle(&mut self, Ban { user }: Ban, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
+        self.require_above(user, cx)?;
+        self.set_role(user, Some(ChatRole::Banned), cx);
+        Ok(())
+    }
+}
+
+impl Handle<LiftBan> for Conversation {
+    fn handle(
+        &mut self,
+        LiftBan { user }: LiftBan,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), ConversationError> {
+        self.require(ChatRole::Admin, cx)?;
+        if role_of(user, cx) == Some(ChatRole::Banned) {
+            self.set_role(user, None, cx);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<SetChatRole> for Conversation {
+    fn handle(&mut self, set: SetChatRole, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
+        let (SetChatRole { user, role }, owner) = (set, caller(cx)?);
+        self.require(ChatRole::Owner, cx)?;
+        if user == owner || role < ChatRole::Member || role_of(user, cx) < Some(ChatRole::Member) {
+            return Err(ConversationError::Role);
+        }
+
+        self.set_role(user, Some(role), cx);
+        if role == ChatRole::Owner {
+            self.set_role(owner, Some(ChatRole::Admin), cx);
+        }
+        Ok(())
+    }
+}
+
+impl Answer<PageRoster> for Conversation {
+    fn answer(&self, asked: PageRoster, cx: &Cx<'_>) -> Result<RosterPage, ConversationError> {
+        calling_member(cx)?;
+        let from = UserId(asked.cursor.map_or(Id::MIN, |it| Id(it.0.0.saturating_add(1))));
+        let wanted = asked.limit.items() + 1;
+        let outside = |rows: Vec<(UserId, Time)>, role| {
+            rows.into_iter().map(|(user, _)| (user, (role, None))).collect()
+        };
+        let rows = match asked.roster {
+            Roster::Members => {
+                let rows = cx.scan::<Members>(&from, wanted).into_iter();
+                rows.map(|(user, it)| (user, (it.role, (!self.is_large).then_some(it.read))))
+                    .collect()
+            }
+            Roster::Invited => outside(cx.scan::<Invitations>(&from, wanted), ChatRole::Invited),
+            Roster::Banned => {
+                self.require(ChatRole::Admin, cx)?;
+                outside(cx.scan::<Bans>(&from, wanted), ChatRole::Banned)
+            }
+        };
+        let (rows, next) = page(rows, asked.limit.items());
+        let users = rows.into_iter().map(|(user, (role, read))| RosterEntry { user, role, read });
+        Ok(RosterPage { users: users.collect(), next })
+    }
+}
+
+impl Conversation {
+    /// Checks that the caller has at least a role in a group or channel, and yields the caller's.
+    pub(super) fn require(
+        &self,
+        role: ChatRole,
+        cx: &Cx<'_>,
+    ) -> Result<ChatRole, ConversationError> {
+        let (_, member) = calling_member(cx)?;
+        if self.kind == ConversationKind::Direct {
+            return Err(ConversationError::Direct);
+        }
+        if member.role < role { Err(ConversationError::Forbidden) } else { Ok(member.role) }
+    }
+
+    fn require_above(&self, user: UserId, cx: &Cx<'_>) -> Result<(), ConversationError> {
+        let own = self.require(ChatRole::Admin, cx)?;
+        if role_of(user, cx) < Some(own) { Ok(()) } else { Err(ConversationError::Forbidden) }
+    }
+
+    fn check_room(&self) -> Result<(), ConversationError> {
+        let is_channel = self.kind == ConversationKind::Channel;
+        let members = if is_channel { CHANNEL_MEMBERS_MAX } else { GROUP_MEMBERS_MAX };
+        if self.members < members { Ok(()) } else { Err(ConversationError::Full { members }) }
+    }
+
+    /// Removes a member or an invitation. A ban stays.
+    pub(super) fn remove(&mut self, user: UserId, cx: &mut Cx<'_>) {
+        let role = role_of(user, cx);
+        if role != Some(ChatRole::Banned) {
+            self.set_role(user, None, cx);
+        }
+        if role == Some(ChatRole::Owner) {
+            let admin = cx.scan_all::<Admins>(1).pop().map(|it| it.0);
+            if let Some(heir) = admin.or_else(|| cx.scan_all::<Members>(1).pop().map(|it| it.0)) {
+                self.set_role(heir, role, cx);
+            }
+        }
+    }
+
+    /// The one place where a role changes. New members have read what came before them.
+    pub(super) fn set_role(&mut self, user: UserId, role: Option<ChatRole>, cx: &mut Cx<'_>) {
+        let (before, member) = (role_of(user, cx), cx.get::<Members>(&user));
+        if before == role {
+            return;
+        }
+
+        self.version += 1;
+        match before {
+            Some(ChatRole::Banned) => cx.remove::<Bans>(&user),
+            Some(ChatRole::Invited) => cx.remove::<Invitations>(&user),
+            Some(ChatRole::Admin) => cx.remove::<Admins>(&user),
+            Some(ChatRole::Member | ChatRole::Owner) | None => {}
+        }
+        match role {
+            Some(ChatRole::Banned) => cx.put::<Bans>(&user, &cx.now()),
+            Some(ChatRole::Invited) => cx.put::<Invitations>(&user, &cx.now()),
+            Some(ChatRole::Admin) => cx.put::<Admins>(&user, &()),
+            Some(ChatRole::Member | ChatRole::Owner) | None => {}
+        }
+        let inside = role.filter(|it| *it >= ChatRole::Member);
+        match (member, inside) {
+            (Some(member), Some(role)) => cx.put::<Members>(&user, &Member { role, ..member }),
+            (None, Some(role)) => {
+                self.members += 1;
+                cx.put::<Members>(&user, &Member::new(role, self.last, cx.now()));
+            }
+            (Some(_), None) => {
+                self.members -= 1;
+                cx.remove::<Members>(&user);
+            }
+            (None, None) => {}
+        }
+
+        cx.send_or(&ChatInboxId(user), &NoteRole { conversation: cx.key(), role }, &Evict { user });
+        let change = ChatChange::Role(RoleChange { user, role });
+        let is_announced = !self.is_large && self.kind != ConversationKind::Direct;
+        if is_announced {
+            self.tell_all(&change, None, cx);
+        }
+        if !is_announced || inside.is_none() {
+            self.tell(user, change, cx);
+        }
+    }
+}
+
+impl Member {
+    fn new(role: ChatRole, read: Seq, since: Time) -> Self {
+        let (mentions, notified, typed_at, is_muted) = Default::default();
+        Self { role, since, read, mentions, notified, typed_at, is_muted }
+    }
+}
+
+/// What a user is in the conversation.
+pub(super) fn role_of(user: UserId, cx: &Cx<'_>) -> Option<ChatRole> {
+    let member = cx.get::<Members>(&user).map(|it| it.role);
+    member
+        .or_else(|| cx.get::<Invitations>(&user).map(|_| ChatRole::Invited))
+        .or_else(|| cx.get::<Bans>(&user).map(|_| ChatRole::Banned))
+}

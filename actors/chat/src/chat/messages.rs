@@ -1,0 +1,249 @@
+//! Messages of a conversation: send, edit, delete, react.
+
+use base::accounts::api::UserId;
+use base::text::is_blank;
+use entity::Handle;
+
+use crate::chat::api::{
+    AddReaction, Append, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChatChange, ChatInboxId, ChatMessage,
+    ChatRole, DeleteMessage, EMOJI_CHARS_MAX, EmojiCount, MessageDeleted, MessageError,
+    MessageWritten, NoteWritten, REACTIONS_MAX, ReactionChange, RemoveChatReaction, Rewrite,
+    SentMessage, Seq,
+};
+use crate::chat::conversation::{Conversation, Cx, caller, calling_member};
+use crate::chat::reminders::withdraw_notifications;
+use crate::chat::tables::{ClientIds, Emojis, Member, Messages, Reactions, Threads};
+use crate::chat::unread::{count_mentions, discount_mentions, read};
+
+impl Handle<Append> for Conversation {
+    fn handle(&mut self, append: Append, cx: &mut Cx<'_>) -> Result<SentMessage, MessageError> {
+        append.check()?;
+        let Append { client_id, body, mentions, files, reply_to, thread } = append;
+        let name = (caller(cx)?, client_id.clone());
+        if let Some(seq) = cx.get::<ClientIds>(&name) {
+            return Ok(SentMessage { seq, sent_at: stored(seq, cx)?.sent_at });
+        }
+        let (author, mut member) = self.writer(cx)?;
+        reply_to.map(|it| stored(it, cx)).transpose()?;
+        let thread =
+            thread.map(|it| stored(it, cx)).transpose()?.map(|it| it.thread.unwrap_or(it.seq));
+
+        for user in self.pair.clone() {
+            self.set_role(user, Some(ChatRole::Member), cx);
+        }
+        let (conversation, seq, sent_at) = (cx.key(), Seq(self.last.0 + 1), cx.now());
+        (self.last, self.last_at) = (seq, sent_at);
+        let blank = ChatMessage { seq, author: Some(author), sent_at, ..ChatMessage::default() };
+        let mut message =
+            ChatMessage { client_id, body, mentions, files, reply_to, thread, ..blank };
+        read(author, &mut member, seq, cx);
+        count_mentions(&mut message, cx);
+        self.store(&mut message, cx);
+        cx.put::<ClientIds>(&name, &seq);
+
+        self.tell_all(&ChatChange::Sent(seq), Some(&message), cx);
+        self.tell_counts(message.mentioned().chain([author]), cx);
+        self.remind_later(&message, cx);
+        cx.send(&ChatInboxId(author), &NoteWritten { conversation, seq });
+        cx.publish(&MessageWritten { conversation, seq, author, body: message.body });
+        if let Some(first) = thread {
+            self.add_to_thread(stored(first, cx)?, seq, cx);
+        }
+        Ok(SentMessage { seq, sent_at })
+    }
+}
+
+impl Handle<Rewrite> for Conversation {
+    fn handle(&mut self, rewrite: Rewrite, cx: &mut Cx<'_>) -> Result<(), MessageError> {
+        let Rewrite { seq, body, mentions } = rewrite;
+        let (author, _) = self.writer(cx)?;
+        let before = undeleted(seq, cx)?;
+        if before.author != Some(author) {
+            return Err(MessageError::NotOwn);
+        }
+        check_size(&body)?;
+        if is_blank(&body) && before.files.is_empty() {
+            return Err(MessageError::Blank);
+        }
+        if body == before.body {
+            return Ok(());
+        }
+
+        let mut message =
+            ChatMessage { body, mentions, edited_at: Some(cx.now()), ..before.clone() };
+        discount_mentions(&before, cx);
+        count_mentions(&mut message, cx);
+        self.store(&mut message, cx);
+
+        self.tell_all(&ChatChange::Changed(seq), None, cx);
+        self.tell_counts(before.mentioned().chain(message.mentioned()), cx);
+        cx.publish(&MessageWritten { conversation: cx.key(), seq, author, body: message.body });
+        Ok(())
+    }
+}
+
+impl Handle<DeleteMessage> for Conversation {
+    fn handle(&mut self, delete: DeleteMessage, cx: &mut Cx<'_>) -> Result<(), MessageError> {
+        let (user, member) = calling_member(cx)?;
+        let message = stored(delete.seq, cx)?;
+        if message.author.is_some_and(|it| it != user) && member.role < ChatRole::Admin {
+            return Err(MessageError::NotOwn);
+        }
+        self.delete(&message, cx);
+        Ok(())
+    }
+}
+
+impl Handle<AddReaction> for Conversation {
+    fn handle(&mut self, add: AddReaction, cx: &mut Cx<'_>) -> Result<(), MessageError> {
+        add.check()?;
+        let (AddReaction { seq, emoji }, (user, _)) = (add, calling_member(cx)?);
+        let (mut message, mut own) = (undeleted(seq, cx)?, reactions_of(user, seq, cx));
+        if own.contains(&emoji) {
+            return Ok(());
+        }
+
+        match message.reactions.iter().position(|it| it.emoji == emoji) {
+            Some(at) => message.reactions[at].count += 1,
+            None if message.reactions.len() >= REACTIONS_MAX => {
+                return Err(MessageError::Reactions);
+            }
+            None => message.reactions.push(EmojiCount { emoji: emoji.clone(), count: 1 }),
+        }
+        own.push(emoji.clone());
+        cx.put::<Reactions>(&(user, seq), &Emojis(own));
+        self.store(&mut message, cx);
+
+        let change = ReactionChange { seq, user, emoji, is_given: true };
+        self.tell_all(&ChatChange::Reacted(change), None, cx);
+        Ok(())
+    }
+}
+
+impl Handle<RemoveChatReaction> for Conversation {
+    fn handle(&mut self, remove: RemoveChatReaction, cx: &mut Cx<'_>) -> Result<(), MessageError> {
+        let (user, _) = calling_member(cx)?;
+        self.remove_reaction(user, undeleted(remove.seq, cx)?, remove.emoji, cx);
+        Ok(())
+    }
+}
+
+impl Conversation {
+    pub(super) fn lets_write(&self, member: &Member) -> bool {
+        !self.is_read_only || member.role >= ChatRole::Admin
+    }
+
+    fn writer(&self, cx: &Cx<'_>) -> Result<(UserId, Member), MessageError> {
+        let (user, member) = calling_member(cx)?;
+        if self.lets_write(&member) { Ok((user, member)) } else { Err(MessageError::ReadOnly) }
+    }
+
+    fn add_to_thread(&mut self, mut first: ChatMessage, seq: Seq, cx: &mut Cx<'_>) {
+        first.replies += 1;
+        self.store(&mut first, cx);
+        cx.put::<Threads>(&(first.seq, seq), &());
+        self.tell_all(&ChatChange::Changed(first.seq), None, cx);
+    }
+
+    /// Leaves only the place of a message.
+    pub(super) fn delete(&mut self, message: &ChatMessage, cx: &mut Cx<'_>) {
+        let ChatMessage { author: Some(author), seq, thread, replies, sent_at, .. } = *message
+        else {
+            return;
+        };
+        self.store(
+            &mut ChatMessage { seq, thread, replies, sent_at, ..ChatMessage::default() },
+            cx,
+        );
+        self.count_deleted(seq, cx);
+        discount_mentions(message, cx);
+
+        self.tell_all(&ChatChange::Changed(seq), None, cx);
+        self.tell_counts(message.mentioned(), cx);
+        withdraw_notifications(seq, author, cx);
+        cx.publish(&MessageDeleted { conversation: cx.key(), seq });
+    }
+
+    pub(super) fn remove_reaction(
+        &mut self,
+        user: UserId,
+        mut message: ChatMessage,
+        emoji: String,
+        cx: &mut Cx<'_>,
+    ) {
+        let seq = message.seq;
+        let mut own = reactions_of(user, seq, cx);
+        let Some(at) = own.iter().position(|it| *it == emoji) else { return };
+
+        own.remove(at);
+        if own.is_empty() {
+            cx.remove::<Reactions>(&(user, seq));
+        } else {
+            cx.put::<Reactions>(&(user, seq), &Emojis(own));
+        }
+        message.reactions.retain_mut(|it| {
+            it.count -= u32::from(it.emoji == emoji);
+            it.count > 0
+        });
+        self.store(&mut message, cx);
+
+        let change = ReactionChange { seq, user, emoji, is_given: false };
+        self.tell_all(&ChatChange::Reacted(change), None, cx);
+    }
+
+    fn store(&mut self, message: &mut ChatMessage, cx: &mut Cx<'_>) {
+        self.version += 1;
+        message.version = self.version;
+        cx.put::<Messages>(&message.seq, message);
+    }
+}
+
+impl ChatMessage {
+    pub(super) fn mentioned(&self) -> impl Iterator<Item = UserId> {
+        self.mentions.iter().map(|it| it.user)
+    }
+}
+
+impl Append {
+    pub(super) fn check(&self) -> Result<(), MessageError> {
+        if !(1..=CLIENT_ID_CHARS_MAX).contains(&self.client_id.chars().count()) {
+            return Err(MessageError::ClientId);
+        }
+        check_size(&self.body)?;
+        if is_blank(&self.body) && self.files.is_empty() {
+            Err(MessageError::Blank)
+        } else {
+            Ok(())
+        }
+    }
+}
+
+impl AddReaction {
+    pub(super) fn check(&self) -> Result<(), MessageError> {
+        if is_blank(&self.emoji) || self.emoji.chars().count() > EMOJI_CHARS_MAX {
+            return Err(MessageError::Emoji);
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn check_size(body: &str) -> Result<(), MessageError> {
+    match body.chars().count() {
+        0..=BODY_CHARS_MAX => Ok(()),
+        chars => Err(MessageError::BodySize { chars: chars as u64 }),
+    }
+}
+
+/// A message, deleted or not.
+pub(super) fn stored(seq: Seq, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
+    cx.get::<Messages>(&seq).ok_or(MessageError::Unknown { seq: seq.0 })
+}
+
+fn undeleted(seq: Seq, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
+    let found = cx.get::<Messages>(&seq).filter(|it| it.author.is_some());
+    found.ok_or(MessageError::Unknown { seq: seq.0 })
+}
+
+pub(super) fn reactions_of(user: UserId, seq: Seq, cx: &Cx<'_>) -> Vec<String> {
+    cx.get::<Reactions>(&(user, seq)).map_or_else(Vec::new, |it| it.0)
+}

@@ -1,0 +1,135 @@
+//! Notifications of absent members: those who have not read a message some seconds after it was sent.
+//!
+//! That needs no presence, and is right for a user who is online but looks at something else.
+
+use std::collections::BTreeSet;
+
+use base::accounts::api::UserId;
+use entity::{Handle, Never};
+use social::notifications::api::{
+    Category, InboxId, MarkOpened, Notice, NotificationId, Notify, excerpt,
+};
+
+use crate::chat::api::{
+    ChatMessage, ConversationId, MessageMissed, NOTIFY_AFTER, Remind, RemindMentioned, Seq,
+    UserInvited,
+};
+use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::tables::{Member, Members, Messages, Notified, NotifiedUsers};
+
+const MESSAGE: &str = "chat_message";
+const MENTION: &str = "chat_mention";
+
+/// Most messages that one reminder looks at: the latest ones.
+const LOOKED_AT_MAX: usize = 20;
+
+/// Most authors that one reminder tells of. More than one, because a member may have muted the latest.
+const AUTHORS_MAX: usize = 2;
+
+impl Handle<Remind> for Conversation {
+    fn handle(&mut self, Remind { from, until }: Remind, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let behind = Seq(until.0.saturating_add(1));
+        let mut latest = cx.scan_back::<Messages>(&behind, LOOKED_AT_MAX);
+        let mut authors = BTreeSet::new();
+        latest.retain(|(seq, it)| *seq >= from && it.author.is_some_and(|it| authors.insert(it)));
+        latest.truncate(AUTHORS_MAX);
+        for (seq, message) in latest.iter().rev() {
+            let mut members = self.members_if_small(cx);
+            members.retain(|(_, it)| !it.is_muted && !it.mentions.contains(seq));
+            notify(MESSAGE, message, members, cx);
+        }
+
+        self.is_reminding = self.last > until && !self.is_large;
+        if self.is_reminding {
+            cx.wake_at(cx.now() + NOTIFY_AFTER, &Remind { from: behind, until: self.last });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<RemindMentioned> for Conversation {
+    fn handle(&mut self, remind: RemindMentioned, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if let Some(message) = cx.get::<Messages>(&remind.seq) {
+            let members = message.mentioned().filter_map(|it| Some((it, cx.get::<Members>(&it)?)));
+            notify(MENTION, &message, members.collect(), cx);
+        }
+        Ok(())
+    }
+}
+
+impl Conversation {
+    /// Sees to it that members hear of a new message if they do not read it.
+    pub(super) fn remind_later(&mut self, message: &ChatMessage, cx: &mut Cx<'_>) {
+        let (at, seq) = (cx.now() + NOTIFY_AFTER, message.seq);
+        if !message.mentions.is_empty() {
+            cx.wake_at(at, &RemindMentioned { seq });
+        }
+        if !self.is_large && !self.is_reminding {
+            self.is_reminding = true;
+            cx.wake_at(at, &Remind { from: seq, until: seq });
+        }
+    }
+}
+
+/// Notifies those of some members who have not read a message.
+fn notify(
+    category: &str,
+    message: &ChatMessage,
+    mut members: Vec<(UserId, Member)>,
+    cx: &mut Cx<'_>,
+) {
+    let seq = message.seq;
+    members.retain(|(_, it)| it.read < seq);
+    let Some(author) = message.author.filter(|_| !members.is_empty()) else { return };
+
+    let users: Vec<UserId> = members.iter().map(|it| it.0).collect();
+    for (user, member) in members {
+        cx.put::<Members>(&user, &Member { notified: member.notified.max(seq), ..member });
+    }
+    let earlier = cx.get::<Notified>(&seq).into_iter().flat_map(|it| it.0);
+    cx.put::<Notified>(&seq, &NotifiedUsers(earlier.chain(users.clone()).collect()));
+
+    let (excerpt, is_mention) = (excerpt(&message.body), category == MENTION);
+    cx.publish(&MessageMissed { conversation: cx.key(), seq, author, excerpt, users, is_mention });
+}
+
+/// Marks the notifications of the conversation as read: no mail follows them.
+pub(super) fn mark_notifications(user: UserId, cx: &mut Cx<'_>) {
+    for category in [MESSAGE, MENTION] {
+        let notification = NotificationId::of(&Category::new(category), &cx.key().to_string());
+        cx.send(&InboxId(user), &MarkOpened { notification });
+    }
+}
+
+/// Takes the notifications of a deleted message back.
+pub(super) fn withdraw_notifications(seq: Seq, author: UserId, cx: &mut Cx<'_>) {
+    let Some(NotifiedUsers(users)) = cx.get::<Notified>(&seq) else { return };
+    cx.remove::<Notified>(&seq);
+    let users: BTreeSet<UserId> = users.into_iter().collect();
+    for category in [MESSAGE, MENTION] {
+        let withdraw = notice(category, cx.key(), seq, author).withdrawn();
+        cx.send_many(users.iter().copied().map(InboxId), &withdraw);
+    }
+}
+
+pub(super) fn missed(it: &MessageMissed) -> Vec<(InboxId, Notify)> {
+    let category = if it.is_mention { MENTION } else { MESSAGE };
+    let notice = notice(category, it.conversation, it.seq, it.author);
+    let notice = Notice { excerpt: it.excerpt.clone(), ..notice };
+    it.users.iter().map(|user| (InboxId(*user), Notify { notice: notice.clone() })).collect()
+}
+
+pub(super) fn invited(it: &UserInvited) -> Vec<(InboxId, Notify)> {
+    let notice = notice("chat_invitation", it.conversation, Seq(0), it.actor);
+    vec![(InboxId(it.user), Notify { notice: Notice { excerpt: it.name.clone(), ..notice } })]
+}
+
+/// Each conversation is one line.
+fn notice(category: &'static str, conversation: ConversationId, seq: Seq, actor: UserId) -> Notice {
+    Notice {
+        group: conversation.to_string(),
+        actor: Some(actor),
+        link: Some(format!("/chat/{conversation}")),
+        ..Notice::new(category, format!("{conversation} {seq}"))
+    }
+}

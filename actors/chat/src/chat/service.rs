@@ -1,0 +1,74 @@
+//! Service definition of chat: entities, events, routes, and channels.
+
+use base::accounts::api::AccountClosed;
+use entity::Method::{Delete, Get, Post, Put};
+use entity::route::Of;
+use entity::{Route, Service};
+
+use crate::chat::api::{
+    ChatInboxId, DeleteMessage, EditConversation, EraseInbox, LargeAboveMembers, LiftBan,
+    MarkConversationRead, MessageDeleted, MessageMissed, MessageWritten, MuteConversation,
+    RemoveChatReaction, RemoveFromConversation, SetChatRole, UserInvited,
+};
+use crate::chat::channel::{ActivityChannel, ConversationChannel, InboxChannel};
+use crate::chat::conversation::Conversation;
+use crate::chat::inbox::ChatInbox;
+use crate::chat::read::{ChatHistory, ConversationMembers, MyConversations, ReadConversation};
+use crate::chat::reminders::{invited, missed};
+use crate::chat::start::{
+    BanFromConversation, CreateConversation, InviteToConversation, JoinConversation,
+    OpenDirectConversation,
+};
+use crate::chat::write::{AddChatReaction, EditMessage, SendMessage, SendTyping};
+
+const ONE: &str = "/v1/conversations/{conversation}";
+const BAN: &str = "/v1/conversations/{conversation}/bans/{user}";
+const INVITATION: &str = "/v1/conversations/{conversation}/invitations/{user}";
+const MEMBERS: &str = "/v1/conversations/{conversation}/members";
+const MEMBER: &str = "/v1/conversations/{conversation}/members/{user}";
+const MESSAGES: &str = "/v1/conversations/{conversation}/messages";
+const MESSAGE: &str = "/v1/conversations/{conversation}/messages/{seq}";
+const REACTIONS: &str = "/v1/conversations/{conversation}/messages/{seq}/reactions";
+const MUTE: &str = "/v1/conversations/{conversation}/mute";
+const READ: &str = "/v1/conversations/{conversation}/read";
+const TYPING: &str = "/v1/conversations/{conversation}/typing";
+
+/// Entities, events, routes, channels of chat.
+pub fn service() -> Service {
+    let of = Of::Path("conversation");
+    Service::new("chat")
+        .entity::<Conversation>()
+        .entity::<ChatInbox>()
+        .setting::<LargeAboveMembers>()
+        .publishes::<MessageWritten>()
+        .publishes::<MessageDeleted>()
+        .publishes::<MessageMissed>()
+        .publishes::<UserInvited>()
+        .on(missed)
+        .on(invited)
+        .on(|it: &AccountClosed| vec![(ChatInboxId(it.user), EraseInbox { is_last: false })])
+        .route(Route::operation::<MyConversations>(Get, "/v1/me/conversations"))
+        .route(Route::operation::<OpenDirectConversation>(Put, "/v1/me/conversations/{user}"))
+        .route(Route::operation::<CreateConversation>(Post, "/v1/conversations").creates())
+        .route(Route::operation::<ReadConversation>(Get, ONE))
+        .route(Route::command::<EditConversation>(Put, ONE, of))
+        .route(Route::operation::<InviteToConversation>(Put, INVITATION))
+        .route(Route::operation::<ConversationMembers>(Get, MEMBERS))
+        .route(Route::operation::<JoinConversation>(Post, MEMBERS))
+        .route(Route::command::<SetChatRole>(Put, MEMBER, of))
+        .route(Route::command::<RemoveFromConversation>(Delete, MEMBER, of))
+        .route(Route::operation::<BanFromConversation>(Put, BAN))
+        .route(Route::command::<LiftBan>(Delete, BAN, of))
+        .route(Route::operation::<ChatHistory>(Get, MESSAGES))
+        .route(Route::operation::<SendMessage>(Post, MESSAGES).creates())
+        .route(Route::operation::<EditMessage>(Put, MESSAGE))
+        .route(Route::command::<DeleteMessage>(Delete, MESSAGE, of))
+        .route(Route::operation::<AddChatReaction>(Put, REACTIONS))
+        .route(Route::command::<RemoveChatReaction>(Delete, REACTIONS, of))
+        .route(Route::command::<MarkConversationRead>(Put, READ, of))
+        .route(Route::command::<MuteConversation>(Put, MUTE, of))
+        .route(Route::operation::<SendTyping>(Post, TYPING))
+        .channel::<InboxChannel>()
+        .channel::<ConversationChannel>()
+        .channel::<ActivityChannel>()
+}

@@ -1,0 +1,157 @@
+//! Operations that start conversations, and bring users in or keep them out.
+
+use base::accounts::api::{Profile, ProfileError, UserId};
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use social::blocks::api::{BlockedError, BlockerId, FindHidden};
+
+use crate::chat::api::{
+    Ban, ChatInboxId, CheckRoom, ConversationError, ConversationId, ConversationKind, INVITED_MAX,
+    InboxFullError, Invite, Join, NAME_CHARS_MAX, StartDirect,
+};
+
+/// Creates a group or a channel. The caller is its owner.
+#[data]
+pub struct CreateConversation {
+    /// `group` or `channel`; a group when not given.
+    #[serde(default)]
+    pub kind: ConversationKind,
+    /// What it is called, at most 100 characters.
+    #[schemars(length(min = 1, max = NAME_CHARS_MAX))]
+    pub name: String,
+    /// Whether only admins write.
+    #[serde(default)]
+    pub is_read_only: bool,
+    /// Users to invite, at most 100.
+    #[serde(default)]
+    #[schemars(length(max = INVITED_MAX))]
+    pub invited: Vec<UserId>,
+}
+
+/// Opens the one conversation of the caller and another user, who sees it with the first message. A repeat changes
+/// nothing.
+#[data]
+pub struct OpenDirectConversation {
+    /// The other user.
+    pub user: UserId,
+}
+
+/// A conversation that the caller is in now.
+#[data]
+pub struct OpenedConversation {
+    /// Which one.
+    pub conversation: ConversationId,
+}
+
+/// Invites a user to a group or a channel. A repeat changes nothing.
+#[data]
+pub struct InviteToConversation {
+    /// To which.
+    pub conversation: ConversationId,
+    /// Whom.
+    pub user: UserId,
+}
+
+/// Accepts an invitation, or joins a channel. Earlier messages can be read, and count as read. A repeat changes nothing.
+#[data]
+pub struct JoinConversation {
+    /// Which one.
+    pub conversation: ConversationId,
+}
+
+/// Removes a user with a lower role, who cannot come back until the ban is lifted. For admins. A repeat changes nothing.
+#[data]
+pub struct BanFromConversation {
+    /// From which.
+    pub conversation: ConversationId,
+    /// Whom.
+    pub user: UserId,
+}
+
+impl Operation for CreateConversation {
+    type Reply = OpenedConversation;
+
+    fn problems() -> Vec<ProblemClass> {
+        [&InviteToConversation::problems(), InboxFullError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<OpenedConversation, Stop> {
+        self.check()?;
+        let conversation = ConversationId(cx.request()?);
+        check_reachable(&self.invited, cx)?;
+        check_room(conversation, cx)?;
+        cx.call(&conversation, self)??;
+        Ok(OpenedConversation { conversation })
+    }
+}
+
+impl Operation for OpenDirectConversation {
+    type Reply = OpenedConversation;
+
+    fn problems() -> Vec<ProblemClass> {
+        CreateConversation::problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<OpenedConversation, Stop> {
+        let conversation = ConversationId::direct(UserId(cx.account()?), self.user);
+        check_reachable(&[self.user], cx)?;
+        check_room(conversation, cx)?;
+        cx.call(&conversation, &StartDirect { user: self.user })??;
+        Ok(OpenedConversation { conversation })
+    }
+}
+
+impl Operation for InviteToConversation {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [ConversationError::PROBLEMS, ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        check_reachable(&[self.user], cx)?;
+        Ok(cx.call(&self.conversation, &Invite { user: self.user })??)
+    }
+}
+
+impl Operation for JoinConversation {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [ConversationError::PROBLEMS, InboxFullError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        check_room(self.conversation, cx)?;
+        Ok(cx.call(&self.conversation, &Join {})??)
+    }
+}
+
+impl Operation for BanFromConversation {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [ConversationError::PROBLEMS, ProfileError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        cx.ask(&self.user, &Profile {})??;
+        Ok(cx.call(&self.conversation, &Ban { user: self.user })??)
+    }
+}
+
+/// Checks that users exist, and that no block stands between them and the caller.
+fn check_reachable(users: &[UserId], cx: &mut Operating<'_>) -> Result<(), Stop> {
+    for profile in cx.ask_many(users.iter().map(|it| (*it, Profile {})))? {
+        profile?;
+    }
+    let caller = BlockerId(UserId(cx.account()?));
+    let hidden = cx.ask(&caller, &FindHidden { users: users.to_vec() })??.users;
+    if hidden.iter().any(|it| it.is_blocked || it.is_blocking) {
+        return Err(BlockedError::Blocked.into());
+    }
+    Ok(())
+}
+
+fn check_room(conversation: ConversationId, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    Ok(cx.ask(&ChatInboxId(UserId(cx.account()?)), &CheckRoom { conversation })??)
+}

@@ -1,0 +1,151 @@
+//! Tables and streams of a conversation.
+
+use base::accounts::api::UserId;
+use entity::{Stream, Table, Time, data};
+
+use crate::chat::api::{CHANGES_MAX, ChatActivity, ChatMessage, ChatRole, DeliverChange, Seq};
+
+/// A member of a conversation.
+#[data]
+pub(super) struct Member {
+    pub(super) role: ChatRole,
+    pub(super) since: Time,
+    pub(super) read: Seq,
+    /// Unread messages that mention the member, in their order.
+    pub(super) mentions: Vec<Seq>,
+    /// The latest message that the member was notified of.
+    pub(super) notified: Seq,
+    pub(super) typed_at: Time,
+    pub(super) is_muted: bool,
+}
+
+/// The reactions of one user to one message.
+#[data]
+#[derive(Default)]
+pub(super) struct Emojis(pub(super) Vec<String>);
+
+/// Users who were notified of a message.
+#[data]
+#[derive(Default)]
+pub(super) struct NotifiedUsers(pub(super) Vec<UserId>);
+
+/// Members, admins and the owner.
+pub(super) enum Members {}
+
+impl Table for Members {
+    const NAME: &'static str = "members";
+    const TAG: u8 = 1;
+    type Key = UserId;
+    type Row = Member;
+}
+
+/// Invited users, and since when.
+pub(super) enum Invitations {}
+
+impl Table for Invitations {
+    const NAME: &'static str = "invitations";
+    const TAG: u8 = 2;
+    type Key = UserId;
+    type Row = Time;
+}
+
+/// Banned users, and since when.
+pub(super) enum Bans {}
+
+impl Table for Bans {
+    const NAME: &'static str = "bans";
+    const TAG: u8 = 3;
+    type Key = UserId;
+    type Row = Time;
+}
+
+/// All messages, deleted ones included.
+pub(super) enum Messages {}
+
+impl Table for Messages {
+    const NAME: &'static str = "messages";
+    const TAG: u8 = 4;
+    type Key = Seq;
+    type Row = ChatMessage;
+}
+
+/// Messages by author and the id that the author's client gave them.
+pub(super) enum ClientIds {}
+
+impl Table for ClientIds {
+    const NAME: &'static str = "client_ids";
+    const TAG: u8 = 5;
+    type Key = (UserId, String);
+    type Row = Seq;
+}
+
+/// Messages by the first one of their thread.
+pub(super) enum Threads {}
+
+impl Table for Threads {
+    const NAME: &'static str = "threads";
+    const TAG: u8 = 6;
+    type Key = (Seq, Seq);
+    type Row = ();
+}
+
+/// Reactions by user and message.
+pub(super) enum Reactions {}
+
+impl Table for Reactions {
+    const NAME: &'static str = "reactions";
+    const TAG: u8 = 7;
+    type Key = (UserId, Seq);
+    type Row = Emojis;
+}
+
+/// Nodes of a Fenwick tree that counts deleted messages; see `unread`.
+pub(super) enum Deletions {}
+
+impl Table for Deletions {
+    const NAME: &'static str = "deletions";
+    const TAG: u8 = 8;
+    type Key = u64;
+    type Row = u64;
+}
+
+/// Whose notifications to withdraw when a message is deleted.
+pub(super) enum Notified {}
+
+impl Table for Notified {
+    const NAME: &'static str = "notified";
+    const TAG: u8 = 9;
+    type Key = Seq;
+    type Row = NotifiedUsers;
+}
+
+/// Members who are admins: the first one succeeds an owner who leaves.
+pub(super) enum Admins {}
+
+impl Table for Admins {
+    const NAME: &'static str = "admins";
+    const TAG: u8 = 10;
+    type Key = UserId;
+    type Row = ();
+}
+
+/// Changes of a large conversation.
+pub enum Changes {}
+
+impl Stream for Changes {
+    const NAME: &'static str = "changes";
+    const TAG: u8 = 11;
+    const ITEMS_MAX: u64 = CHANGES_MAX;
+    type Item = DeliverChange;
+}
+
+/// Typing notices and read receipts of a small conversation.
+pub enum Activities {}
+
+impl Stream for Activities {
+    const NAME: &'static str = "activities";
+    const TAG: u8 = 12;
+    /// Few: they are outdated within seconds.
+    const ITEMS_MAX: u64 = 16;
+    type Item = ChatActivity;
+}

@@ -1,0 +1,147 @@
+//! Read positions, unread counts and typing notices.
+//!
+//! No count is stored: it is the distance from the read position to the last message, less the deleted messages between
+//! them. Those are counted in a Fenwick tree, so a deletion writes a few rows, however many members there are. Node `n`
+//! counts the deleted messages from `n` to just before `n + lowest_bit(n)`.
+
+use std::iter::successors;
+
+use base::accounts::api::UserId;
+use entity::Handle;
+
+use crate::chat::api::{
+    ChatActivity, ChatChange, ChatMessage, MarkConversationRead, MessageError, NoMemberError,
+    NoteTyping, ReadReceipt, Seq, TYPING_PAUSE, UNREAD_MENTIONS_MAX, UnreadCounts,
+};
+use crate::chat::conversation::{Conversation, Cx, calling_member};
+use crate::chat::reminders::mark_notifications;
+use crate::chat::tables::{Activities, Deletions, Member, Members};
+
+impl Handle<MarkConversationRead> for Conversation {
+    fn handle(
+        &mut self,
+        mark: MarkConversationRead,
+        cx: &mut Cx<'_>,
+    ) -> Result<UnreadCounts, MessageError> {
+        let ((user, mut member), seq) = (calling_member(cx)?, mark.seq);
+        if seq > self.last {
+            return Err(MessageError::Unknown { seq: seq.0 });
+        }
+        if seq > member.read {
+            self.version += 1;
+            read(user, &mut member, seq, cx);
+            self.tell(user, ChatChange::Counts, cx);
+            if !self.is_large {
+                cx.append::<Activities>(&ChatActivity::Read(ReadReceipt { user, seq }));
+            }
+        }
+        Ok(self.counts(&member, cx))
+    }
+}
+
+impl Handle<NoteTyping> for Conversation {
+    fn handle(&mut self, _: NoteTyping, cx: &mut Cx<'_>) -> Result<(), NoMemberError> {
+        let (user, member) = calling_member(cx)?;
+        let is_due = cx.now().since(member.typed_at) >= TYPING_PAUSE;
+        if is_due && !self.is_large && self.lets_write(&member) {
+            cx.put::<Members>(&user, &Member { typed_at: cx.now(), ..member });
+            cx.append::<Activities>(&ChatActivity::Typing(user));
+        }
+        Ok(())
+    }
+}
+
+impl Conversation {
+    /// How far a member has read. No own message is unread, because sending one moves the read position.
+    pub(super) fn counts(&self, member: &Member, cx: &Cx<'_>) -> UnreadCounts {
+        let nodes = nodes_behind(member.read, self.last_deleted);
+        let deleted: u64 = nodes.filter_map(|it| cx.get::<Deletions>(&it)).sum();
+        UnreadCounts {
+            version: self.version,
+            last: self.last,
+            read: member.read,
+            unread: self.last.0 - member.read.0 - deleted,
+            mentions: member.mentions.len() as u64,
+        }
+    }
+
+    /// Takes a message out of the unread counts of all members.
+    pub(super) fn count_deleted(&mut self, seq: Seq, cx: &mut Cx<'_>) {
+        if probe::mutant!(DeletedStaysUnread) {
+            return;
+        }
+        self.last_deleted = self.last_deleted.max(seq);
+        for node in nodes_with(seq) {
+            cx.put::<Deletions>(&node, &(cx.get::<Deletions>(&node).unwrap_or(0) + 1));
+        }
+    }
+}
+
+/// Moves the read position of a member forward.
+pub(super) fn read(user: UserId, member: &mut Member, seq: Seq, cx: &mut Cx<'_>) {
+    if member.read < member.notified && member.notified <= seq {
+        mark_notifications(user, cx);
+    }
+    member.read = seq;
+    member.mentions.retain(|it| *it > seq);
+    cx.put::<Members>(&user, member);
+}
+
+/// Counts the mentions of a message, and drops those of users who are no members.
+pub(super) fn count_mentions(message: &mut ChatMessage, cx: &mut Cx<'_>) {
+    let seq = message.seq;
+    message.mentions.retain(|it| {
+        let Some(mut member) = cx.get::<Members>(&it.user) else { return false };
+        if seq > member.read
+            && let Err(at) = member.mentions.binary_search(&seq)
+        {
+            member.mentions.insert(at, seq);
+            if member.mentions.len() > UNREAD_MENTIONS_MAX {
+                member.mentions.remove(0);
+            }
+            cx.put::<Members>(&it.user, &member);
+        }
+        true
+    });
+}
+
+/// Takes the mentions of a message out of the counts.
+pub(super) fn discount_mentions(message: &ChatMessage, cx: &mut Cx<'_>) {
+    for user in message.mentioned() {
+        if let Some(mut member) = cx.get::<Members>(&user)
+            && let Ok(at) = member.mentions.binary_search(&message.seq)
+        {
+            member.mentions.remove(at);
+            cx.put::<Members>(&user, &member);
+        }
+    }
+}
+
+/// The nodes that count a message.
+fn nodes_with(seq: Seq) -> impl Iterator<Item = u64> {
+    successors(Some(seq.0), |it| Some(it - lowest_bit(*it))).take_while(|it| *it > 0)
+}
+
+/// Nodes that together count each message behind `read` and up to `last` once.
+fn nodes_behind(read: Seq, last: Seq) -> impl Iterator<Item = u64> {
+    successors(Some(read.0 + 1), |it| Some(it + lowest_bit(*it)))
+        .take_while(move |it| *it <= last.0)
+}
+
+fn lowest_bit(number: u64) -> u64 {
+    number & number.wrapping_neg()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deleted_message_counts_once_if_it_is_behind_the_read_position() {
+        for (deleted, read) in (1..=70).flat_map(|it| (0..=70).map(move |read| (it, read))) {
+            let has_it = |node: &u64| nodes_with(Seq(deleted)).any(|it| it == *node);
+            let count = nodes_behind(Seq(read), Seq(70)).filter(has_it).count();
+            assert_eq!(count, usize::from(deleted > read), "{deleted} deleted, {read} read");
+        }
+    }
+}

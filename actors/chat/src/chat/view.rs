@@ -1,0 +1,121 @@
+//! Messages and users in the form that clients get.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
+use entity::{Id, Operating, Stop, Time, data};
+use social::posts::api::Mention;
+
+use crate::chat::api::{ChatFile, ChatMessage, EmojiCount, Seq};
+
+/// A message.
+#[data]
+pub struct MessageView {
+    /// Its place in the conversation.
+    pub seq: Seq,
+    /// Of two copies of a message, the one with the higher version holds.
+    pub version: u64,
+    /// Whether its content is shown.
+    pub state: MessageState,
+    /// Who wrote it; none if it is deleted.
+    pub author: Option<ChatUser>,
+    /// What the author's client calls it.
+    pub client_id: String,
+    /// The text.
+    pub body: String,
+    /// Members whom the text names.
+    pub mentions: Vec<Mention>,
+    /// Files of the author.
+    pub files: Vec<ChatFile>,
+    /// The message that it quotes.
+    pub reply_to: Option<Seq>,
+    /// The first message of its thread.
+    pub thread: Option<Seq>,
+    /// Messages in the thread that it begins, deleted ones included.
+    pub replies: u64,
+    /// In the order in which they were first given.
+    pub reactions: Vec<EmojiCount>,
+    /// The caller's reactions, in pages of the history only.
+    pub own_reactions: Option<Vec<String>>,
+    /// When the conversation took it.
+    pub sent_at: Time,
+    /// When its text was last changed.
+    pub edited_at: Option<Time>,
+}
+
+/// Whether the content of a message is shown.
+#[data]
+#[derive(Copy)]
+pub enum MessageState {
+    /// It is.
+    Visible,
+    /// Not to this reader, because of a block or a mute.
+    Hidden,
+    /// It is deleted.
+    Deleted,
+}
+
+/// A user with what is needed to show them.
+#[data]
+pub struct ChatUser {
+    /// Who.
+    pub user: UserId,
+    /// Their handle.
+    pub handle: HandleName,
+    /// Name that is shown beside the handle, if they have one.
+    pub display_name: Option<String>,
+    /// The file with their picture.
+    pub avatar: Option<Id>,
+}
+
+/// Users who have an account.
+pub(super) struct Users(BTreeMap<UserId, ChatUser>);
+
+impl Users {
+    pub(super) fn find(users: &BTreeSet<UserId>, cx: &mut Operating<'_>) -> Result<Self, Stop> {
+        let profiles = cx.ask_many_recent(users.iter().map(|it| (*it, Profile {})))?;
+        let users = profiles.into_iter().flatten().map(|profile| {
+            let AccountProfile { user, handle, display_name, avatar, .. } = profile;
+            (user, ChatUser { user, handle, display_name, avatar })
+        });
+        Ok(Self(users.collect()))
+    }
+
+    pub(super) fn get(&self, user: UserId) -> Option<ChatUser> {
+        self.0.get(&user).cloned()
+    }
+
+    /// Shows a message. One of a deleted account is deleted, even before the conversation knows.
+    pub(super) fn show(
+        &self,
+        mut message: ChatMessage,
+        is_hidden: impl Fn(UserId) -> bool,
+    ) -> MessageView {
+        let author = message.author.and_then(|it| self.get(it));
+        let state = match &author {
+            None => MessageState::Deleted,
+            Some(author) if is_hidden(author.user) => MessageState::Hidden,
+            Some(_) => MessageState::Visible,
+        };
+        if state != MessageState::Visible {
+            (message.client_id, message.body, message.mentions, message.files) = Default::default();
+        }
+        MessageView {
+            seq: message.seq,
+            version: message.version,
+            state,
+            author,
+            client_id: message.client_id,
+            body: message.body,
+            mentions: message.mentions,
+            files: message.files,
+            reply_to: message.reply_to,
+            thread: message.thread,
+            replies: message.replies,
+            reactions: message.reactions,
+            own_reactions: None,
+            sent_at: message.sent_at,
+            edited_at: message.edited_at,
+        }
+    }
+}

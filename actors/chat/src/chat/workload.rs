@@ -1,0 +1,243 @@
+//! Simulation workload: users who write, read, come and go in several conversations, with several devices at once.
+//!
+//! Every inbox has the messages of a conversation in its one order, without a gap while the user is a member. Counts are
+//! what follows from messages and read positions, and are the last ones that the devices were told.
+
+use std::collections::BTreeMap;
+
+use base::accounts::api::{HandleName, Open, PasswordHash, UserId};
+use base::page::PageLimit;
+use entity::setting::Settings;
+use entity::{Caller, Command, Id, Offset};
+use social::posts::api::Mention;
+use workload::{Call, Chance, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
+
+use crate::chat::api::{
+    AddReaction, Append, Ban, ChatChange, ChatInboxId, ConversationId, ConversationKind,
+    Conversations, CreateConversation, DeleteMessage, DeliverChange, Join, LiftBan,
+    MarkConversationRead, ReadDeliveries, RemoveChatReaction, RemoveFromConversation, Rewrite,
+    Roster, SentMessage, Seq, StartDirect, UnreadCounts,
+};
+use crate::chat::read::{ChatHistory, ConversationMembers, ConversationView, MyConversations};
+use crate::chat::view::MessageView;
+
+/// The first user of this workload, who is in every conversation to the end.
+const USERS_FROM: u128 = 44_000_000;
+
+/// Most calls: no inbox gets more changes than it keeps.
+const CALLS_MAX: u32 = 300;
+
+/// The workload of chat.
+pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    let channels = (0..chance.within(1..=2)).map(|it| ConversationId(user(100 + it).0));
+    let conversations = channels.chain([ConversationId::direct(user(0), user(1))]).collect();
+    let (clients, users) = (chance.index(6) + 1, chance.within(2..=7));
+    let (calls, pending, last, sent, read) = Default::default();
+    Box::new(Chatting { clients, users, conversations, calls, pending, last, sent, read })
+}
+
+#[derive(Debug)]
+enum Doing {
+    Send(String),
+    Read(Seq),
+    Other,
+}
+
+#[derive(Debug)]
+struct Chatting {
+    clients: usize,
+    users: u64,
+    conversations: Vec<ConversationId>,
+    calls: u32,
+    pending: PendingOperations<(ConversationId, UserId, Doing)>,
+    /// The latest acknowledged message.
+    last: BTreeMap<ConversationId, Seq>,
+    /// Acknowledged messages, by their client ids.
+    sent: BTreeMap<(ConversationId, UserId, String), Seq>,
+    /// Acknowledged read positions.
+    read: BTreeMap<(ConversationId, UserId), Seq>,
+}
+
+fn user(number: u64) -> UserId {
+    UserId(Id(USERS_FROM + u128::from(number)))
+}
+
+fn handle(number: u64) -> HandleName {
+    format!("chat_{number}").parse().expect("a handle")
+}
+
+fn call(by: UserId, to: ConversationId, command: &impl Command<Kind = Conversations>) -> Call {
+    Call { caller: Caller::Account(by.0), ..Call::command(&to, command) }
+}
+
+impl Workload for Chatting {
+    fn clients(&self) -> usize {
+        self.clients
+    }
+
+    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+        let open = |it| Open { handle: handle(it), password_hash: PasswordHash("hash".into()) };
+        let accounts = (0..self.users).map(|it| Call::command(&user(it), &open(it)));
+        let (kind, name) = (ConversationKind::Channel, "Tea".to_owned());
+        let create = CreateConversation { kind, name, is_read_only: false, invited: Vec::new() };
+        let conversations = self.conversations.iter().map(|it| {
+            if it.is_direct() {
+                call(user(0), *it, &StartDirect { user: user(1) })
+            } else {
+                call(user(0), *it, &create)
+            }
+        });
+        accounts.chain(conversations).collect()
+    }
+
+    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        self.calls = Some(self.calls + 1).filter(|it| *it <= CALLS_MAX)?;
+        let to = *chance.pick(&self.conversations);
+        let users = if to.is_direct() { 2 } else { self.users };
+        let (by, other) = (user(chance.below(users)), chance.within(1..=users - 1));
+        let last = self.last.get(&to).map_or(0, |it| it.0);
+        let seq = Seq(last.saturating_sub(chance.below(4)));
+        let mention = chance.flips().then(|| Mention { user: user(other), handle: handle(other) });
+        let (mentions, other) = (Vec::from_iter(mention), user(other));
+        let (body, emoji) = (self.calls.to_string(), chance.below(2).to_string());
+        let mut doing = Doing::Other;
+        let call = match chance.below(24) {
+            0..=3 => call(by, to, &Join {}),
+            4 => call(other, to, &RemoveFromConversation { user: other }),
+            5 => call(by, to, &Ban { user: other }),
+            6 => call(user(0), to, &LiftBan { user: other }),
+            7..=9 => call(by, to, &DeleteMessage { seq }),
+            10 => call(by, to, &Rewrite { seq, body, mentions }),
+            11 => call(by, to, &AddReaction { seq, emoji }),
+            12 => call(by, to, &RemoveChatReaction { seq, emoji }),
+            13..=15 => {
+                doing = Doing::Read(seq);
+                call(by, to, &MarkConversationRead { seq })
+            }
+            drawn => {
+                // Calls in a row share an id, as devices do that send again.
+                let (client_id, thread) =
+                    ((self.calls / 4).to_string(), (drawn == 16).then_some(seq));
+                doing = Doing::Send(client_id.clone());
+                call(by, to, &Append { client_id, body, mentions, thread, ..Append::default() })
+            }
+        };
+        self.pending.begin(client, (to, by, doing));
+        Some(call)
+    }
+
+    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        let (to, by, doing) = self.pending.end(client);
+        let seq = match doing {
+            Doing::Send(id) => {
+                let Some(SentMessage { seq, .. }) = done.reply() else { return Ok(()) };
+                let first = *self.sent.entry((to, by, id)).or_insert(seq);
+                holds(first == seq, || format!("a message of {to} is both {first} and {seq}"))?;
+                seq
+            }
+            Doing::Read(seq) if Fate::of(done) == Fate::Done => seq,
+            Doing::Read(_) | Doing::Other => return Ok(()),
+        };
+        for known in [self.last.entry(to).or_default(), self.read.entry((to, by)).or_default()] {
+            *known = seq.max(*known);
+        }
+        Ok(())
+    }
+
+    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        for conversation in &self.conversations {
+            self.check_conversation(*conversation, view).under(conversation)?;
+        }
+        Ok(())
+    }
+}
+
+impl Chatting {
+    fn check_conversation(
+        &self,
+        conversation: ConversationId,
+        view: &mut View<'_>,
+    ) -> Result<(), String> {
+        let messages = history(conversation, view)?;
+        for ((_, by, id), seq) in self.sent.iter().filter(|(key, _)| key.0 == conversation) {
+            let found = messages.iter().find(|it| it.seq == *seq);
+            let is_it = |it: &MessageView| {
+                it.author.as_ref().is_none_or(|author| author.user == *by && it.client_id == *id)
+            };
+            holds(found.is_some_and(is_it), || format!("message {seq} of {by} is {found:?}"))?;
+        }
+        let (roster, limit) = (Roster::Members, PageLimit::MAX);
+        let members = ConversationMembers { conversation, roster, cursor: None, limit };
+        let members = view.perform(&Caller::Account(user(0).0), &members)?.members;
+        for user in (0..self.users).map(user) {
+            let list =
+                view.perform(&Caller::Account(user.0), &MyConversations { cursor: None, limit })?;
+            let listed = list.conversations.into_iter().find(|it| it.conversation == conversation);
+            let is_member = members.iter().any(|it| it.profile.user == user);
+            holds(listed.is_some() == is_member, || format!("{user} lists {listed:?}"))?;
+            let mut told =
+                view.ask(&ChatInboxId(user), &ReadDeliveries { from: Offset(1) })?.changes;
+            told.retain(|it| it.conversation == conversation);
+            let last_told = check_order(&told)?;
+            if let Some(listed) = listed {
+                self.check_counts(user, &listed, &messages, last_told)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn check_counts(
+        &self,
+        user: UserId,
+        listed: &ConversationView,
+        messages: &[MessageView],
+        told: Option<UnreadCounts>,
+    ) -> Result<(), String> {
+        let (counts, told) = listed.counts.zip(told).ok_or(format!("{user} has no counts"))?;
+        let unread = messages.iter().filter(|it| it.seq > counts.read);
+        let unread = unread.filter(|it| it.author.as_ref().is_some_and(|it| it.user != user));
+        let mentions = unread.clone().filter(|it| it.mentions.iter().any(|it| it.user == user));
+        let acknowledged = self.read.get(&(listed.conversation, user));
+        let expected = UnreadCounts {
+            version: counts.version,
+            last: Seq(messages.len() as u64),
+            read: acknowledged.map_or(counts.read, |it| counts.read.max(*it)),
+            unread: unread.count() as u64,
+            mentions: mentions.count() as u64,
+        };
+        holds(counts == expected, || format!("{user} has {counts:?}, not {expected:?}"))?;
+        let is_told = (told.read, told.mentions) == (counts.read, counts.mentions)
+            && (listed.is_large || (told.last, told.unread) == (counts.last, counts.unread));
+        holds(is_told, || format!("{user} has {counts:?}, and was told {told:?}"))
+    }
+}
+
+/// Checks that each message came right behind the one before, and to a member. Yields the latest counts.
+fn check_order(told: &[DeliverChange]) -> Result<Option<UnreadCounts>, String> {
+    let mut before: Option<UnreadCounts> = None;
+    for it in told {
+        let is_next = |seq: Seq| before.is_some_and(|it| it.last.0 + 1 == seq.0);
+        let is_misplaced = matches!(it.change, ChatChange::Sent(seq) if !is_next(seq));
+        let is_older =
+            before.zip(it.counts).is_some_and(|(before, it)| it.version < before.version);
+        holds(!is_misplaced && !is_older, || format!("{it:?} comes behind {before:?}"))?;
+        before = it.counts;
+    }
+    Ok(before)
+}
+
+/// All messages, which have no gap.
+fn history(conversation: ConversationId, view: &mut View<'_>) -> Result<Vec<MessageView>, String> {
+    let limit = PageLimit::default();
+    let mut asked = ChatHistory { conversation, cursor: None, forward: true, thread: None, limit };
+    let mut messages = Vec::new();
+    loop {
+        let page = view.perform(&Caller::Account(user(0).0), &asked)?;
+        messages.extend(page.messages);
+        asked.cursor = page.next;
+        if asked.cursor.is_none() {
+            let is_whole = messages.iter().zip(1..).all(|(it, seq)| it.seq == Seq(seq));
+            return holds(is_whole, || "the history has a gap".to_owned()).map(|()| messages);
+        }
+    }
+}

@@ -1,0 +1,155 @@
+//! Operations that write into a conversation. In a direct one they are refused while one user blocks the other.
+
+use base::accounts::api::{Profile, ProfileError, UserId};
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use files::media::api::{FileId, FileState, FileView, LibraryId, ReadFile, UnknownFileError};
+use social::blocks::api::{BlockedError, check_blocked};
+use social::posts::api::mentioned;
+
+use crate::chat::api::{
+    AddReaction, Append, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChatFile, ConversationId,
+    EMOJI_CHARS_MAX, FILES_MAX, MessageError, NoMemberError, NoteTyping, Rewrite, SentMessage, Seq,
+    Summarize,
+};
+use crate::chat::messages::check_size;
+
+/// Sends a message, and marks the conversation as read.
+#[data]
+pub struct SendMessage {
+    /// Where.
+    pub conversation: ConversationId,
+    /// An id that the client makes up, such as a UUID: 1 to 64 characters. A repeat with the same one sends nothing, and
+    /// gets the first reply.
+    #[schemars(length(min = 1, max = CLIENT_ID_CHARS_MAX))]
+    pub client_id: String,
+    /// The text, at most 4096 characters. `@handle` mentions a member. It may be empty if files are attached.
+    #[schemars(length(max = BODY_CHARS_MAX))]
+    pub body: String,
+    /// Own files that are ready, at most 4.
+    #[serde(default)]
+    #[schemars(length(max = FILES_MAX))]
+    pub files: Vec<FileId>,
+    /// The message that it quotes.
+    pub reply_to: Option<Seq>,
+    /// The message whose thread it belongs to.
+    pub thread: Option<Seq>,
+}
+
+/// Replaces the text of an own message. A repeat changes nothing.
+#[data]
+pub struct EditMessage {
+    /// Where.
+    pub conversation: ConversationId,
+    /// Which message.
+    pub seq: Seq,
+    /// The text, at most 4096 characters.
+    #[schemars(length(max = BODY_CHARS_MAX))]
+    pub body: String,
+}
+
+/// Reacts to a message. A repeat changes nothing.
+#[data]
+pub struct AddChatReaction {
+    /// Where.
+    pub conversation: ConversationId,
+    /// Which message.
+    pub seq: Seq,
+    /// An emoji, or another text of at most 16 characters.
+    #[schemars(length(min = 1, max = EMOJI_CHARS_MAX))]
+    pub emoji: String,
+}
+
+/// Tells the members of a small conversation that the caller is typing. Send it every three seconds.
+#[data]
+pub struct SendTyping {
+    /// Where.
+    pub conversation: ConversationId,
+}
+
+impl Operation for SendMessage {
+    type Reply = SentMessage;
+
+    fn problems() -> Vec<ProblemClass> {
+        [&EditMessage::problems(), UnknownFileError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<SentMessage, Stop> {
+        let Self { conversation, client_id, body, files, reply_to, thread } = self.clone();
+        let files = attach(&files, cx)?;
+        let mut append = Append { client_id, body, mentions: Vec::new(), files, reply_to, thread };
+        append.check()?;
+        check_peer(conversation, cx)?;
+        append.mentions = mentioned(&append.body, cx)?;
+        Ok(cx.call(&conversation, &append)??)
+    }
+}
+
+impl Operation for EditMessage {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [MessageError::PROBLEMS, BlockedError::PROBLEMS, ProfileError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let Self { conversation, seq, body } = self.clone();
+        check_size(&body)?;
+        check_peer(conversation, cx)?;
+        let mentions = mentioned(&body, cx)?;
+        Ok(cx.call(&conversation, &Rewrite { seq, body, mentions })??)
+    }
+}
+
+impl Operation for AddChatReaction {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        EditMessage::problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let add = AddReaction { seq: self.seq, emoji: self.emoji.clone() };
+        add.check()?;
+        check_peer(self.conversation, cx)?;
+        Ok(cx.call(&self.conversation, &add)??)
+    }
+}
+
+impl Operation for SendTyping {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [NoMemberError::PROBLEMS, BlockedError::PROBLEMS, ProfileError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        check_peer(self.conversation, cx)?;
+        Ok(cx.call(&self.conversation, &NoteTyping {})??)
+    }
+}
+
+/// Checks that the other user of a direct conversation can be reached.
+fn check_peer(conversation: ConversationId, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    if !conversation.is_direct() {
+        return Ok(());
+    }
+    let peer = cx.ask(&conversation, &Summarize {})??.peer.ok_or(ProfileError::Unknown)?;
+    cx.ask_many_recent([(peer, Profile {})])?.remove(0)?;
+    check_blocked(peer, cx)
+}
+
+fn attach(files: &[FileId], cx: &mut Operating<'_>) -> Result<Vec<ChatFile>, Stop> {
+    if files.len() > FILES_MAX {
+        return Err(MessageError::FileCount.into());
+    }
+    let library = LibraryId(UserId(cx.account()?));
+    let found = cx.ask_many(files.iter().map(|file| (library, ReadFile { file: *file })))?;
+    let attached = found.into_iter().map(|it| {
+        let FileView { file, name, bytes, state, picture, is_video, description, .. } = it?;
+        if state != FileState::Ready {
+            return Err(MessageError::FileNotReady.into());
+        }
+        Ok(ChatFile { file, name, bytes, picture, is_video, description })
+    });
+    attached.collect()
+}

@@ -1,0 +1,4 @@
+//! Chat rooms and the presence of users.
+
+pub mod chat;
+pub mod presence;

@@ -1,0 +1,100 @@
+//! Simulation workload: devices that come, go and flap. Presence converges: every user ends offline.
+
+use std::collections::BTreeMap;
+
+use base::accounts::api::UserId;
+use entity::Id;
+use entity::setting::Settings;
+use workload::{Call, Chance, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
+
+use crate::presence::api::{
+    MyPresence, OwnPresence, PresenceId, PresenceStatus, SendHeartbeat, SignOffDevice, UserPresence,
+};
+
+/// The first user of this workload.
+const USERS_FROM: u128 = 45_000_000;
+
+/// The workload of presence.
+pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    let clients = chance.index(5) + 1;
+    let (users, devices) = (chance.within(1..=4), chance.within(1..=20));
+    let (pending, heard, seen) = Default::default();
+    Box::new(Flapping { clients, users, devices, pending, heard, seen })
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Doing {
+    Beat(PresenceId),
+    SignOff,
+    Look,
+}
+
+#[derive(Debug)]
+struct Flapping {
+    clients: usize,
+    users: u64,
+    devices: u64,
+    pending: PendingOperations<Doing>,
+    /// Whether a heartbeat of a user was acknowledged.
+    heard: BTreeMap<PresenceId, bool>,
+    /// What clients saw, by user and version.
+    seen: BTreeMap<(UserId, u64), PresenceStatus>,
+}
+
+impl Flapping {
+    /// Each version has one status, and another one than its neighbours: there is one event for each real change.
+    fn see(&mut self, presence: UserPresence) -> Result<(), String> {
+        let UserPresence { user, status, version, .. } = presence;
+        let first = *self.seen.entry((user, version)).or_insert(status);
+        let neighbours =
+            [version.wrapping_sub(1), version + 1].map(|it| self.seen.get(&(user, it)));
+        holds(first == status && !neighbours.contains(&Some(&status)), || {
+            format!("{presence:?} was {first:?}, between {neighbours:?}")
+        })
+    }
+}
+
+impl Workload for Flapping {
+    fn clients(&self) -> usize {
+        self.clients
+    }
+
+    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        let user = PresenceId(UserId(Id(USERS_FROM + u128::from(chance.below(self.users)))));
+        let device = chance.below(self.devices).to_string();
+        let (doing, call) = match chance.below(4) {
+            0 => (Doing::SignOff, Call::command(&user, &SignOffDevice { device })),
+            1 => (Doing::Look, Call::query(&user, &MyPresence {})),
+            _ => {
+                let beat = SendHeartbeat { device, is_away: chance.flips() };
+                (Doing::Beat(user), Call::command(&user, &beat))
+            }
+        };
+        self.heard.entry(user).or_default();
+        self.pending.begin(client, doing);
+        Some(call)
+    }
+
+    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        let (doing, fate) = (self.pending.end(client), Fate::of(done));
+        match doing {
+            Doing::Beat(user) => *self.heard.entry(user).or_default() |= fate == Fate::Done,
+            Doing::Look => done.reply().map_or(Ok(()), |it: OwnPresence| self.see(it.presence))?,
+            Doing::SignOff => {}
+        }
+        holds(fate != Fate::Refused, || format!("{doing:?} is refused"))
+    }
+
+    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        for (user, was_heard) in self.heard.clone() {
+            let presence = view.ask(&user, &MyPresence {}).under(&user)?.presence;
+            self.see(presence).under(&user)?;
+            let is_right = match presence.status {
+                PresenceStatus::Offline => !was_heard || presence.last_seen_at.is_some(),
+                PresenceStatus::Away | PresenceStatus::Online => !view.is_at_rest(),
+            };
+            holds(is_right, || format!("it ends as {presence:?}")).under(&user)?;
+        }
+        Ok(())
+    }
+}

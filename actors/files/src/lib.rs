@@ -1,0 +1,6 @@
+//! Object storage, uploaded files, videos, and purges of the edge cache.
+
+pub mod media;
+pub mod objects;
+pub mod purges;
+pub mod videos;

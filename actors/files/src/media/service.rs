@@ -1,0 +1,36 @@
+//! Service definition of uploaded files: entity, events, subscription, and routes.
+//!
+//! Uploads and downloads are no routes but an adapter of the gateway, because their bodies are streams.
+
+use base::accounts::api::AccountClosed;
+use entity::route::Of;
+use entity::{Method, Route, Service};
+
+use crate::media::api::{
+    DeleteAllFiles, DeleteFile, DescribeFile, FileAdded, FileDeleted, FileReady, FileRefused,
+    LibraryId, ListFiles, ReadFile, VideoUploaded,
+};
+use crate::media::sign_picture::SignPicture;
+use crate::media::{Library, edit_profile};
+
+/// Entity, events, subscription, routes of uploaded files.
+pub fn service() -> Service {
+    let (one, me) = ("/v1/me/files/{file}", Of::Caller);
+    Service::new("media")
+        .entity::<Library>()
+        .publishes::<FileAdded>()
+        .publishes::<FileReady>()
+        .publishes::<VideoUploaded>()
+        .publishes::<FileRefused>()
+        .publishes::<FileDeleted>()
+        .on(|it: &AccountClosed| vec![(LibraryId(it.user), DeleteAllFiles { is_last: false })])
+        .route(edit_profile::route())
+        .route(Route::query::<ListFiles>("/v1/me/files", me))
+        .route(Route::query::<ReadFile>(one, me))
+        .route(Route::command::<DescribeFile>(Method::Put, one, me))
+        .route(Route::command::<DeleteFile>(Method::Delete, one, me))
+        .route(Route::operation::<SignPicture>(
+            Method::Get,
+            "/v1/users/{user}/files/{file}/address",
+        ))
+}

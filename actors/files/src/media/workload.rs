@@ -1,0 +1,173 @@
+//! Simulation workload: users who upload and delete files while workers report. In the end libraries have the files that
+//! they should have, and each that waits has its job.
+
+use std::collections::BTreeMap;
+
+use base::accounts::api::UserId;
+use base::jobs::api::{JobId, ReadJob};
+use base::page::PageLimit;
+use entity::Id;
+use entity::setting::Settings;
+use workload::{
+    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+};
+
+use crate::media::api::{
+    AddFile, DeleteFile, FileId, FileState, FileView, LibraryId, ListFiles, NoteProcessed, Outcome,
+    queue,
+};
+
+/// The first user of this workload.
+const USERS_FROM: u128 = 13_000_000;
+
+/// Most pages of one library. More is a loop.
+const PAGES_MAX: usize = 1_000;
+
+/// The workload of uploaded files.
+pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    Box::new(Uploading {
+        clients: chance.within(1..=8).try_into().expect("a few"),
+        users: chance.within(1..=3),
+        pending: PendingOperations::default(),
+        files: BTreeMap::new(),
+    })
+}
+
+/// What a client is doing with a file.
+#[derive(Clone, Copy, Debug)]
+enum Doing {
+    Adding,
+    Processing,
+    Deleting,
+}
+
+/// What is known of a file.
+#[derive(Clone, Copy, Debug)]
+struct Known {
+    owner: LibraryId,
+    added: Fate,
+    processed: Option<Fate>,
+    deleted: Option<Fate>,
+}
+
+#[derive(Debug)]
+struct Uploading {
+    clients: usize,
+    users: u64,
+    pending: PendingOperations<(FileId, Doing)>,
+    files: BTreeMap<FileId, Known>,
+}
+
+impl Uploading {
+    fn add(&mut self, client: usize, chance: &mut Chance) -> Call {
+        let owner = LibraryId(UserId(Id(USERS_FROM + u128::from(chance.below(self.users)))));
+        let file = FileId(Id(2 * USERS_FROM + self.files.len() as u128));
+        let known = Known { owner, added: Fate::Unknown, processed: None, deleted: None };
+        self.files.insert(file, known);
+        self.pending.begin(client, (file, Doing::Adding));
+        let (name, content_type) = ("a.txt".to_owned(), "text/plain".to_owned());
+        Call::command(&owner, &AddFile { file, name, content_type, bytes: 7 })
+    }
+}
+
+impl Workload for Uploading {
+    fn clients(&self) -> usize {
+        self.clients
+    }
+
+    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        let there = self.files.iter_mut().filter(|(_, it)| {
+            it.added == Fate::Done && it.deleted.is_none() && it.processed.is_none()
+        });
+        let mut there: Vec<_> = there.collect();
+        if there.is_empty() || chance.hits(Odds(500_000)) {
+            return Some(self.add(client, chance));
+        }
+        let at = usize::try_from(chance.below(there.len() as u64)).expect("a few");
+        let (file, known) = &mut there[at];
+        let (file, owner) = (**file, known.owner);
+        Some(if chance.hits(Odds(300_000)) {
+            known.deleted = Some(Fate::Unknown);
+            self.pending.begin(client, (file, Doing::Deleting));
+            Call::command(&owner, &DeleteFile { file })
+        } else {
+            known.processed = Some(Fate::Unknown);
+            self.pending.begin(client, (file, Doing::Processing));
+            let outcome = Outcome::Ready(None);
+            Call::command(&owner, &NoteProcessed { file, outcome })
+        })
+    }
+
+    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        let (file, doing) = self.pending.end(client);
+        let fate = Fate::of(done);
+        holds(fate != Fate::Refused, || format!("{file} is refused: {doing:?}"))?;
+        let known = self.files.get_mut(&file).expect("it was added before");
+        match doing {
+            Doing::Adding => known.added = fate,
+            Doing::Processing => known.processed = Some(fate),
+            Doing::Deleting => known.deleted = Some(fate),
+        }
+        Ok(())
+    }
+
+    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        for number in 0..self.users {
+            let owner = LibraryId(UserId(Id(USERS_FROM + u128::from(number))));
+            self.check_library(owner, view).under(&owner)?;
+        }
+        Ok(())
+    }
+}
+
+impl Uploading {
+    fn check_library(&self, owner: LibraryId, view: &mut View<'_>) -> Result<(), String> {
+        let mut found = list(owner, view)?;
+        for (file, known) in self.files.iter().filter(|(_, it)| it.owner == owner) {
+            let listed = found.remove(file);
+            let is_sure = known.added == Fate::Done && known.deleted.is_none();
+            let may_be = known.deleted != Some(Fate::Done);
+            holds(if listed.is_some() { may_be } else { !is_sure }, || {
+                format!("{file} is {known:?}, and listed: {}", listed.is_some())
+            })?;
+            if let Some(listed) = listed {
+                check_state(&listed, known)?;
+                check_job(*file, view)?;
+            }
+        }
+        holds(found.is_empty(), || format!("{owner} has {found:?}, which no client has added"))
+    }
+}
+
+fn check_state(file: &FileView, known: &Known) -> Result<(), String> {
+    let is_right = match known.processed {
+        Some(Fate::Done) => file.state == FileState::Ready,
+        Some(Fate::Unknown) => true,
+        Some(Fate::Refused) | None => file.state == FileState::Waiting,
+    };
+    holds(is_right, || format!("{} is {:?}, and should be {known:?}", file.file, file.state))
+}
+
+/// No worker takes the jobs of this workload.
+fn check_job(file: FileId, view: &mut View<'_>) -> Result<(), String> {
+    let partition = queue().partition_of(file.0.to_string().as_bytes());
+    let job = view.ask_or_refusal(&partition, &ReadJob { job: JobId(file.0) })?;
+    job.map(drop).map_err(|refusal| format!("{file} has no job: {refusal:?}"))
+}
+
+/// The files of a user, each of which has to come once.
+fn list(owner: LibraryId, view: &mut View<'_>) -> Result<BTreeMap<FileId, FileView>, String> {
+    let (mut found, mut cursor) = (BTreeMap::new(), None);
+    for _ in 0..PAGES_MAX {
+        let page = view.ask(&owner, &ListFiles { cursor, limit: PageLimit::MAX })?;
+        for file in page.files {
+            let twice = found.insert(file.file, file);
+            holds(twice.is_none(), || format!("{owner} has one twice: {twice:?}"))?;
+        }
+        cursor = page.next;
+        if cursor.is_none() {
+            return Ok(found);
+        }
+    }
+    Err(format!("the library of {owner} does not end"))
+}

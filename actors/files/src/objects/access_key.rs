@@ -1,0 +1,155 @@
+//! Access keys as the contract has them.
+
+use std::fmt;
+use std::str::FromStr;
+
+use base::accounts::api::UserId;
+use base::text::text;
+use entity::id::ID_TEXT_CHARS;
+use entity::{Time, data};
+
+/// Names an access key, and the account that it belongs to.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend("examples" = ["0000000000000g000000000001k1"]))]
+pub struct AccessKeyId {
+    /// Whose it is.
+    pub owner: UserId,
+    /// Which of the owner's keys, from 1.
+    pub number: u32,
+}
+
+/// The text names no access key.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct NoAccessKeyId;
+
+impl fmt::Display for NoAccessKeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "expected an access key id")
+    }
+}
+
+impl std::error::Error for NoAccessKeyId {}
+
+/// Stands between the id of the account and the number: S3 allows letters and digits only.
+const SEPARATOR: char = 'k';
+
+impl fmt::Display for AccessKeyId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}{SEPARATOR}{}", self.owner, self.number)
+    }
+}
+
+impl FromStr for AccessKeyId {
+    type Err = NoAccessKeyId;
+
+    fn from_str(text: &str) -> Result<Self, NoAccessKeyId> {
+        let parsed = text.split_at_checked(ID_TEXT_CHARS).and_then(|(owner, rest)| {
+            let number = rest.strip_prefix(SEPARATOR)?;
+            let is_number =
+                number.bytes().all(|it| it.is_ascii_digit()) && !number.starts_with('0');
+            let number = is_number.then(|| number.parse().ok())??;
+            Some(Self { owner: owner.parse().ok()?, number })
+        });
+        parsed.ok_or(NoAccessKeyId)
+    }
+}
+
+text!(AccessKeyId);
+
+/// Adds an access key.
+#[data(secret)]
+pub struct AddKey {
+    /// What signs requests: 64 hexadecimal digits.
+    pub secret: String,
+    /// What it is for, at most 100 characters.
+    pub label: String,
+    /// Whether it can only read.
+    pub is_read_only: bool,
+    /// The only bucket that it can use, if there is one: at most 63 characters.
+    pub bucket: Option<String>,
+}
+
+/// An access key that was added.
+#[data]
+#[derive(Copy)]
+pub struct AddedKey {
+    /// Which one.
+    pub number: u32,
+}
+
+/// Deletes an access key. A repeat changes nothing.
+#[data]
+#[derive(Copy)]
+pub struct DeleteKey {
+    /// Which one.
+    pub access_key_id: AccessKeyId,
+}
+
+/// Asks for an access key with its secret.
+#[data]
+#[derive(Copy)]
+pub struct FindKey {
+    /// Which one.
+    pub number: u32,
+}
+
+/// An access key with its secret.
+#[data(secret)]
+pub struct AccessKey {
+    /// What signs requests: 64 hexadecimal digits.
+    pub secret: String,
+    /// What it is for, at most 100 characters.
+    pub label: String,
+    /// Whether it can only read.
+    pub is_read_only: bool,
+    /// The only bucket that it can use, if there is one: at most 63 characters.
+    pub bucket: Option<String>,
+    /// When it was added.
+    pub created_at: Time,
+}
+
+/// Asks for all access keys.
+#[data]
+pub struct ListKeys {}
+
+/// All access keys of an account.
+#[data]
+pub struct AccessKeyList {
+    /// The oldest first, at most 50.
+    pub access_keys: Vec<AccessKeyView>,
+}
+
+/// An access key.
+#[data]
+pub struct AccessKeyView {
+    /// What clients call it.
+    pub access_key_id: AccessKeyId,
+    /// What it is for, at most 100 characters.
+    pub label: String,
+    /// Whether it can only read.
+    pub is_read_only: bool,
+    /// The only bucket that it can use, if there is one: at most 63 characters.
+    pub bucket: Option<String>,
+    /// When it was added.
+    pub created_at: Time,
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::Id;
+
+    use super::*;
+
+    #[test]
+    fn ids_come_back_from_their_text() {
+        let id = AccessKeyId { owner: UserId(Id(77)), number: 12 };
+        assert_eq!(id.to_string().parse(), Ok(id));
+        for text in ["", "k1", "0000000000000g000000000001", "0000000000000g000000000001k01"] {
+            assert_eq!(text.parse::<AccessKeyId>(), Err(NoAccessKeyId), "{text}");
+        }
+        let cut = "0000000000000g00000000000é1k1";
+        assert_eq!(cut.parse::<AccessKeyId>(), Err(NoAccessKeyId));
+    }
+}

@@ -1,0 +1,197 @@
+//! Contract of object storage: commands, queries, and limits.
+
+use base::accounts::api::UserId;
+use entity::{Id, contract, data};
+
+pub use crate::objects::access_key::{
+    AccessKey, AccessKeyId, AccessKeyList, AccessKeyView, AddKey, AddedKey, DeleteKey, FindKey,
+    ListKeys, NoAccessKeyId,
+};
+pub use crate::objects::blob_store::{
+    CheckReport, DAMAGED_MAX, DamagedBlob, NoteCheck, ReadStore, RegisterStore, RegisteredStore,
+    StoreView,
+};
+pub use crate::objects::bucket::{
+    BucketList, BucketRules, BucketView, ConfigureBucket, CorsRule, CreateBucket, DeleteBucket,
+    ExpiryRule, ListBuckets, ReadBucket, Versioning, is_service_bucket,
+};
+pub use crate::objects::closing::CloseStorage;
+pub use crate::objects::content::{
+    AreKnown, COLLECT_QUEUE, CollectBlobs, CollectJob, Discard, GRACE, Garbage, KnownBlob,
+    KnownBlobs, ListGarbage, RemovedBlobs,
+};
+pub use crate::objects::expiry::Expire;
+pub use crate::objects::kinds::{BlobKind, BlobKinds, ReadKinds};
+pub use crate::objects::object::{
+    Blob, BlobForm, Checksum, ChecksumKind, Condition, Content, ContentHash, CopyObject,
+    DeleteObjects, DeletedKey, DeletedObject, DeletedObjects, FindObject, FoundObject, ListObjects,
+    ListVersions, ListedObject, ListedVersion, NewBody, Object, ObjectHeaders, ObjectList,
+    ObjectNotes, ObjectPlace, ObjectPut, PutObject, StoredBlob, TagObject, TextPair, VersionList,
+    VersionName,
+};
+pub use crate::objects::reads::{FindReads, ForgetReads, FoundReads, NoteReads};
+pub use crate::objects::refusals::{
+    AddKeyError, BucketError, CompleteUploadError, CopyObjectError, CreateBucketError,
+    DeleteBucketError, JoinUploadError, PartError, ReadObjectError, StoreError, UnknownKeyError,
+    UploadError,
+};
+pub use crate::objects::space::{NoteSpace, ReadSpace, StoreSpace};
+pub use crate::objects::storage::UploadMinutes;
+pub use crate::objects::upload::{
+    AbortUpload, AppendPart, AppendedPart, BeginUpload, CompleteUpload, FindUpload, JoinUpload,
+    ListParts, ListUploads, Part, PartList, PartNumbers, PartView, PutPart, RemoveParts, TakeOver,
+    UploadId, UploadList, UploadView,
+};
+
+contract! {
+    /// The family of object storages, one per account.
+    pub Storages(StorageId) "objects.storage" {
+        commands {
+            1: CreateBucket -> () | CreateBucketError,
+            #[frees_space]
+            2: DeleteBucket -> () | DeleteBucketError,
+            3: ConfigureBucket -> () | BucketError,
+            4: PutObject -> ObjectPut | StoreError,
+            5: CopyObject -> ObjectPut | CopyObjectError,
+            #[frees_space]
+            6: DeleteObjects -> DeletedObjects | BucketError,
+            7: TagObject -> () | ReadObjectError,
+            8: BeginUpload -> () | UploadError,
+            9: PutPart -> () | PartError,
+            10: TakeOver -> UploadView | PartError,
+            11: AppendPart -> AppendedPart | PartError,
+            12: CompleteUpload -> ObjectPut | CompleteUploadError,
+            #[frees_space]
+            13: AbortUpload -> () | PartError,
+            14: AddKey -> AddedKey | AddKeyError,
+            #[frees_space]
+            15: DeleteKey -> (),
+            #[frees_space]
+            16: Discard -> (),
+            #[frees_space]
+            17: CollectBlobs -> (),
+            #[frees_space]
+            18: RemovedBlobs -> (),
+            #[frees_space]
+            19: RemoveParts -> (),
+            #[frees_space]
+            20: Expire -> (),
+            #[frees_space]
+            21: CloseStorage -> (),
+            22: JoinUpload -> () | JoinUploadError,
+        }
+        queries {
+            1: ListBuckets -> BucketList,
+            2: ReadBucket -> BucketView | BucketError,
+            3: FindObject -> FoundObject | ReadObjectError,
+            4: ListObjects -> ObjectList | BucketError,
+            5: ListVersions -> VersionList | BucketError,
+            6: ListUploads -> UploadList | BucketError,
+            7: FindUpload -> UploadView | PartError,
+            8: ListParts -> PartList | PartError,
+            9: FindKey -> AccessKey | UnknownKeyError,
+            10: ListKeys -> AccessKeyList,
+            11: ReadUsage -> Usage,
+            12: ListGarbage -> Garbage,
+            13: AreKnown -> KnownBlobs,
+            14: ReadKinds -> BlobKinds,
+        }
+    }
+
+    /// The family of records of which blobs were read, one per account.
+    pub ReadRecords(StorageId) "objects.read_record" {
+        commands {
+            1: NoteReads -> (),
+            #[frees_space]
+            2: ForgetReads -> (),
+        }
+        queries {
+            1: FindReads -> FoundReads,
+        }
+    }
+
+    /// The family of the one blob store.
+    pub BlobStores(BlobStoreId) "objects.blob_store" {
+        commands {
+            1: RegisterStore -> RegisteredStore,
+            2: NoteCheck -> (),
+            3: NoteSpace -> (),
+        }
+        queries {
+            1: ReadStore -> StoreView,
+            2: ReadSpace -> StoreSpace,
+        }
+    }
+}
+
+/// Names the object storage of an account. Lives where the account lives.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct StorageId(pub UserId);
+
+/// Names stored bytes. Later ones have larger ids.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct BlobId(pub Id);
+
+/// Names the one blob store.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct BlobStoreId(pub u8);
+
+impl BlobStoreId {
+    /// The only one.
+    pub const ONLY: Self = Self(0);
+}
+
+entity::key! { StorageId(UserId) BlobId(Id) BlobStoreId(u8) }
+
+/// Longest content that is stored as a row of the storage, in bytes. Longer content is a blob.
+pub const INLINE_BYTES_MAX: usize = 8 * 1024;
+
+/// Most buckets of an account.
+pub const BUCKETS_MAX: usize = 100;
+
+/// Longest key of an object, in bytes. Source: S3.
+pub const KEY_BYTES_MAX: usize = 1_024;
+
+/// Most bytes of all metadata of an object. Source: S3.
+pub const METADATA_BYTES_MAX: usize = 2_048;
+
+/// Most tags of an object. Source: S3.
+pub const TAGS_MAX: usize = 10;
+
+/// Most uploads in parts that an account has under way.
+pub const UPLOADS_MAX: usize = 1_000;
+
+/// Most parts of an upload. Source: S3.
+pub const PARTS_MAX: u16 = 10_000;
+
+/// Most parts of an upload that is joined to another one. Bounds what one command writes.
+pub const JOINED_MAX: usize = 1_000;
+
+/// Most access keys of an account.
+pub const ACCESS_KEYS_MAX: usize = 50;
+
+/// Most objects, versions, parts or blobs in one page of a list.
+pub const LISTED_MAX: u32 = 1_000;
+
+/// Most objects deleted by one command.
+pub const DELETED_MAX: usize = 50;
+
+/// Asks how much an account stores.
+#[data]
+pub struct ReadUsage {}
+
+/// How much an account stores.
+#[data]
+#[derive(Copy)]
+pub struct Usage {
+    /// Bytes of all contents. Equal contents above 8 KiB count once.
+    pub used_bytes: u64,
+    /// How many there may be.
+    pub quota_bytes: u64,
+    /// Objects, without earlier versions.
+    pub objects: u64,
+}

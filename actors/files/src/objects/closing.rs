@@ -1,0 +1,51 @@
+//! Storage entity: removal of everything, because the account was deleted.
+
+use base::closing::go_on;
+use entity::{Handle, Never, data};
+
+use crate::objects::api::{ACCESS_KEYS_MAX, BUCKETS_MAX};
+use crate::objects::storage::{Cx, Storage};
+use crate::objects::tables::{AccessKeys, Buckets, Objects, Uploads, Version, Versions};
+
+/// Most objects, versions and uploads removed by one command.
+const PAGE: usize = 250;
+
+/// Removes buckets, objects, uploads and access keys, page by page.
+#[data]
+#[derive(Copy)]
+pub struct CloseStorage {
+    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+    pub is_last: bool,
+}
+
+impl Handle<CloseStorage> for Storage {
+    fn handle(&mut self, close: CloseStorage, cx: &mut Cx<'_>) -> Result<(), Never> {
+        for (number, _) in cx.scan_all::<AccessKeys>(ACCESS_KEYS_MAX) {
+            cx.remove::<AccessKeys>(&number);
+        }
+        for (name, _) in cx.scan_all::<Buckets>(BUCKETS_MAX) {
+            cx.remove::<Buckets>(&name);
+        }
+        let uploads = cx.scan_all::<Uploads>(PAGE);
+        for (upload, _) in &uploads {
+            self.abort(*upload, cx);
+        }
+        let objects = cx.scan_all::<Objects>(PAGE);
+        for (key, object) in &objects {
+            cx.remove::<Objects>(key);
+            self.objects -= 1;
+            self.release(object.content, cx);
+        }
+        let versions = cx.scan_all::<Versions>(PAGE);
+        for (key, version) in &versions {
+            cx.remove::<Versions>(key);
+            if let Version::Object(object) = version {
+                self.release(object.content, cx);
+            }
+        }
+
+        let had_some = uploads.len() + objects.len() + versions.len() > 0;
+        go_on(had_some, close.is_last, |is_last| CloseStorage { is_last }, cx);
+        Ok(())
+    }
+}

@@ -1,0 +1,38 @@
+//! Service definition of object storage: entity, subscription, setting, and routes.
+
+use base::accounts::api::AccountClosed;
+use entity::route::Of;
+use entity::{Method, Route, Service};
+
+use crate::objects::api::{
+    CloseStorage, CreateBucket, DeleteBucket, DeleteKey, ListBuckets, ListKeys, ReadSpace,
+    ReadStore, ReadUsage, StorageId,
+};
+use crate::objects::create_key::CreateAccessKey;
+use crate::objects::{BlobStore, QuotaMib, ReadRecord, Storage, UploadMinutes};
+
+/// Entity, subscription, setting, and routes of object storage.
+pub fn service() -> Service {
+    const BUCKET: &str = "/v1/me/buckets/{bucket}";
+    const KEYS: &str = "/v1/me/access-keys";
+    Service::new("objects")
+        .entity::<BlobStore>()
+        .entity::<ReadRecord>()
+        .entity::<Storage>()
+        .setting::<QuotaMib>()
+        .setting::<UploadMinutes>()
+        .on(|it: &AccountClosed| vec![(StorageId(it.user), CloseStorage { is_last: false })])
+        .route(Route::query::<ReadUsage>("/v1/me/storage", Of::Caller))
+        .route(Route::query::<ListBuckets>("/v1/me/buckets", Of::Caller))
+        .route(Route::command::<CreateBucket>(Method::Put, BUCKET, Of::Caller))
+        .route(Route::command::<DeleteBucket>(Method::Delete, BUCKET, Of::Caller))
+        .route(Route::query::<ReadStore>("/v1/operator/blob-store", Of::Only("0")).operator())
+        .route(Route::query::<ReadSpace>("/v1/operator/blob-store/space", Of::Only("0")).operator())
+        .route(Route::query::<ListKeys>(KEYS, Of::Caller))
+        .route(Route::operation::<CreateAccessKey>(Method::Post, KEYS).creates())
+        .route(Route::command::<DeleteKey>(
+            Method::Delete,
+            "/v1/me/access-keys/{access_key_id}",
+            Of::Caller,
+        ))
+}

@@ -1,0 +1,45 @@
+//! Service definition of videos: entities, events, subscriptions, routes, a channel, and a setting.
+
+use base::accounts::api::AccountClosed;
+use entity::route::Of;
+use entity::{Method, Route, Service};
+
+use crate::media::api::{FileDeleted, VideoUploaded};
+use crate::videos::api::{
+    CancelVideo, CountView, DeleteVideo, ForgetPositions, ListTasks, NotePosition, ReportMinutes,
+    RetryVideo, StartVideo, VideoEnded, VideoId, VideoPlayable, VideoViewed, WatcherId,
+};
+use crate::videos::channel::VideoChannel;
+use crate::videos::video::Video;
+use crate::videos::watch_video::WatchVideo;
+use crate::videos::watcher::Watcher;
+
+/// Entities, events, subscriptions, routes, channel, setting of videos.
+///
+/// Operators may do what owners may, so the entity checks who retries, cancels and lists tasks, and not the route.
+pub fn service() -> Service {
+    let (one, video) = ("/v1/videos/{video}", Of::Path("video"));
+    let position = "/v1/videos/{video}/position";
+    Service::new("videos")
+        .entity::<Video>()
+        .entity::<Watcher>()
+        .publishes::<VideoPlayable>()
+        .publishes::<VideoEnded>()
+        .publishes::<VideoViewed>()
+        .on(|it: &VideoUploaded| vec![(VideoId(it.file), StartVideo { owner: it.owner })])
+        .on(|it: &FileDeleted| vec![(VideoId(it.file), DeleteVideo {})])
+        .on(|it: &AccountClosed| vec![(WatcherId(it.user), ForgetPositions { is_last: false })])
+        .route(Route::operation::<WatchVideo>(Method::Get, one).anyone())
+        .route(Route::query::<ListTasks>("/v1/videos/{video}/tasks", video).anyone())
+        .route(Route::command::<CountView>(Method::Post, "/v1/videos/{video}/views", video))
+        .route(Route::command::<NotePosition>(Method::Put, position, Of::Caller))
+        .route(
+            Route::command::<RetryVideo>(Method::Post, "/v1/videos/{video}/retry", video).anyone(),
+        )
+        .route(
+            Route::command::<CancelVideo>(Method::Post, "/v1/videos/{video}/cancel", video)
+                .anyone(),
+        )
+        .channel::<VideoChannel>()
+        .setting::<ReportMinutes>()
+}

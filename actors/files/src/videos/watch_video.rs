@@ -1,0 +1,158 @@
+//! Operation that shows a video with the address of its parts, and where the caller has stopped.
+
+use std::time::Duration;
+
+use base::accounts::api::UserId;
+use entity::{Caller, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+
+use crate::videos::address::{address, address_until, signed_text};
+use crate::videos::api::{
+    Previews, ReadPosition, ReadVideo, Rendition, Source, UnknownVideoError, VideoId, VideoState,
+    VideoView, WatcherId,
+};
+
+/// Shows a video to everyone who knows its id.
+#[data]
+#[derive(Copy)]
+pub struct WatchVideo {
+    /// Which one.
+    pub video: VideoId,
+}
+
+/// A video for those who watch it.
+#[data]
+pub struct WatchedVideo {
+    /// Which one.
+    pub video: VideoId,
+    /// Whose it is.
+    pub owner: UserId,
+    /// How far it is.
+    pub state: VideoState,
+    /// Whether it can be watched.
+    pub is_playable: bool,
+    /// What failed, at most 200 bytes.
+    pub reason: Option<String>,
+    /// Tasks that are done.
+    pub tasks_done: u32,
+    /// All tasks that are known: the first one finds the others.
+    pub tasks: u32,
+    /// What is known of the file, once it was looked at.
+    pub source: Option<Source>,
+    /// The renditions that can be watched, the smallest first: at most 8.
+    pub renditions: Vec<Rendition>,
+    /// Pictures for the time line, once they are there.
+    pub previews: Option<Previews>,
+    /// How often it was watched: once per viewer and day.
+    pub views: u64,
+    /// When it was uploaded.
+    pub created_at: Time,
+    /// Where all its parts are, with a slash at the end, if it can be watched: `master.m3u8` and `manifest.mpd` for players,
+    /// `poster.jpg`, `previews.jpg`. At most 200 bytes.
+    pub address: Option<String>,
+    /// Until when the address is valid.
+    pub until: Option<Time>,
+    /// Where the caller has stopped, in milliseconds from the beginning.
+    pub position_ms: u64,
+}
+
+impl Operation for WatchVideo {
+    type Reply = WatchedVideo;
+
+    fn problems() -> Vec<ProblemClass> {
+        UnknownVideoError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<WatchedVideo, Stop> {
+        let video = self.video;
+        let view = cx.ask(&video, &ReadVideo {})??;
+        let position_ms = match *cx.caller() {
+            Caller::Account(account) => {
+                cx.ask(&WatcherId(UserId(account)), &ReadPosition { video })??.position_ms
+            }
+            Caller::Anyone | Caller::Operator | Caller::Entity(_) | Caller::Itself => 0,
+        };
+        let mut watched = WatchedVideo::of(view, position_ms);
+        if watched.is_playable {
+            let until = address_until(cx.request()?.time());
+            let signature = cx.sign(&signed_text(video, until))?;
+            watched.address = Some(address(video, until, &signature));
+            watched.until = Some(Time::default() + Duration::from_secs(until));
+        }
+        Ok(watched)
+    }
+}
+
+impl WatchedVideo {
+    fn of(view: VideoView, position_ms: u64) -> Self {
+        let VideoView { video, owner, state, is_playable, reason, tasks_done, tasks, .. } = view;
+        let VideoView { source, renditions, previews, views, created_at, .. } = view;
+        Self {
+            video,
+            owner,
+            state,
+            is_playable,
+            reason,
+            tasks_done,
+            tasks,
+            source,
+            renditions,
+            previews,
+            views,
+            created_at,
+            address: None,
+            until: None,
+            position_ms,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::operation::Done;
+    use entity::registry::Outcome;
+    use entity::{Data, Id, Release};
+
+    use super::*;
+    use crate::media::api::FileId;
+    use crate::videos::api::WatchPosition;
+
+    const VIDEO: VideoId = VideoId(FileId(Id(7)));
+
+    fn view(is_playable: bool) -> VideoView {
+        let (reason, source, renditions, previews) = Default::default();
+        VideoView {
+            video: VIDEO,
+            owner: UserId(Id(1)),
+            state: VideoState::Processing,
+            is_playable,
+            reason,
+            tasks_done: 1,
+            tasks: 2,
+            source,
+            renditions,
+            previews,
+            views: 0,
+            created_at: Time::default(),
+        }
+    }
+
+    #[test]
+    fn the_address_comes_with_what_can_be_watched() {
+        let answer = |it: &dyn Fn() -> bytes::Bytes| Done::Answers(vec![Outcome::Reply(it())]);
+        let position = WatchPosition { position_ms: 9 };
+        let hour = Time::default() + Duration::from_hours(1);
+        for (is_playable, expected) in [(false, None), (true, Some("/video/VIDEO/90000-abc/"))] {
+            let done = [
+                answer(&|| view(is_playable).encoded(Release::NEWEST)),
+                answer(&|| position.encoded(Release::NEWEST)),
+                Done::Request(Id::random(hour, 0)),
+                Done::Signature("abc".to_owned()),
+            ];
+            let caller = Caller::Account(Id(2));
+            let watched = WatchVideo { video: VIDEO }.run(&mut Operating::new(&caller, &done));
+            let watched = watched.unwrap();
+            let expected = expected.map(|it| it.replace("VIDEO", &VIDEO.to_string()));
+            assert_eq!((watched.address, watched.position_ms), (expected, 9));
+        }
+    }
+}

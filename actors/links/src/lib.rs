@@ -1,0 +1,3 @@
+//! Short links.
+
+pub mod links;

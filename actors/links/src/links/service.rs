@@ -1,0 +1,35 @@
+//! Service definition of links: entities, subscriptions, and routes.
+
+use base::accounts::api::AccountClosed;
+use entity::route::Of;
+use entity::{Method, Route, Service};
+
+use crate::links::api::{AbandonAll, DeleteLink, LinkOwnerId, ReadLink, ReadStatistics};
+use crate::links::draw_link::DrawLink;
+use crate::links::my_links::{ChangeLink, MyLinks};
+use crate::links::redirect::{FollowLink, PATH};
+use crate::links::shorten::{Shorten, ShortenMany};
+use crate::links::{Link, Owner};
+
+/// Entities, subscriptions, routes of links.
+pub fn service() -> Service {
+    let (one, code) = ("/v1/me/links/{code}", Of::Path("code"));
+    let follow = Route::redirect::<FollowLink>(PATH).anyone();
+    Service::new("links")
+        .entity::<Link>()
+        .entity::<Owner>()
+        .on(|it: &AccountClosed| vec![(LinkOwnerId(it.user), AbandonAll { is_last: false })])
+        .route(follow.header("user-agent", "agent").header("referer", "referrer"))
+        .route(Route::operation::<Shorten>(Method::Post, "/v1/me/links").creates())
+        .route(Route::operation::<ShortenMany>(Method::Post, "/v1/me/links/batch").creates())
+        .route(Route::operation::<MyLinks>(Method::Get, "/v1/me/links"))
+        .route(Route::query::<ReadLink>(one, code))
+        .route(Route::operation::<ChangeLink>(Method::Put, one))
+        .route(Route::command::<DeleteLink>(Method::Delete, one, code))
+        .route(
+            Route::content::<DrawLink>("/v1/links/{code}/qr", "image/svg+xml")
+                .anyone()
+                .header("host", "host"),
+        )
+        .route(Route::query::<ReadStatistics>("/v1/me/links/{code}/visits", code))
+}

@@ -1,0 +1,173 @@
+//! Shorten operations: create one link, or many at once.
+
+use base::accounts::api::UserId;
+use entity::digest::sha256;
+use entity::reply::RedirectStatus;
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+
+use crate::links::api::{
+    Claim, ClaimError, FindTarget, LINKS_AT_ONCE_MAX, LinkOwnerId, LinkView, ManyError, ReadLink,
+    TargetError, Terms, TermsError,
+};
+use crate::links::code::LinkCode;
+use crate::links::target::Target;
+
+/// How often another code is drawn when one is taken.
+const DRAWS_MAX: u32 = 4;
+
+/// Makes a short link to an address.
+#[data]
+pub struct Shorten {
+    /// Where it leads: an address that begins with `http://` or `https://`, at most 2,048 characters.
+    pub url: String,
+    /// Its code, the last part of its path. Drawn when not given.
+    #[serde(default)]
+    pub code: Option<LinkCode>,
+    /// HTTP status of the redirect: 302 when not given, which has each visit counted. Browsers keep 301.
+    #[serde(default)]
+    pub status: RedirectStatus,
+    /// When it ceases to redirect.
+    #[serde(default)]
+    pub expires_at: Option<Time>,
+    /// After how many visits it does.
+    #[serde(default)]
+    pub visits_max: Option<u32>,
+    /// Whether one's latest link to the same address will do, if there is one.
+    #[serde(default)]
+    pub reuse: bool,
+}
+
+/// Makes up to 50 short links. One that is refused keeps none of the others back.
+#[data]
+pub struct ShortenMany {
+    /// What to shorten, at most [`LINKS_AT_ONCE_MAX`].
+    pub links: Vec<Shorten>,
+}
+
+/// What became of each link.
+#[data]
+pub struct ShortenedMany {
+    /// In the order of the request, at most [`LINKS_AT_ONCE_MAX`].
+    pub links: Vec<Shortened>,
+}
+
+/// What became of a link.
+#[data]
+pub struct Shortened {
+    /// The link, if it was made.
+    pub link: Option<LinkView>,
+    /// Why it was not: the code of a problem, at most 64 bytes.
+    pub problem: Option<String>,
+}
+
+/// Codes that a request draws: one secret makes all of them, and a repeat gets the same.
+struct Draws {
+    secret: [u8; 32],
+    drawn: u64,
+}
+
+impl Draws {
+    fn next(&mut self) -> LinkCode {
+        self.drawn += 1;
+        let digest = sha256(&[&self.secret[..], &self.drawn.to_be_bytes()].concat());
+        LinkCode::drawn(u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes")))
+    }
+}
+
+impl Terms {
+    /// The terms of a link, if it can have them.
+    ///
+    /// # Errors
+    ///
+    /// [`TargetError`], [`TermsError`]
+    pub fn read(
+        url: &str,
+        status: RedirectStatus,
+        expires_at: Option<Time>,
+        visits_max: Option<u32>,
+    ) -> Result<Self, Stop> {
+        let target = Target::read(url)?;
+        if visits_max == Some(0) {
+            return Err(TermsError::NoVisits.into());
+        }
+        if visits_max.is_some() && status.is_permanent() {
+            return Err(TermsError::Uncounted.into());
+        }
+        Ok(Self { target, status, expires_at, visits_max })
+    }
+}
+
+fn problems() -> Vec<ProblemClass> {
+    [TargetError::PROBLEMS, TermsError::PROBLEMS, ClaimError::PROBLEMS].concat()
+}
+
+impl Shorten {
+    fn make(
+        &self,
+        owner: UserId,
+        draws: &mut Draws,
+        cx: &mut Operating<'_>,
+    ) -> Result<LinkView, Stop> {
+        let Self { url, code, status, expires_at, visits_max, reuse } = self;
+        let terms = Terms::read(url, *status, *expires_at, *visits_max)?;
+        if *reuse && code.is_none() {
+            let found =
+                cx.ask(&LinkOwnerId(owner), &FindTarget { target: terms.target.clone() })??;
+            // It may have been deleted a moment ago.
+            if let Some(code) = found.code
+                && let Ok(link) = cx.ask(&code, &ReadLink {})?
+            {
+                return Ok(link);
+            }
+        }
+        let claim = Claim { owner, terms };
+        if let Some(code) = code {
+            return Ok(cx.call(code, &claim)??);
+        }
+        for _ in 1..DRAWS_MAX {
+            match cx.call(&draws.next(), &claim)? {
+                Err(ClaimError::Taken) => {}
+                claimed => return Ok(claimed?),
+            }
+        }
+        Ok(cx.call(&draws.next(), &claim)??)
+    }
+}
+
+impl Operation for Shorten {
+    type Reply = LinkView;
+
+    fn problems() -> Vec<ProblemClass> {
+        problems()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<LinkView, Stop> {
+        let (owner, secret) = (UserId(cx.account()?), cx.secret()?);
+        self.make(owner, &mut Draws { secret, drawn: 0 }, cx)
+    }
+}
+
+impl Operation for ShortenMany {
+    type Reply = ShortenedMany;
+
+    fn problems() -> Vec<ProblemClass> {
+        ManyError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ShortenedMany, Stop> {
+        let count = self.links.len();
+        if !(1..=LINKS_AT_ONCE_MAX).contains(&count) {
+            return Err(ManyError::Count { count: count as u64 }.into());
+        }
+        let (owner, secret) = (UserId(cx.account()?), cx.secret()?);
+        let mut draws = Draws { secret, drawn: 0 };
+        let mut made = |it: &Shorten| match it.make(owner, &mut draws, cx) {
+            Ok(link) => Ok(Shortened { link: Some(link), problem: None }),
+            Err(Stop::Refused(problem)) => {
+                Ok(Shortened { link: None, problem: Some(problem.class.code.to_owned()) })
+            }
+            Err(Stop::Suspended) => Err(Stop::Suspended),
+        };
+        Ok(ShortenedMany { links: self.links.iter().map(&mut made).collect::<Result<_, _>>()? })
+    }
+}

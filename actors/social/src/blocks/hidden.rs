@@ -1,0 +1,50 @@
+//! Whom the caller of an operation is not to see.
+
+use std::collections::BTreeSet;
+
+use base::accounts::api::UserId;
+use entity::{Caller, Operating, Stop};
+
+use crate::blocks::api::{BlockedError, BlockerId, FOUND_MAX, FindHidden, HiddenUser};
+
+/// Which of some users the caller is not to see: one question, and none for a caller without an account.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn hidden(users: &BTreeSet<UserId>, cx: &mut Operating<'_>) -> Result<BTreeSet<UserId>, Stop> {
+    Ok(find(users, cx)?.into_iter().map(|it| it.user).collect())
+}
+
+/// Refuses what neither side of a block can do with what belongs to the other.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`], then perhaps [`BlockedError`].
+pub fn check_blocked(user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    if relation(user, cx)?.is_some_and(|it| it.is_blocked || it.is_blocking) {
+        return Err(BlockedError::Blocked.into());
+    }
+    Ok(())
+}
+
+/// Why the caller is not to see a user; nothing if they are.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn relation(user: UserId, cx: &mut Operating<'_>) -> Result<Option<HiddenUser>, Stop> {
+    Ok(find(&BTreeSet::from([user]), cx)?.pop())
+}
+
+fn find(users: &BTreeSet<UserId>, cx: &mut Operating<'_>) -> Result<Vec<HiddenUser>, Stop> {
+    let Caller::Account(reader) = *cx.caller() else { return Ok(Vec::new()) };
+    let reader = BlockerId(UserId(reader));
+    let users: Vec<UserId> = users.iter().copied().collect();
+    let questions = users.chunks(FOUND_MAX).map(|it| (reader, FindHidden { users: it.to_vec() }));
+    let mut found = Vec::new();
+    for answer in cx.ask_many(questions)? {
+        found.extend(answer?.users);
+    }
+    Ok(found)
+}

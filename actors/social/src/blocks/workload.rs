@@ -1,0 +1,153 @@
+//! Simulation workload: users who block and mute each other, and follow or ask to. Both sides of a block know it, and
+//! neither follows the other.
+
+use std::collections::BTreeMap;
+
+use base::accounts::api::UserId;
+use entity::Id;
+use entity::setting::Settings;
+use workload::{
+    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+};
+
+use crate::blocks::api::{Block, BlockerId, FindHidden, HiddenUser, Mute, Unblock, Unmute};
+use crate::follows::api::{AcceptRequest, FindRelation, Follow, FollowerId, RequestFollow};
+
+/// The first user of this workload.
+const USERS_FROM: u128 = 9_000_000;
+
+/// The workload of blocks.
+pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    Box::new(Blocking {
+        clients: chance.within(1..=6).try_into().expect("a few"),
+        users: chance.within(2..=8),
+        pending: PendingOperations::default(),
+        bars: BTreeMap::new(),
+    })
+}
+
+/// A block or a mute of one user by another.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+struct Bar {
+    reader: UserId,
+    user: UserId,
+    is_block: bool,
+}
+
+/// What is known of a bar.
+#[derive(Debug, Default)]
+struct Known {
+    /// Requests that are on their way.
+    pending: u32,
+    /// Whether it is there; `None` when it is unknown.
+    is_there: Option<bool>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Operation {
+    /// Sets a bar, or takes it away.
+    Change(Bar, bool),
+    /// Follows, asks to, or lets others. It may be refused.
+    Follow,
+}
+
+#[derive(Debug)]
+struct Blocking {
+    clients: usize,
+    users: u64,
+    pending: PendingOperations<Operation>,
+    bars: BTreeMap<Bar, Known>,
+}
+
+impl Blocking {
+    fn user(&self, number: u64) -> UserId {
+        UserId(Id(USERS_FROM + u128::from(number % self.users)))
+    }
+}
+
+/// What stands between a user and another one.
+fn look(reader: UserId, user: UserId, view: &mut View<'_>) -> Result<Option<HiddenUser>, String> {
+    let found = view.ask(&BlockerId(reader), &FindHidden { users: vec![user] })?;
+    Ok(found.users.first().copied())
+}
+
+/// Neither of two users follows the other, or asks to, if there is a block between them; both know of each request.
+fn check_follows((one, other): (UserId, UserId), view: &mut View<'_>) -> Result<(), String> {
+    let from = view.ask(&FollowerId(one), &FindRelation { user: other })?;
+    let to = view.ask(&FollowerId(other), &FindRelation { user: one })?;
+    let are_known = from.is_requested == to.has_requested && to.is_requested == from.has_requested;
+    holds(are_known, || format!("{one} knows {from:?} of {other}, who knows {to:?}"))?;
+    let is_apart = look(one, other, view)?.is_some_and(|it| it.is_blocked || it.is_blocking);
+    let is_near = [from, to].iter().any(|it| it.is_following || it.is_requested);
+    holds(!is_apart || !is_near, || {
+        format!("{one} and {other} have a block between them, and {from:?} and {to:?}")
+    })
+}
+
+impl Workload for Blocking {
+    fn clients(&self) -> usize {
+        self.clients
+    }
+
+    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        let number = chance.below(self.users);
+        let other = number + 1 + chance.below(self.users - 1);
+        let (reader, user) = (self.user(number), self.user(other));
+        if chance.hits(Odds(400_000)) {
+            self.pending.begin(client, Operation::Follow);
+            let follower = FollowerId(reader);
+            return Some(match chance.below(4) {
+                0 => Call::command(&follower, &RequestFollow { user }),
+                1 => Call::command(&follower, &AcceptRequest { user }),
+                _ => Call::command(&follower, &Follow { user }),
+            });
+        }
+        let (is_block, is_there) = (chance.flips(), chance.flips());
+        let bar = Bar { reader, user, is_block };
+        let known = self.bars.entry(bar).or_insert(Known { pending: 0, is_there: Some(false) });
+        known.pending += 1;
+        self.pending.begin(client, Operation::Change(bar, is_there));
+        let reader = BlockerId(reader);
+        Some(match (is_block, is_there) {
+            (true, true) => Call::command(&reader, &Block { user }),
+            (true, false) => Call::command(&reader, &Unblock { user }),
+            (false, true) => Call::command(&reader, &Mute { user }),
+            (false, false) => Call::command(&reader, &Unmute { user }),
+        })
+    }
+
+    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        let Operation::Change(bar, is_there) = self.pending.end(client) else { return Ok(()) };
+        let known = self.bars.get_mut(&bar).expect("noted when it began");
+        let was_alone = known.pending == 1;
+        known.pending -= 1;
+        // Of two requests at once it is unknown which came last.
+        let is_known = was_alone && known.is_there.is_some() && Fate::of(done) == Fate::Done;
+        known.is_there = is_known.then_some(is_there);
+        holds(Fate::of(done) != Fate::Refused, || format!("{bar:?} was refused"))
+    }
+
+    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        for (bar, known) in &self.bars {
+            let Bar { reader, user, is_block } = *bar;
+            let found = look(reader, user, view)?;
+            let is_there =
+                found.is_some_and(|it| if is_block { it.is_blocked } else { it.is_muted });
+            holds(known.is_there.is_none_or(|it| it == is_there), || {
+                format!("{bar:?} should be {known:?}, and is {is_there}")
+            })
+            .under(&reader)?;
+            let mirrored = look(user, reader, view)?.is_some_and(|it| it.is_blocking);
+            holds(!is_block || mirrored == is_there, || {
+                format!("{bar:?} is {is_there}, and the other side knows {mirrored}")
+            })
+            .under(&user)?;
+        }
+        for (number, other) in (0..self.users).flat_map(|it| (0..it).map(move |other| (it, other)))
+        {
+            let pair = (self.user(number), self.user(other));
+            check_follows(pair, view).under(&pair.0).under(&pair.1)?;
+        }
+        Ok(())
+    }
+}

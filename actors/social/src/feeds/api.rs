@@ -1,0 +1,366 @@
+//! Contract of feeds: commands, queries, and limits.
+
+use std::time::Duration;
+
+use base::accounts::api::UserId;
+use base::page::PageLimit;
+use entity::operation::ASKED_MAX;
+use entity::{Gather, Offset, Time, Upgrade, contract, data};
+
+pub use crate::feeds::closing::ForgetAuthors;
+pub use crate::feeds::cursor::Cursor;
+pub use crate::feeds::home_feed::HomePage;
+pub use crate::feeds::home_item::{HomeItem, Share};
+pub use crate::feeds::members_feed::{Wanted, members_feed};
+pub use crate::feeds::refusals::{FollowersPageError, HomeFeedError, SpreadError};
+use crate::posts::api::PostId;
+
+contract! {
+    /// The family of feeds, one per user.
+    pub Feeds(FeedId) "feeds.feed" = 30 {
+        commands {
+            1: Deliver -> (),
+            2: AuthorFollowed -> (),
+            3: AuthorUnfollowed -> (),
+            4: AuthorPulled -> (),
+            5: Withdraw -> (),
+            6: MeasureGaps -> (),
+            7: GapMeasured -> (),
+            8: AuthorHidden -> (),
+            9: AuthorShown -> (),
+            10: DeliverShare -> (),
+            #[frees_space]
+            11: ForgetAuthors -> (),
+        }
+        queries {
+            1: Page -> FeedPage,
+            2: PulledAuthors -> PulledAuthorList,
+            3: Newest -> NewestPosts,
+            4: Sources -> SourceList,
+        }
+    }
+
+    /// The family of fan-outs, one per author.
+    pub FanOuts(FanOutId) "feeds.fan_out" = 31 {
+        commands {
+            1: Spread -> () | SpreadError,
+            2: AnnouncePulled -> () | SpreadError,
+            3: FollowersPage -> () | FollowersPageError,
+            4: ListingRefused -> (),
+            5: ListAgain -> (),
+            6: SpreadWithdrawn -> () | SpreadError,
+            7: SpreadShare -> () | SpreadError,
+        }
+        queries {
+            1: Backlog -> BacklogSize,
+        }
+    }
+}
+
+/// Names a user as the owner of a feed. Lives where the user's account lives.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct FeedId(pub UserId);
+
+impl FeedId {
+    /// The public feed: no user has this id, and every post comes into it.
+    pub const PUBLIC: Self = Self(UserId::MIN);
+}
+
+/// Names an author as the source of pushes. Lives where the author's account lives.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct FanOutId(pub UserId);
+
+entity::key! { FeedId(UserId) FanOutId(UserId) }
+
+/// Most items that a feed keeps: people do not read on for longer than that.
+pub const ITEMS_MAX: u64 = 4_096;
+
+/// Most items that one [`Page`] looks at. Items of authors who were unfollowed are passed over, and
+/// a page must not become a walk through the whole feed because of them.
+pub const EXAMINED_MAX: usize = 1_000;
+
+/// Most authors in one answer to [`PulledAuthors`].
+pub const PULLED_AUTHORS_MAX: usize = 200;
+
+/// Most authors in one answer to [`Newest`] or [`Sources`]: as many as can be asked at once.
+pub const SOURCES_MAX: usize = ASKED_MAX;
+
+/// Most pushes that one author's fan-out has before it. Even for ten million followers, a day's work.
+pub const TASKS_MAX: u64 = 10_000;
+
+/// Longest text that goes to feeds with its post, in bytes: what one command may send holds it once for every
+/// follower whom an author delivers to itself.
+pub const BODY_DELIVERED_MAX: usize = 1_000;
+
+/// How long a fan-out waits before it asks again for followers that it was refused.
+pub const LISTING_RETRY: Duration = Duration::from_secs(1);
+
+/// Puts a post into the feed. Two deliveries are two items: links deliver exactly once.
+#[data(version = 2, release = 1, previous = DeliverV1)]
+pub struct Deliver {
+    /// Who published it.
+    pub author: UserId,
+    /// Which post.
+    pub post: PostId,
+    /// Its text, at most [`BODY_DELIVERED_MAX`] bytes: connected followers see the post without a query to the
+    /// author. None if it is longer, or comes through the fan-out.
+    pub body: Option<String>,
+}
+
+/// [`Deliver`] without the text.
+#[data]
+pub struct DeliverV1 {
+    /// Who published it.
+    pub author: UserId,
+    /// Which post.
+    pub post: PostId,
+}
+
+impl Upgrade<DeliverV1> for Deliver {
+    fn up(DeliverV1 { author, post }: DeliverV1) -> Self {
+        Self { author, post, body: None }
+    }
+
+    fn down(&self) -> DeliverV1 {
+        DeliverV1 { author: self.author, post: self.post }
+    }
+}
+
+/// Puts a post into the feed that its author shares: under the id of the share, which leads to the post.
+#[data]
+pub struct DeliverShare {
+    /// Who shares it.
+    pub author: UserId,
+    /// The id of the share.
+    pub post: PostId,
+    /// Whose post it is. Connected clients do not see it if the user is not to see them.
+    pub of: UserId,
+}
+
+/// Tells the connected clients of the feed that a post which was delivered is deleted. A repeat tells it again.
+#[data]
+pub struct Withdraw {
+    /// Who published it.
+    pub author: UserId,
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Tells that the user follows an author: items of theirs are shown. A repeat changes nothing.
+#[data]
+pub struct AuthorFollowed {
+    /// Whom.
+    pub author: UserId,
+}
+
+/// Tells that the user does not follow an author any more: items of theirs are passed over. A repeat
+/// changes nothing.
+#[data]
+pub struct AuthorUnfollowed {
+    /// Whom.
+    pub author: UserId,
+}
+
+/// Tells that the user is not to see an author: no items of theirs come into the feed, whether they are followed or not.
+/// A repeat changes nothing.
+#[data]
+pub struct AuthorHidden {
+    /// Whom.
+    pub author: UserId,
+}
+
+/// Tells that the user is to see an author again, with all that they have published meanwhile, if they are followed. A
+/// repeat changes nothing.
+#[data]
+pub struct AuthorShown {
+    /// Whom.
+    pub author: UserId,
+}
+
+/// Tells that an author has posts which are not pushed. A repeat changes nothing.
+///
+/// It counts only while the author is followed, but is kept in any case: it comes from the author,
+/// and may overtake the [`AuthorFollowed`] that comes from the follower.
+#[data]
+pub struct AuthorPulled {
+    /// Which author.
+    pub author: UserId,
+}
+
+/// Asks the authors of whom nothing is known how far their gaps reach. Pages send it while there are such authors; a
+/// repeat asks no author twice.
+#[data]
+pub struct MeasureGaps {}
+
+impl Gather for MeasureGaps {
+    fn gather(&mut self, _: Self) {}
+}
+
+/// Tells up to which post the stream may lack those of an author: all later ones are pushed.
+#[data]
+pub struct GapMeasured {
+    /// Which author.
+    pub author: UserId,
+    /// When the author was asked.
+    pub asked: Time,
+    /// The newest post of that time, [`PostId::MIN`] when there was none. None when the author does not know the
+    /// follower, or could not answer: it is to be asked again.
+    pub newest: Option<PostId>,
+}
+
+/// Asks for the newest posts of a page of the home feed, and for the authors who may have more of them.
+#[data]
+pub struct Newest {
+    /// The page begins with the first post older than this one.
+    pub before: PostId,
+    /// The last item of the stream that was read, in cursors of an earlier release: see [`Cursor`].
+    pub item: Option<Offset>,
+    /// Most posts wanted.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// What a feed knows of a page.
+#[data]
+pub struct NewestPosts {
+    /// The page begins with the first post older than this one.
+    pub before: PostId,
+    /// It is complete down to this one: with `posts`, and with what `sources` have.
+    pub since: PostId,
+    /// Newest first, one more than wanted at most.
+    pub posts: Vec<FeedPost>,
+    /// Authors whose posts the feed may lack.
+    pub sources: SourceList,
+    /// Whether [`MeasureGaps`] has something to ask.
+    pub is_unmeasured: bool,
+}
+
+/// A post of a feed.
+#[data]
+#[derive(Copy)]
+pub struct FeedPost {
+    /// Who published it.
+    pub author: UserId,
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Asks for further sources of a page: see [`SourceList::next`].
+#[data]
+pub struct Sources {
+    /// Begins behind this author.
+    pub after: UserId,
+}
+
+/// Authors to be asked for their posts.
+#[data]
+pub struct SourceList {
+    /// At most [`SOURCES_MAX`].
+    pub authors: Vec<UserId>,
+    /// Behind whom the list goes on, when there are more.
+    pub next: Option<UserId>,
+}
+
+/// Asks for what was pushed, newest first: items of authors who are followed now, and the user's own.
+#[data]
+pub struct Page {
+    /// Begins with the first item before this one, with the newest when not given.
+    pub before: Option<Offset>,
+    /// Most items wanted. There may be fewer although more follow: see [`EXAMINED_MAX`].
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some of a feed's items.
+#[data]
+pub struct FeedPage {
+    /// Newest first, at most as many as wanted.
+    pub items: Vec<FeedEntry>,
+    /// Where to go on (`before`), when there are more.
+    pub next: Option<Offset>,
+}
+
+/// An item of a feed.
+#[data]
+#[derive(Copy)]
+pub struct FeedEntry {
+    /// Its place in the feed.
+    pub offset: Offset,
+    /// Who published it.
+    pub author: UserId,
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Asks which of the authors who are followed have posts that are not pushed.
+#[data]
+pub struct PulledAuthors {}
+
+/// Authors to pull from.
+#[data]
+pub struct PulledAuthorList {
+    /// In the order of their ids, at most [`PULLED_AUTHORS_MAX`].
+    pub authors: Vec<UserId>,
+}
+
+/// Pushes a post into the feeds of all followers, page by page, after what came before it.
+#[data]
+pub struct Spread {
+    /// Which post of the author.
+    pub post: PostId,
+}
+
+/// Pushes a share into the feeds of all followers, as [`Spread`] does it with a post.
+#[data]
+pub struct SpreadShare {
+    /// The id of the share.
+    pub post: PostId,
+    /// Whose post is shared.
+    pub of: UserId,
+}
+
+/// Tells the feeds of all followers that a post is deleted, page by page, after what came before it.
+#[data]
+pub struct SpreadWithdrawn {
+    /// Which post of the author.
+    pub post: PostId,
+}
+
+/// Tells the feeds of all followers that the author has posts to pull, page by page, after what came
+/// before it.
+#[data]
+pub struct AnnouncePulled {}
+
+/// Brings the followers that were asked for, by a [`ListFollowers`](crate::posts::api::ListFollowers).
+#[data]
+pub struct FollowersPage {
+    /// Behind whom the page begins.
+    pub after: Option<UserId>,
+    /// In the order of their ids, at most
+    /// [`FOLLOWERS_PAGE_MAX`](crate::posts::api::FOLLOWERS_PAGE_MAX).
+    pub followers: Vec<UserId>,
+    /// Behind whom the next page begins, when there is one.
+    pub next: Option<UserId>,
+}
+
+/// Tells that the followers asked for could not be listed: the fan-out asks again after
+/// [`LISTING_RETRY`].
+#[data]
+pub struct ListingRefused {}
+
+/// Asks again for the followers. The fan-out sends this to itself after a [`ListingRefused`].
+#[data]
+pub struct ListAgain {}
+
+/// Asks how many pushes wait, the one in hand included.
+#[data]
+pub struct Backlog {}
+
+/// How many pushes wait.
+#[data]
+pub struct BacklogSize {
+    /// At most [`TASKS_MAX`].
+    pub tasks: u64,
+}

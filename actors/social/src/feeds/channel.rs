@@ -1,0 +1,97 @@
+//! Live channel of a user's feed.
+
+use std::collections::BTreeMap;
+
+use base::accounts::api::UserId;
+use entity::channel::Audience;
+use entity::{Channel, Operating, Stop, data};
+
+use crate::feeds::api::Feeds;
+use crate::feeds::feed::{FeedItem, Pushed};
+use crate::feeds::home_item::HomeItem;
+use crate::feeds::hydrate::Hydrated;
+use crate::feeds::merge::Candidate;
+use crate::posts::api::{PostId, PostView};
+
+/// The channel `feed:USER`.
+#[derive(Debug)]
+pub enum FeedChannel {}
+
+/// What has come into a feed, or left it.
+#[data]
+pub enum FeedEvent {
+    /// A post has come.
+    Post(Box<HomeItem>),
+    /// A post has left: its author has deleted it, perhaps before it came.
+    Withdrawn {
+        /// Which post.
+        post: PostId,
+        /// Who had published it.
+        author: UserId,
+    },
+}
+
+impl Channel for FeedChannel {
+    const NAME: &'static str = "feed";
+    const KEY: &'static str = "user";
+    const ABOUT: &'static str =
+        "The user's own feed, as far as it is pushed. What is pulled comes with pages only.";
+    const AUDIENCE: Audience = Audience::Owner;
+    type Kind = Feeds;
+    type Stream = Pushed;
+    type Shown = FeedEvent;
+
+    fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<FeedEvent>, Stop> {
+        show(items, cx)
+    }
+}
+
+/// Shows items of any feed.
+pub(crate) fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<FeedEvent>, Stop> {
+    let (mut candidates, mut known) = (Vec::new(), Vec::new());
+    for item in items {
+        let FeedItem::Post { author, post, body } = item else { continue };
+        candidates.push(Candidate { author: *author, post: *post });
+        known.extend(body.clone().map(|body| PostView::new(*post, body)));
+    }
+    let mut hydrated = Hydrated::knowing(known.into_iter());
+    hydrated.add(&candidates, cx)?;
+    let posts: BTreeMap<PostId, HomeItem> =
+        hydrated.items.into_iter().map(|it| (it.entry(), it)).collect();
+    let shown = items.iter().map(|it| match *it {
+        FeedItem::Post { author, post, .. } => match posts.get(&post) {
+            Some(item) => FeedEvent::Post(Box::new(item.clone())),
+            None => FeedEvent::Withdrawn { post, author },
+        },
+        FeedItem::Withdrawn { author, post } => FeedEvent::Withdrawn { post, author },
+    });
+    Ok(shown.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::operation::Step;
+    use entity::{Caller, Id, Kind};
+
+    use super::*;
+    use crate::posts::api::Authors;
+    use base::accounts::api::Accounts;
+
+    /// The kind of the entities that are asked first for what is shown of a post.
+    fn asked(body: Option<&str>) -> u16 {
+        let (author, post) = (UserId(Id(1)), PostId(Id(2)));
+        let item = FeedItem::Post { author, post, body: body.map(str::to_owned) };
+        let mut cx = Operating::new(&Caller::Operator, &[]);
+        assert_eq!(FeedChannel::show(&[item], &mut cx), Err(Stop::Suspended));
+        match cx.into_step() {
+            Some(Step::AskRecent(requests)) => requests[0].to.kind,
+            step => panic!("{step:?}"),
+        }
+    }
+
+    #[test]
+    fn a_post_pushed_with_its_text_needs_no_query() {
+        assert_eq!(asked(None), Authors::TAG);
+        assert_eq!(asked(Some("hello")), Accounts::TAG);
+    }
+}

@@ -1,0 +1,79 @@
+//! Ranking of a page: which posts a reader probably cares for.
+//!
+//! A post ranks by its time, as if it had been published later than it was: by [`REACTIONS_WORTH`] for each doubling of
+//! the reactions and comments that it has, and by [`AFFINITY_WORTH`] for each doubling of the reader's own reactions to
+//! the author. So a post without reactions is where it is in the order of time, and no post stays on top for good.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use base::accounts::api::UserId;
+use base::page::PageLimit;
+use entity::{Operating, Stop, Time};
+
+use crate::feeds::home_item::HomeItem;
+use crate::reactions::api::{ListOwn, Reaction, ReactorId};
+
+/// What twice as many reactions and comments are worth: people look at a feed a few times a day.
+const REACTIONS_WORTH: Duration = Duration::from_hours(1);
+
+/// What twice as many of the reader's own reactions to the author are worth.
+const AFFINITY_WORTH: Duration = Duration::from_hours(2);
+
+/// Puts the items of a page in the order of their ranks.
+pub(crate) fn rank(items: &mut [HomeItem], cx: &mut Operating<'_>) -> Result<(), Stop> {
+    let affinity = affinity(cx)?;
+    items.sort_by_cached_key(|it| {
+        let reactions = it.engagement.map_or(0, |it| it.likes + it.shares + it.comments);
+        Reverse(rank_of(it.entry().0.time(), reactions, affinity.get(&it.author).copied()))
+    });
+    Ok(())
+}
+
+fn rank_of(published: Time, reactions: u32, own: Option<u32>) -> Time {
+    published
+        + REACTIONS_WORTH * doublings(reactions)
+        + AFFINITY_WORTH * doublings(own.unwrap_or(0))
+}
+
+/// 0 for none, 1 for one, 2 for three, 3 for seven.
+fn doublings(count: u32) -> u32 {
+    count.saturating_add(1).ilog2()
+}
+
+/// How often the reader has liked or shared posts of each author lately: among the last 100 likes and as many shares.
+fn affinity(cx: &mut Operating<'_>) -> Result<BTreeMap<UserId, u32>, Stop> {
+    let reader = ReactorId(UserId(cx.account()?));
+    let list = |reaction| (reader, ListOwn { reaction, before: None, limit: PageLimit::MAX });
+    let mut affinity = BTreeMap::new();
+    for page in cx.ask_many([Reaction::Like, Reaction::Share].map(list))? {
+        for post in page?.posts {
+            *affinity.entry(post.author).or_default() += 1;
+        }
+    }
+    Ok(affinity)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reactions_lift_a_post_by_hours() {
+        let noon = Time(12 * 3_600_000_000);
+        let cases = [
+            (0, None, 0),
+            (1, None, 1),
+            (3, None, 2),
+            (1_000, None, 9),
+            (0, Some(1), 2),
+            (3, Some(3), 6),
+        ];
+        for (reactions, own, hours) in cases {
+            let expected = noon + Duration::from_hours(hours);
+            assert_eq!(rank_of(noon, reactions, own), expected, "{reactions} {own:?}");
+        }
+        assert_eq!(doublings(u32::MAX), 31);
+    }
+}

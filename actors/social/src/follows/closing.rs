@@ -1,0 +1,29 @@
+//! Follower entity: removal of all follows and requests of a deleted account.
+
+use base::closing::go_on;
+use entity::{Context, Handle, Never};
+
+use crate::follows::api::{RejectRequest, Unfollow, UnfollowAll};
+use crate::follows::{Follower, Follows, Requested, Requests};
+
+/// Most follows, and most requests of each kind, removed by one command: each is told to several entities.
+const PAGE: usize = 100;
+
+impl Handle<UnfollowAll> for Follower {
+    fn handle(&mut self, all: UnfollowAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let follows = cx.scan_all::<Follows>(PAGE).into_iter().map(|(user, _)| user);
+        let requested = cx.scan_all::<Requested>(PAGE).into_iter().map(|(user, _)| user);
+        let followed: Vec<_> = follows.chain(requested).collect();
+        let requests = cx.scan_all::<Requests>(PAGE);
+        for user in &followed {
+            self.handle(Unfollow { user: *user }, cx)?;
+        }
+        for (user, _) in &requests {
+            self.handle(RejectRequest { user: *user }, cx)?;
+        }
+
+        let had_some = !followed.is_empty() || !requests.is_empty();
+        go_on(had_some, all.is_last, |is_last| UnfollowAll { is_last }, cx);
+        Ok(())
+    }
+}

@@ -1,0 +1,196 @@
+//! List operations: followers, followed users, and requests.
+
+use std::collections::BTreeSet;
+
+use base::accounts::api::{HandleName, Profile, ProfileError, UserId};
+use base::page::PageLimit;
+use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+
+use crate::blocks::api::{BlockedError, check_blocked, hidden};
+use crate::follows::api::{
+    Followed, FollowerId, Following, ListRequests, ListedUser, PeoplePage, Person, people,
+};
+use crate::posts::api::{AuthorId, FindFollowers};
+
+/// Asks whom the caller follows, in the order of their ids.
+#[data]
+pub struct MyFollowing {
+    /// Begins behind this user, with the first one when not given.
+    pub after: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some of the users whom the caller follows.
+#[data]
+pub struct MyFollowingPage {
+    /// In the order of their ids, at most as many as wanted. There may be fewer although more follow.
+    pub users: Vec<FollowedPerson>,
+    /// Where to go on (`after`), when there are more.
+    pub next: Option<UserId>,
+}
+
+/// A user whom the caller follows.
+#[data]
+pub struct FollowedPerson {
+    /// Who.
+    pub user: UserId,
+    /// The user's handle.
+    pub handle: HandleName,
+    /// Name that is shown beside the handle, at most 50 characters, if the user has one.
+    pub display_name: Option<String>,
+    /// The file with the user's picture.
+    pub avatar: Option<Id>,
+    /// Whether the user decides who follows.
+    pub is_locked: bool,
+    /// When the account was opened.
+    pub created_at: Time,
+    /// Since when the caller follows.
+    pub since: Time,
+}
+
+/// Asks who asks to follow the caller, in the order of their ids.
+#[data]
+pub struct FollowRequests {
+    /// The `next` of the page before; begins with the first when not given.
+    pub cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Asks whom a user follows, in the order of their ids.
+#[data]
+pub struct UserFollowing {
+    /// Which user.
+    pub user: UserId,
+    /// The `next` of the page before; begins with the first when not given.
+    pub cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Asks who follows a user, in the order of their ids.
+#[data]
+pub struct UserFollowers {
+    /// Which user.
+    pub user: UserId,
+    /// The `next` of the page before; begins with the first when not given.
+    pub cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+impl Operation for MyFollowing {
+    type Reply = MyFollowingPage;
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<MyFollowingPage, Stop> {
+        let caller = UserId(cx.account()?);
+        let read = |after, limit, cx: &mut Operating<'_>| following(caller, after, limit, cx);
+        let PeoplePage { users, next } = people(self.after, self.limit, cx, read)?;
+        Ok(MyFollowingPage {
+            users: users.into_iter().filter_map(FollowedPerson::of).collect(),
+            next,
+        })
+    }
+}
+
+impl FollowedPerson {
+    /// A follow always has a time; other lists of people may have none.
+    fn of(person: Person) -> Option<Self> {
+        let Person { user, handle, display_name, avatar, is_locked, created_at, since } = person;
+        let since = since?;
+        Some(Self { user, handle, display_name, avatar, is_locked, created_at, since })
+    }
+}
+
+impl Operation for FollowRequests {
+    type Reply = PeoplePage;
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
+        let caller = FollowerId(UserId(cx.account()?));
+        people(self.cursor, self.limit, cx, |after, limit, cx| {
+            let page = cx.ask(&caller, &ListRequests { after, limit })??;
+            Ok((listed(page.users), page.next))
+        })
+    }
+}
+
+impl Operation for UserFollowing {
+    type Reply = PeoplePage;
+
+    fn problems() -> Vec<ProblemClass> {
+        [ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
+        let user = self.user;
+        cx.ask(&user, &Profile {})??;
+        check_blocked(user, cx)?;
+        people(self.cursor, self.limit, cx, |after, limit, cx| {
+            let (users, next) = following(user, after, limit, cx)?;
+            Ok((seen(user, users, cx)?, next))
+        })
+    }
+}
+
+impl Operation for UserFollowers {
+    type Reply = PeoplePage;
+
+    fn problems() -> Vec<ProblemClass> {
+        [ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
+        let user = self.user;
+        cx.ask(&user, &Profile {})??;
+        check_blocked(user, cx)?;
+        people(self.cursor, self.limit, cx, |after, limit, cx| {
+            let page = cx.ask(&AuthorId(user), &FindFollowers { after, limit })??;
+            let users = page.followers.into_iter().map(|user| ListedUser { user, since: None });
+            Ok((seen(user, users.collect(), cx)?, page.next))
+        })
+    }
+}
+
+type Listed = (Vec<ListedUser>, Option<UserId>);
+
+fn following(
+    user: UserId,
+    after: Option<UserId>,
+    limit: PageLimit,
+    cx: &mut Operating<'_>,
+) -> Result<Listed, Stop> {
+    let page = cx.ask(&FollowerId(user), &Following { after, limit })??;
+    Ok((listed(page.users), page.next))
+}
+
+fn listed(users: Vec<Followed>) -> Vec<ListedUser> {
+    users.into_iter().map(|it| ListedUser { user: it.user, since: Some(it.since) }).collect()
+}
+
+/// Leaves out whom the caller is not to see, but for the caller's own lists: there users find whom they mute.
+fn seen(
+    of: UserId,
+    mut users: Vec<ListedUser>,
+    cx: &mut Operating<'_>,
+) -> Result<Vec<ListedUser>, Stop> {
+    if cx.account().is_ok_and(|it| UserId(it) == of) {
+        return Ok(users);
+    }
+    let listed: BTreeSet<UserId> = users.iter().map(|it| it.user).collect();
+    let hidden = hidden(&listed, cx)?;
+    users.retain(|it| !hidden.contains(&it.user));
+    Ok(users)
+}

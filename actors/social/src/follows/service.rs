@@ -1,0 +1,49 @@
+//! Service definition of follows: entities, events, routes, and channels.
+
+use base::accounts::api::AccountClosed;
+use entity::route::Of;
+use entity::{Method, Route, Service};
+
+use crate::blocks::api::{UserBlocked, UserUnblocked};
+use crate::follows::api::{
+    AcceptRequest, FollowerId, NoteBlock, NoteUnblock, RejectRequest, Unfollow, UnfollowAll,
+    UserFollowed, UserUnfollowed,
+};
+use crate::follows::follow_user::FollowUser;
+use crate::follows::lists::{FollowRequests, MyFollowing, UserFollowers, UserFollowing};
+use crate::follows::relationship::Relationship;
+use crate::follows::remove_follower::RemoveOwnFollower;
+use crate::follows::{Follower, FollowsChannel};
+
+/// Entities, events, routes, channels of follows.
+pub fn service() -> Service {
+    let request = "/v1/me/follow-requests/{user}";
+    // Over a socket, its name is the one that it was released under.
+    let mut following =
+        Route::operation::<MyFollowing>(Method::Get, "/v1/me/following").cursor("after");
+    following.name = "Following";
+    Service::new("follows")
+        .entity::<Follower>()
+        .publishes::<UserFollowed>()
+        .publishes::<UserUnfollowed>()
+        .on(|it: &AccountClosed| vec![(FollowerId(it.user), UnfollowAll { is_last: false })])
+        .on(|it: &UserBlocked| {
+            let note = NoteBlock { blocker: it.actor, blocked: it.user };
+            [it.actor, it.user].map(|of| (FollowerId(of), note)).into()
+        })
+        .on(|it: &UserUnblocked| {
+            let note = NoteUnblock { blocker: it.actor, blocked: it.user };
+            [it.actor, it.user].map(|of| (FollowerId(of), note)).into()
+        })
+        .route(following)
+        .route(Route::operation::<FollowUser>(Method::Put, "/v1/me/following/{user}"))
+        .route(Route::command::<Unfollow>(Method::Delete, "/v1/me/following/{user}", Of::Caller))
+        .route(Route::operation::<RemoveOwnFollower>(Method::Delete, "/v1/me/followers/{user}"))
+        .route(Route::operation::<FollowRequests>(Method::Get, "/v1/me/follow-requests"))
+        .route(Route::command::<AcceptRequest>(Method::Put, request, Of::Caller))
+        .route(Route::command::<RejectRequest>(Method::Delete, request, Of::Caller))
+        .route(Route::operation::<UserFollowers>(Method::Get, "/v1/users/{user}/followers"))
+        .route(Route::operation::<UserFollowing>(Method::Get, "/v1/users/{user}/following"))
+        .route(Route::operation::<Relationship>(Method::Get, "/v1/users/{user}/relationship"))
+        .channel::<FollowsChannel>()
+}

@@ -1,0 +1,102 @@
+//! Operations on the members of a list: adds one who exists, and shows them with their names.
+
+use base::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, UserId};
+use base::page::PageLimit;
+use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+
+use crate::blocks::api::{BlockedError, check_blocked};
+use crate::lists::api::{
+    AddMember, AddMemberError, ListId, ListOwnerId, Member, PageMembers, UnknownListError,
+};
+
+/// Adds a user to a list. A repeat changes nothing. They need not be followed, and do not learn of it.
+#[data]
+pub struct AddToList {
+    /// Which list.
+    pub list: ListId,
+    /// Whom.
+    pub user: UserId,
+}
+
+/// Asks who is on a list, in the order of their ids.
+#[data]
+pub struct ListMembers {
+    /// Which list.
+    pub list: ListId,
+    /// The `next` of the page before; begins with the first when not given.
+    pub cursor: Option<UserId>,
+    /// Most users wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some of the members of a list.
+#[data]
+pub struct ListMembersPage {
+    /// In the order of their ids, at most as many as wanted. Deleted accounts are not among them.
+    pub users: Vec<ListMember>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<UserId>,
+}
+
+/// A member of a list with what is needed to show them.
+#[data]
+pub struct ListMember {
+    /// Who.
+    pub user: UserId,
+    /// Their handle.
+    pub handle: HandleName,
+    /// Name that is shown beside the handle, at most 50 characters, if they have one.
+    pub display_name: Option<String>,
+    /// The file with their picture.
+    pub avatar: Option<Id>,
+    /// Whether they decide who follows them.
+    pub is_locked: bool,
+    /// When their account became active.
+    pub created_at: Time,
+    /// Since when they are on the list.
+    pub since: Time,
+}
+
+impl Operation for AddToList {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [ProfileError::PROBLEMS, BlockedError::PROBLEMS, AddMemberError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let Self { list, user } = *self;
+        let owner = ListOwnerId(UserId(cx.account()?));
+        cx.ask(&user, &Profile {})??;
+        check_blocked(user, cx)?;
+        Ok(cx.call(&owner, &AddMember { list, user })??)
+    }
+}
+
+impl Operation for ListMembers {
+    type Reply = ListMembersPage;
+
+    fn problems() -> Vec<ProblemClass> {
+        UnknownListError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<ListMembersPage, Stop> {
+        let Self { list, cursor: after, limit } = *self;
+        let owner = ListOwnerId(UserId(cx.account()?));
+        let page = cx.ask(&owner, &PageMembers { list, after, limit })??;
+        let profiles = page.members.iter().map(|it| (it.user, Profile {}));
+        let profiles = cx.ask_many_recent(profiles)?.into_iter();
+        let users = page.members.iter().zip(profiles);
+        let users = users.filter_map(|(member, it)| Some(ListMember::new(*member, it.ok()?)));
+        Ok(ListMembersPage { users: users.collect(), next: page.next })
+    }
+}
+
+impl ListMember {
+    fn new(member: Member, profile: AccountProfile) -> Self {
+        let AccountProfile { user, handle, display_name, avatar, is_locked, created_at } = profile;
+        let since = member.since;
+        Self { user, handle, display_name, avatar, is_locked, created_at, since }
+    }
+}

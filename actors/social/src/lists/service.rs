@@ -1,0 +1,29 @@
+//! Service definition of lists: entities, subscriptions, and routes.
+
+use base::accounts::api::AccountClosed;
+use entity::route::Of;
+use entity::{Method, Route, Service};
+
+use crate::lists::ListOwner;
+use crate::lists::api::{
+    CreateList, DeleteAllLists, DeleteList, ListOwnerId, MyLists, RemoveMember, RenameList,
+};
+use crate::lists::list_feed::ListFeed;
+use crate::lists::members::{AddToList, ListMembers};
+
+/// Entities, subscriptions, routes of lists.
+pub fn service() -> Service {
+    const LIST: &str = "/v1/me/lists/{list}";
+    const MEMBER: &str = "/v1/me/lists/{list}/members/{user}";
+    Service::new("lists")
+        .entity::<ListOwner>()
+        .on(|it: &AccountClosed| vec![(ListOwnerId(it.user), DeleteAllLists { is_last: false })])
+        .route(Route::query::<MyLists>("/v1/me/lists", Of::Caller))
+        .route(Route::command::<CreateList>(Method::Post, "/v1/me/lists", Of::Caller).creates())
+        .route(Route::command::<RenameList>(Method::Put, LIST, Of::Caller))
+        .route(Route::command::<DeleteList>(Method::Delete, LIST, Of::Caller))
+        .route(Route::operation::<ListFeed>(Method::Get, "/v1/me/lists/{list}/feed"))
+        .route(Route::operation::<ListMembers>(Method::Get, "/v1/me/lists/{list}/members"))
+        .route(Route::operation::<AddToList>(Method::Put, MEMBER))
+        .route(Route::command::<RemoveMember>(Method::Delete, MEMBER, Of::Caller))
+}

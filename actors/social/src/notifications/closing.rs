@@ -1,0 +1,131 @@
+//! Removal of all notifications of a deleted account. Nothing is sent to it any more.
+
+use base::accounts::api::UserId;
+use base::closing::go_on;
+use entity::{Context, Handle, Never, data};
+
+use crate::notifications::api::{
+    AUTHORS_MAX, DropAll, IgnoreAuthor, Leave, LeaveTopic, SubscriberId, TOPICS_MAX,
+};
+use crate::notifications::dispatcher::{Dispatcher, Preferences, ToldCategories};
+use crate::notifications::hidden_actors::HiddenActors;
+use crate::notifications::inbox::{Changes, Inbox, Items, KeyOrder, Keys};
+use crate::notifications::preferences::CATEGORIES_MAX;
+use crate::notifications::subscriber::{Authors, JoinedTopics, Subscriber};
+use crate::notifications::targets::{remove_target, targets};
+use crate::notifications::topic::{Announcements, Members, Topic};
+
+/// Most rows of each table removed by one command.
+const PAGE: usize = 500;
+
+/// Empties the inbox, page by page, because the account was deleted.
+#[data]
+#[derive(Copy)]
+pub struct EmptyInbox {
+    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+    pub is_last: bool,
+}
+
+/// Removes devices, addresses, preferences, and what waits to be sent, because the account was deleted.
+#[data]
+#[derive(Copy)]
+pub struct CeaseToSend {
+    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+    pub is_last: bool,
+}
+
+/// Leaves all authors and topics, because the account was deleted.
+#[data]
+#[derive(Copy)]
+pub struct LeaveAll {
+    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+    pub is_last: bool,
+}
+
+/// Ends the topic of an author whose account was deleted, once its users have been told that the posts are gone.
+#[data]
+#[derive(Copy)]
+pub struct EndTopic {
+    /// Whether that time is over.
+    pub is_last: bool,
+}
+
+impl Handle<EmptyInbox> for Inbox {
+    fn handle(&mut self, empty: EmptyInbox, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let items = cx.scan_all::<Items>(PAGE);
+        let keys = cx.scan_all::<KeyOrder>(PAGE);
+        let hidden = cx.scan_all::<HiddenActors>(PAGE);
+        for (place, item) in &items {
+            self.remove(*place, item, cx);
+        }
+        for (number, key) in &keys {
+            cx.remove::<KeyOrder>(number);
+            cx.remove::<Keys>(key);
+        }
+        for (user, ()) in &hidden {
+            cx.remove::<HiddenActors>(user);
+        }
+
+        let changes = cx.forget::<Changes>(PAGE);
+
+        let had_some = items.len() + keys.len() + hidden.len() + changes > 0;
+        if !had_some {
+            *self = Self::default();
+        }
+        go_on(had_some, empty.is_last, |is_last| EmptyInbox { is_last }, cx);
+        Ok(())
+    }
+}
+
+impl Handle<CeaseToSend> for Dispatcher {
+    fn handle(&mut self, cease: CeaseToSend, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        for (target, _) in targets(cx) {
+            remove_target(target, cx);
+        }
+        self.handle(DropAll {}, cx)?;
+        self.cancel_deliveries(cx);
+        for (category, ()) in cx.scan_all::<ToldCategories>(CATEGORIES_MAX) {
+            cx.remove::<ToldCategories>(&category);
+        }
+        cx.remove::<Preferences>(&());
+        *self = Self::default();
+
+        go_on(false, cease.is_last, |is_last| CeaseToSend { is_last }, cx);
+        Ok(())
+    }
+}
+
+impl Handle<LeaveAll> for Subscriber {
+    fn handle(&mut self, leave: LeaveAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        for (user, ()) in cx.scan_all::<Authors>(AUTHORS_MAX) {
+            self.handle(IgnoreAuthor { user }, cx)?;
+        }
+        for (topic, ()) in cx.scan_all::<JoinedTopics>(TOPICS_MAX) {
+            self.handle(LeaveTopic { topic }, cx)?;
+        }
+
+        go_on(false, leave.is_last, |is_last| LeaveAll { is_last }, cx);
+        Ok(())
+    }
+}
+
+impl Handle<EndTopic> for Topic {
+    fn handle(&mut self, end: EndTopic, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let members = if end.is_last { cx.scan_all::<Members>(PAGE) } else { Vec::new() };
+        for (user, ()) in &members {
+            self.handle(Leave { user: *user }, cx)?;
+        }
+        let author = UserId(cx.key().0);
+        let subscribers = members.iter().map(|(user, ())| SubscriberId(*user));
+        cx.send_many(subscribers, &IgnoreAuthor { user: author });
+
+        if end.is_last && members.is_empty() {
+            for (number, _) in cx.scan_all::<Announcements>(PAGE) {
+                cx.remove::<Announcements>(&number);
+            }
+            *self = Self::default();
+        }
+        go_on(!members.is_empty(), end.is_last, |is_last| EndTopic { is_last }, cx);
+        Ok(())
+    }
+}

@@ -1,0 +1,268 @@
+//! Messages: texts of a delivery for devices, mails and phones.
+
+use std::collections::BTreeMap;
+use std::fmt::Write;
+
+use base::accounts::api::{HandleName, UserId};
+
+use crate::notifications::api::{Category, Delivery, Language, Line, SetTemplate};
+use crate::notifications::template::{SUMMARY, Values};
+use crate::notifications::texts::{Texts, built_in, words};
+
+/// What has to be known to make a message of a delivery.
+#[derive(Clone, Debug, Default)]
+pub struct Known {
+    /// The handles of the accounts in [`Delivery::people`]; those that are gone have none.
+    pub handles: BTreeMap<UserId, HandleName>,
+    /// What [`Delivery::templates`] has found.
+    pub templates: Vec<SetTemplate>,
+    /// Where users find the app, such as `https://example.org`.
+    pub origin: String,
+}
+
+/// A message, ready to be sent.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Message {
+    /// One line: the title on a device, the subject of a mail.
+    pub title: String,
+    /// What follows, as plain text; may be empty.
+    pub body: String,
+    /// Title and body with links, for mails. All texts are escaped.
+    pub html: String,
+    /// The address of what it tells of.
+    pub link: String,
+    /// The address that ends these mails, if it is one.
+    pub unsubscribe: Option<String>,
+}
+
+/// Makes the message of a delivery. A pure function: the same delivery always gives the same message.
+pub fn compose(delivery: &Delivery, known: &Known) -> Message {
+    let count = u32::try_from(delivery.lines.len()).unwrap_or(u32::MAX) + delivery.more;
+    let parts = delivery.lines.iter().map(|line| Part::of(line, &delivery.language, known));
+    let mut parts: Vec<Part> = parts.collect();
+    let unsubscribe = delivery.unsubscribe.as_ref().map(|it| format!("{}{it}", known.origin));
+    let (title, body, link);
+    if count == 1 && parts.len() == 1 {
+        (title, body, link) =
+            (parts[0].title.clone(), parts[0].body.clone(), parts[0].link.clone());
+    } else {
+        let category = Category::new(SUMMARY);
+        let texts = texts(&category, &delivery.language, false, known);
+        title = Values { others: count, ..Values::default() }.fill(texts.one);
+        body = parts.iter().map(Part::text).collect::<Vec<_>>().join("\n");
+        link = format!("{}/notifications", known.origin);
+        parts.insert(0, Part { title: title.clone(), body: String::new(), link: link.clone() });
+    }
+    let html = html(&parts, unsubscribe.as_deref(), &delivery.language);
+    Message { title, body, html, link, unsubscribe }
+}
+
+/// Where a notification leads in the app: a path.
+pub(super) fn path(line: &Line, handles: &BTreeMap<UserId, HandleName>) -> String {
+    if let Some(link) = &line.link {
+        return link.clone();
+    }
+    let handle = |user: UserId| handles.get(&user).map(|it| format!("/u/{it}"));
+    let subject = line.subject.and_then(|it| Some(format!("{}/{}", handle(it.author)?, it.post)));
+    let actor = || line.actors.iter().find_map(|it| handle(*it));
+    subject.or_else(actor).unwrap_or_else(|| "/notifications".to_owned())
+}
+
+/// A notification within a message.
+struct Part {
+    title: String,
+    body: String,
+    link: String,
+}
+
+impl Part {
+    fn of(line: &Line, language: &Language, known: &Known) -> Self {
+        let gone = words(language).user;
+        let handle =
+            |it: &UserId| known.handles.get(it).map_or(gone.to_owned(), ToString::to_string);
+        let mut names = line.actors.iter().map(handle);
+        let (name, second) = (names.next().unwrap_or_default(), names.next().unwrap_or_default());
+        let actors = u32::try_from(line.actors.len()).unwrap_or(u32::MAX) + line.others;
+        let texts = texts(&line.category, language, actors > 0, known);
+        let title = match actors {
+            0 | 1 => texts.one,
+            2 => texts.two,
+            _ => texts.many,
+        };
+        let others = actors.saturating_sub(1);
+        let values = Values { name: &name, second: &second, others, excerpt: &line.excerpt };
+        let address = format!("{}{}", known.origin, path(line, &known.handles));
+        Self { title: values.fill(title), body: values.fill(texts.body), link: address }
+    }
+
+    fn text(&self) -> String {
+        let separator = if self.body.is_empty() { "" } else { ": " };
+        format!("{}{separator}{}", self.title, self.body)
+    }
+}
+
+/// The operator's texts, or the built-in ones.
+fn texts<'a>(
+    category: &Category,
+    language: &Language,
+    has_actor: bool,
+    known: &'a Known,
+) -> Texts<'a> {
+    let own =
+        known.templates.iter().find(|it| it.category == *category && it.language == *language);
+    match own {
+        Some(SetTemplate { one, two, many, body, .. }) => Texts { one, two, many, body },
+        None => built_in(category, language, has_actor),
+    }
+}
+
+fn html(parts: &[Part], unsubscribe: Option<&str>, language: &Language) -> String {
+    let mut html = String::new();
+    for Part { title, body, link } in parts {
+        let (title, body, link) = (escape(title), escape(body), escape(link));
+        writeln!(html, "<p><a href=\"{link}\">{title}</a></p>").expect("a string takes it");
+        if !body.is_empty() {
+            writeln!(html, "<p>{body}</p>").expect("a string takes it");
+        }
+    }
+    if let Some(link) = unsubscribe {
+        let (link, text) = (escape(link), words(language).unsubscribe);
+        writeln!(html, "<p><small><a href=\"{link}\">{text}</a></small></p>")
+            .expect("a string takes it");
+    }
+    html
+}
+
+/// Writes a text so that HTML shows it as it is, in elements and in attributes.
+pub(super) fn escape(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        match character {
+            '&' => escaped.push_str("&amp;"),
+            '<' => escaped.push_str("&lt;"),
+            '>' => escaped.push_str("&gt;"),
+            '"' => escaped.push_str("&quot;"),
+            '\'' => escaped.push_str("&#39;"),
+            other => escaped.push(other),
+        }
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::{Id, Time};
+
+    use super::*;
+    use crate::notifications::api::{
+        Address, DeliveryId, NotificationId, Subject, TargetId, Urgency,
+    };
+    use crate::posts::api::PostId;
+
+    fn line(category: &'static str, actors: &[u128], others: u32, excerpt: &str) -> Line {
+        Line {
+            notification: NotificationId(Id(1)),
+            category: Category::new(category),
+            actors: actors.iter().map(|it| UserId(Id(*it))).collect(),
+            others,
+            subject: None,
+            excerpt: excerpt.to_owned(),
+            link: None,
+            at: Time(0),
+        }
+    }
+
+    fn delivery(language: &str, lines: Vec<Line>, more: u32) -> Delivery {
+        Delivery {
+            delivery: DeliveryId(Id(1)),
+            user: UserId(Id(9)),
+            target: TargetId(Id(1)),
+            address: Address::Mail { address: "a@example.org".to_owned() },
+            lines,
+            more,
+            language: language.parse().expect(language),
+            urgency: Urgency::Normal,
+            collapse: String::new(),
+            expires_at: Time::MAX,
+            unsubscribe: Some("/stop/1".to_owned()),
+        }
+    }
+
+    fn known() -> Known {
+        let names = ["ann", "ben", "cho"].map(|it| it.parse().expect(it));
+        let handles = (1..).map(|it| UserId(Id(it))).zip(names).collect();
+        Known { handles, templates: Vec::new(), origin: "https://example.org".to_owned() }
+    }
+
+    #[test]
+    fn texts_name_one_two_or_count_the_others() {
+        let cases = [
+            ("en", "follow", vec![1], 0, "ann follows you"),
+            ("en", "follow", vec![1, 2], 0, "ann and ben follow you"),
+            ("en", "follow", vec![1, 2, 3], 9, "ann and 11 others follow you"),
+            ("en", "follow", vec![7], 0, "a former user follows you"),
+            ("ko", "follow", vec![1], 0, "ann님이 팔로우합니다"),
+            ("ko", "follow", vec![1, 2], 0, "ann님과 ben님이 팔로우합니다"),
+            ("ko", "follow", vec![1, 2, 3], 9, "ann님 외 11명이 팔로우합니다"),
+            ("de", "like", vec![1], 0, "ann likes your post"),
+            ("en", "poll_closed", vec![1], 0, "News from ann"),
+            ("en", "poll_closed", vec![], 0, "New notification"),
+        ];
+        for (language, category, actors, others, expected) in cases {
+            let line = line(category, &actors, others, "");
+            let message = compose(&delivery(language, vec![line], 0), &known());
+            assert_eq!(message.title, expected, "{language} {category}");
+        }
+    }
+
+    #[test]
+    fn links_lead_to_the_subject_or_the_actor() {
+        let subject = Some(Subject { author: UserId(Id(2)), post: PostId(Id(5)) });
+        let post = format!("/u/ben/{}", Id(5));
+        let plain = || line("like", &[1], 0, "");
+        let cases = [
+            (plain(), "/u/ann"),
+            (Line { subject, ..plain() }, &post),
+            (Line { subject, link: Some("/files/1".into()), ..plain() }, "/files/1"),
+            (line("like", &[7], 0, ""), "/notifications"),
+        ];
+        for (line, expected) in cases {
+            let message = compose(&delivery("en", vec![line], 0), &known());
+            assert_eq!(message.link, format!("https://example.org{expected}"));
+        }
+    }
+
+    #[test]
+    fn several_notifications_are_one_message() {
+        let lines = vec![line("comment", &[1], 0, "Look"), line("follow", &[2], 0, "")];
+        let message = compose(&delivery("en", lines, 3), &known());
+        assert_eq!(message.title, "5 new notifications");
+        assert_eq!(message.body, "ann commented on your post: Look\nben follows you");
+        assert_eq!(message.link, "https://example.org/notifications");
+        assert_eq!(message.unsubscribe.as_deref(), Some("https://example.org/stop/1"));
+    }
+
+    #[test]
+    fn texts_of_users_are_neither_templates_nor_html() {
+        let text = "{name} <script>&\"'";
+        let like = line("like", &[1], 0, text);
+        let template = SetTemplate {
+            category: Category::new("like"),
+            language: Language::default(),
+            one: "{name}: <{excerpt}>".into(),
+            two: "2".into(),
+            many: "3".into(),
+            body: "{others} {excerpt}".into(),
+        };
+        let known = Known { templates: vec![template], ..known() };
+        let message = compose(&delivery("en", vec![like], 0), &known);
+        assert_eq!(message.title, format!("ann: <{text}>"));
+        assert_eq!(message.body, format!("0 {text}"));
+        let escaped = "{name} &lt;script&gt;&amp;&quot;&#39;";
+        let expected = format!(
+            "<p><a href=\"https://example.org/u/ann\">ann: &lt;{escaped}&gt;</a></p>\n<p>0 {escaped}</p>\n\
+             <p><small><a href=\"https://example.org/stop/1\">Stop these mails</a></small></p>\n"
+        );
+        assert_eq!(message.html, expected);
+    }
+}

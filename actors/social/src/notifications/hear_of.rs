@@ -1,0 +1,29 @@
+//! Operation that lets a user hear of an author's posts at once.
+
+use base::accounts::api::{Profile, ProfileError, UserId};
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+
+use crate::notifications::api::{AuthorError, HearAuthor, SubscriberId};
+
+/// Notifies the user of each post of an author. It does not matter whether they follow the author. A repeat changes
+/// nothing.
+#[data]
+pub struct HearOf {
+    /// Which author.
+    pub user: UserId,
+}
+
+impl Operation for HearOf {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [ProfileError::PROBLEMS, AuthorError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let subscriber = SubscriberId(UserId(cx.account()?));
+        let author = cx.ask(&self.user, &Profile {})??.user;
+        cx.call(&subscriber, &HearAuthor { user: author })??;
+        Ok(())
+    }
+}

@@ -1,0 +1,341 @@
+//! Mediums of a dispatcher: devices, mail, text messages, and the daily digest.
+//!
+//! A notification waits in its medium until that may send: at once, after the quiet hours, when the limit of an hour has
+//! passed, or at the time of the digest. Everything that waits goes out as one delivery.
+
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use base::jobs::api::{JobId, NewJob, Priority};
+use entity::{Time, data};
+
+use crate::notifications::api::{
+    Channel, Delivery, DeliveryId, Line, MailChoice, NotificationId, SetPreferences, Urgency,
+};
+use crate::notifications::delivery::LINES_MAX;
+use crate::notifications::dispatcher::{Cx, Dispatcher, Held};
+use crate::notifications::preferences::CategoryPreference;
+use crate::notifications::targets::{Target, targets};
+
+/// Messages to the devices of a user within an hour. More are gathered until it is over.
+pub(super) const PUSHES_PER_HOUR: u32 = 20;
+
+/// Mails to a user within an hour, without digests and codes. More are gathered until it is over.
+pub(super) const MAILS_PER_HOUR: u32 = 5;
+
+/// Text messages to a user within an hour, without codes. More are gathered until it is over.
+pub(super) const TEXTS_PER_HOUR: u32 = 3;
+
+/// How long a delivery is worth sending: providers that are down may take it a day later.
+pub(super) const DELIVERY_LASTING: Duration = Duration::from_hours(24);
+
+/// Most notifications that wait in a medium with their texts. Others are only counted.
+const HELD_MAX: usize = 200;
+
+const HOUR: Duration = Duration::from_hours(1);
+
+/// A way to a user that waits and counts by itself.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Medium {
+    /// All devices.
+    Push,
+    /// Mail, one message each.
+    Mail,
+    /// Text messages.
+    Sms,
+    /// Mail, once a day.
+    Digest,
+}
+
+/// What waits in a medium, and what it has sent lately.
+#[data]
+#[derive(Copy, Default)]
+pub struct MediumState {
+    /// When it sends what waits.
+    pub(super) due: Option<Time>,
+    /// Rows that wait.
+    held: u32,
+    /// How many more notifications do: there was no room for their texts.
+    more: u32,
+    /// When the hour began that it counts.
+    hour: Time,
+    /// How much it has sent since then.
+    sent: u32,
+}
+
+impl Medium {
+    pub(super) const ALL: [Self; 4] = [Self::Push, Self::Mail, Self::Sms, Self::Digest];
+
+    /// The mediums in the order in which a notification tries them.
+    pub(super) const CHAIN: [Self; 3] = [Self::Push, Self::Mail, Self::Sms];
+
+    /// The medium that has a number.
+    pub(super) fn numbered(number: u8) -> Self {
+        Self::ALL[usize::from(number)]
+    }
+
+    pub(super) fn number(self) -> u8 {
+        self as u8
+    }
+
+    fn index(self) -> usize {
+        self as usize
+    }
+
+    fn leads_to(self, target: &Target) -> bool {
+        let is_of = match target.address.channel() {
+            Channel::WebPush | Channel::Apns | Channel::Fcm => self == Self::Push,
+            Channel::Mail => matches!(self, Self::Mail | Self::Digest),
+            Channel::Sms => self == Self::Sms,
+        };
+        is_of && target.is_confirmed
+    }
+
+    pub(super) fn has_targets(self, cx: &Cx<'_>) -> bool {
+        targets(cx).iter().any(|(_, it)| self.leads_to(it))
+    }
+
+    /// Whether a user wants a category here. What is urgent does not wait for a digest.
+    fn is_wanted(self, preference: &CategoryPreference, urgency: Urgency) -> bool {
+        match (self, preference.mail) {
+            (Self::Push, _) => preference.push,
+            (Self::Sms, _) => preference.sms,
+            (Self::Mail, MailChoice::Now) | (Self::Digest, MailChoice::Digest) => true,
+            (Self::Mail, MailChoice::Digest) => urgency == Urgency::Urgent,
+            (Self::Mail | Self::Digest, MailChoice::Off) | (Self::Digest, MailChoice::Now) => false,
+        }
+    }
+
+    fn per_hour(self) -> u32 {
+        match self {
+            Self::Push => PUSHES_PER_HOUR,
+            Self::Mail => MAILS_PER_HOUR,
+            Self::Sms => TEXTS_PER_HOUR,
+            Self::Digest => u32::MAX,
+        }
+    }
+}
+
+impl MediumState {
+    /// When a medium may send again.
+    fn opens_at(&self, medium: Medium, preferences: &SetPreferences, now: Time) -> Time {
+        if medium == Medium::Digest {
+            return self
+                .due
+                .filter(|it| *it <= now)
+                .unwrap_or_else(|| preferences.next_digest(now));
+        }
+        let is_full = self.sent >= medium.per_hour() && now < self.hour + HOUR;
+        let open = if is_full { self.hour + HOUR } else { now };
+        preferences.quiet_until(open).unwrap_or(open)
+    }
+
+    fn count(&mut self, now: Time) {
+        if now >= self.hour + HOUR {
+            (self.hour, self.sent) = (now, 0);
+        }
+        self.sent += 1;
+    }
+}
+
+impl Dispatcher {
+    /// Sends a notification on all mediums at once, whatever the hour.
+    pub(super) fn send_everywhere(
+        &mut self,
+        line: &Line,
+        preferences: &SetPreferences,
+        cx: &mut Cx<'_>,
+    ) {
+        let preference = preferences.of(&line.category);
+        for medium in Medium::CHAIN {
+            if medium.is_wanted(&preference, Urgency::Urgent) {
+                let parcel = Parcel::urgent(medium, line.clone());
+                self.send(&parcel, preferences, cx);
+            }
+        }
+    }
+
+    /// Gives a notification to the first medium behind `after` that the user wants and that leads anywhere.
+    pub(super) fn pass_on(
+        &mut self,
+        after: Option<Medium>,
+        line: &Line,
+        preferences: &SetPreferences,
+        cx: &mut Cx<'_>,
+    ) {
+        if let Some(medium) = next_medium(after, line, preferences, cx) {
+            self.hold(medium, line, preferences, cx);
+        }
+    }
+
+    /// Lets a notification wait in a medium. What waits there already is replaced.
+    pub(super) fn hold(
+        &mut self,
+        medium: Medium,
+        line: &Line,
+        preferences: &SetPreferences,
+        cx: &mut Cx<'_>,
+    ) {
+        let key = (medium.number(), line.notification);
+        let is_new = cx.get::<Held>(&key).is_none();
+        let state = &mut self.mediums[medium.index()];
+        if is_new && state.held as usize == HELD_MAX {
+            state.more += 1;
+        } else {
+            state.held += u32::from(is_new);
+            cx.put::<Held>(&key, line);
+        }
+        self.set_due(medium, preferences, cx);
+    }
+
+    /// Sets when a medium sends what waits in it.
+    pub(super) fn set_due(&mut self, medium: Medium, preferences: &SetPreferences, cx: &Cx<'_>) {
+        let state = &mut self.mediums[medium.index()];
+        state.due = (state.held > 0).then(|| state.opens_at(medium, preferences, cx.now()));
+    }
+
+    /// Changes what waits in a medium, or takes it out.
+    pub(super) fn amend(
+        &mut self,
+        medium: Medium,
+        notification: NotificationId,
+        line: Option<&Line>,
+        cx: &mut Cx<'_>,
+    ) {
+        let key = (medium.number(), notification);
+        if cx.get::<Held>(&key).is_none() {
+            return;
+        }
+        if let Some(line) = line {
+            cx.put::<Held>(&key, line);
+            return;
+        }
+        cx.remove::<Held>(&key);
+        let state = &mut self.mediums[medium.index()];
+        state.held -= 1;
+        if state.held == 0 {
+            (state.more, state.due) = (0, None);
+        }
+    }
+
+    /// Sends what waits in mediums whose time has come, each as one.
+    pub(super) fn send_due(&mut self, preferences: &SetPreferences, cx: &mut Cx<'_>) {
+        for medium in Medium::ALL {
+            if self.mediums[medium.index()].due.is_some_and(|it| it <= cx.now()) {
+                // The hours may have changed since, or something was sent.
+                self.set_due(medium, preferences, cx);
+            }
+            if self.mediums[medium.index()].due.is_some_and(|it| it <= cx.now()) {
+                let more = self.mediums[medium.index()].more;
+                let parcel = Parcel::of(medium, self.take_held(medium, cx), more);
+                self.send(&parcel, preferences, cx);
+            }
+        }
+    }
+
+    /// Takes everything out of a medium, the latest first.
+    pub(super) fn take_held(&mut self, medium: Medium, cx: &mut Cx<'_>) -> Vec<Line> {
+        let state = &mut self.mediums[medium.index()];
+        if state.held == 0 {
+            return Vec::new();
+        }
+        (state.held, state.more, state.due) = (0, 0, None);
+        let rows = cx.scan::<Held>(&(medium.number(), NotificationId::MIN), HELD_MAX);
+        let rows = rows.into_iter().take_while(|((number, _), _)| *number == medium.number());
+        let mut lines = Vec::new();
+        for (key, line) in rows {
+            cx.remove::<Held>(&key);
+            lines.push(line);
+        }
+        lines.sort_by_key(|it| Reverse((it.at, it.notification)));
+        lines
+    }
+
+    /// Enqueues a job for each device or address that a medium leads to.
+    fn send(&mut self, parcel: &Parcel, preferences: &SetPreferences, cx: &mut Cx<'_>) {
+        let targets = targets(cx).into_iter().filter(|(_, it)| parcel.medium.leads_to(it));
+        let targets: Vec<_> = targets.collect();
+        for (_, target) in &targets {
+            let delivery = parcel.delivery(target, preferences, cx);
+            self.enqueue(&delivery, parcel.medium, cx);
+        }
+        if !targets.is_empty() {
+            self.mediums[parcel.medium.index()].count(cx.now());
+            let count = u32::try_from(targets.len()).unwrap_or(u32::MAX);
+            self.await_opening(parcel, count, preferences, cx);
+        }
+    }
+
+    /// Enqueues the job of a delivery, in the record that sends it.
+    pub(super) fn enqueue(&mut self, delivery: &Delivery, medium: Medium, cx: &mut Cx<'_>) {
+        let priority = match delivery.urgency {
+            Urgency::Normal => Priority::Normal,
+            Urgency::Urgent => Priority::Urgent,
+        };
+        let job = NewJob { priority, ..NewJob::new(JobId(delivery.delivery.0), delivery) };
+        job.enqueue(cx, &delivery.address.channel().queue());
+        self.note_sent(delivery, medium, cx);
+    }
+}
+
+/// What a medium sends at once.
+pub(super) struct Parcel {
+    pub(super) medium: Medium,
+    pub(super) lines: Vec<Line>,
+    more: u32,
+    pub(super) urgency: Urgency,
+}
+
+impl Parcel {
+    /// As many notifications as fit into one delivery, the latest first. Others are counted.
+    fn of(medium: Medium, mut lines: Vec<Line>, more: u32) -> Self {
+        let left = u32::try_from(lines.len().saturating_sub(LINES_MAX)).unwrap_or(u32::MAX);
+        lines.truncate(LINES_MAX);
+        Self { medium, lines, more: more.saturating_add(left), urgency: Urgency::Normal }
+    }
+
+    /// One notification that does not wait.
+    pub(super) fn urgent(medium: Medium, line: Line) -> Self {
+        Self { medium, lines: vec![line], more: 0, urgency: Urgency::Urgent }
+    }
+
+    /// What is sent to one device or address.
+    pub(super) fn delivery(
+        &self,
+        target: &Target,
+        preferences: &SetPreferences,
+        cx: &mut Cx<'_>,
+    ) -> Delivery {
+        let user = cx.key().0;
+        let collapse = match &self.lines[..] {
+            [only] if self.more == 0 => only.notification.to_string(),
+            _ => "summary".to_owned(),
+        };
+        Delivery {
+            delivery: DeliveryId(cx.id()),
+            user,
+            target: target.address.target(),
+            address: target.address.clone(),
+            lines: self.lines.clone(),
+            more: self.more,
+            language: preferences.language.clone(),
+            urgency: self.urgency,
+            collapse,
+            expires_at: cx.now() + DELIVERY_LASTING,
+            unsubscribe: target.unsubscribe(user),
+        }
+    }
+}
+
+/// The medium behind `after` that a notification tries next.
+pub(super) fn next_medium(
+    after: Option<Medium>,
+    line: &Line,
+    preferences: &SetPreferences,
+    cx: &Cx<'_>,
+) -> Option<Medium> {
+    let preference = preferences.of(&line.category);
+    let from = after.map_or(0, |it| it.index() + 1);
+    let mut rest = Medium::CHAIN.into_iter().skip(from);
+    rest.find(|it| it.is_wanted(&preference, Urgency::Normal) && it.has_targets(cx))
+}

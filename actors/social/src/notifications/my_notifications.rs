@@ -1,0 +1,117 @@
+//! List operation: notifications of the calling user, with the handles of those who caused them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base::accounts::api::{HandleName, Profile, UserId};
+use base::page::PageLimit;
+use entity::{Id, Operating, Operation, ProblemClass, Stop, Time, data};
+
+use crate::notifications::api::{
+    Category, InboxId, ListNotifications, ListedLine, NotificationId, Subject,
+};
+use crate::notifications::compose::path;
+
+/// Asks for one's own notifications, the latest first.
+#[data]
+pub struct MyNotifications {
+    /// The `next` of the page before; the first page when not given.
+    #[serde(default)]
+    pub cursor: Option<Id>,
+    /// Most notifications wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Notifications of a user.
+#[data]
+pub struct NotificationPage {
+    /// At most as many as were wanted.
+    pub items: Vec<NotificationItem>,
+    /// The cursor of the next page, if there is one.
+    pub next: Option<Id>,
+    /// How many are not read, in all pages.
+    pub unread: u32,
+    /// How many are neither seen nor read.
+    pub unseen: u32,
+}
+
+/// A notification. What happens in the same group before it is read is one.
+#[data]
+pub struct NotificationItem {
+    /// Which one.
+    pub notification: NotificationId,
+    /// What it is about.
+    pub category: Category,
+    /// Who has done it, the latest first: at most 3.
+    pub actors: Vec<NamedUser>,
+    /// How many others have.
+    pub others: u32,
+    /// The post that it concerns.
+    pub subject: Option<Subject>,
+    /// The beginning of a text, at most 200 characters; may be empty.
+    pub excerpt: String,
+    /// Where it leads: a path in the app, at most 300 bytes.
+    pub link: String,
+    /// When the latest of it happened.
+    pub at: Time,
+    /// Whether the user has seen it in the list.
+    pub is_seen: bool,
+    /// Whether the user has read it.
+    pub is_read: bool,
+}
+
+/// A user with their handle.
+#[data]
+pub struct NamedUser {
+    /// Who.
+    pub user: UserId,
+    /// Their handle.
+    pub handle: HandleName,
+}
+
+impl Operation for MyNotifications {
+    type Reply = NotificationPage;
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<NotificationPage, Stop> {
+        let inbox = InboxId(UserId(cx.account()?));
+        let Ok(list) =
+            cx.ask(&inbox, &ListNotifications { cursor: self.cursor, limit: self.limit })?;
+        let items = show(&list.items, cx)?;
+        let (unread, unseen) = (list.counts.unread, list.counts.unseen);
+        Ok(NotificationPage { items, next: list.next, unread, unseen })
+    }
+}
+
+/// Shows notifications, each in its place. An actor whose account is gone is counted among the others.
+pub(super) fn show(
+    lines: &[ListedLine],
+    cx: &mut Operating<'_>,
+) -> Result<Vec<NotificationItem>, Stop> {
+    let people: BTreeSet<UserId> = lines.iter().flat_map(|it| it.line.people()).collect();
+    let profiles = cx.ask_many_recent(people.into_iter().map(|it| (it, Profile {})))?;
+    let handles = profiles.into_iter().flatten().map(|it| (it.user, it.handle)).collect();
+    Ok(lines.iter().map(|it| item(it.clone(), &handles)).collect())
+}
+
+fn item(listed: ListedLine, handles: &BTreeMap<UserId, HandleName>) -> NotificationItem {
+    let ListedLine { line, is_seen, is_read } = listed;
+    let named = |user: &UserId| Some(NamedUser { user: *user, handle: handles.get(user)?.clone() });
+    let actors: Vec<_> = line.actors.iter().filter_map(named).collect();
+    let gone = u32::try_from(line.actors.len() - actors.len()).unwrap_or(u32::MAX);
+    NotificationItem {
+        link: path(&line, handles),
+        notification: line.notification,
+        category: line.category,
+        actors,
+        others: line.others.saturating_add(gone),
+        subject: line.subject,
+        excerpt: line.excerpt,
+        at: line.at,
+        is_seen,
+        is_read,
+    }
+}

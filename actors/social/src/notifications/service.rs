@@ -1,0 +1,148 @@
+//! Service definition of notifications: entities, subscriptions, routes, and channels.
+
+use base::accounts::api::{AccountClosed, UserId};
+use entity::route::Of;
+use entity::{Method, Route, Service};
+use files::videos::api::{VideoEnded, VideoState};
+
+use crate::blocks::api::{UserHidden, UserShown};
+use crate::follows::api::{UserFollowed, UserUnfollowed};
+use crate::notifications::add_address::{AddAddress, ConfirmAddress};
+use crate::notifications::api::{
+    Announce, ArchiveNotification, CeaseToSend, DeleteTemplate, DispatcherId, EmptyInbox, EndTopic,
+    HideActor, IgnoreAuthor, InboxId, JoinTopic, LeaveAll, LeaveTopic, ListAuthors, ListDeliveries,
+    ListTargets, ListTemplates, ListTopics, MarkAllRead, MarkOpened, MarkRead, MarkSeen, Notice,
+    Notify, ReadPreferences, RemoveTarget, SetPreferences, SetTemplate, ShowActor, Subject,
+    SubscriberId, Told, TopicId,
+};
+use crate::notifications::broadcast::{Broadcast, ReadBroadcasts};
+use crate::notifications::channel::NotificationsChannel;
+use crate::notifications::device::Device;
+use crate::notifications::dispatcher::Dispatcher;
+use crate::notifications::hear_of::HearOf;
+use crate::notifications::inbox::Inbox;
+use crate::notifications::my_notifications::MyNotifications;
+use crate::notifications::notice::excerpt;
+use crate::notifications::preview::PreviewTemplate;
+use crate::notifications::subscriber::Subscriber;
+use crate::notifications::template_book::TemplateBook;
+use crate::notifications::topic::Topic;
+use crate::notifications::unsubscribe::{self, AskToUnsubscribe, Unsubscribe};
+use crate::posts::api::{PostDeleted, PostId, PostPublished, Visibility};
+
+/// Entities, subscriptions, routes, channels of notifications.
+pub fn service() -> Service {
+    let service = Service::new("notifications")
+        .entity::<Inbox>()
+        .entity::<Dispatcher>()
+        .entity::<Subscriber>()
+        .entity::<Topic>()
+        .entity::<Device>()
+        .entity::<TemplateBook>()
+        .on(|it: &UserFollowed| vec![(InboxId(it.user), Notify { notice: follow(it.follower) })])
+        .on(|it: &UserUnfollowed| vec![(InboxId(it.user), follow(it.follower).withdrawn())])
+        .on(|it: &UserHidden| vec![(InboxId(it.reader), HideActor { user: it.user })])
+        .on(|it: &UserShown| vec![(InboxId(it.reader), ShowActor { user: it.user })])
+        .on(|it: &VideoEnded| {
+            let told = video(it).map(|notice| (InboxId(it.owner), Notify { notice }));
+            told.into_iter().collect()
+        })
+        .on(|it: &AccountClosed| vec![(DispatcherId(it.user), CeaseToSend { is_last: false })])
+        .on(|it: &AccountClosed| vec![(InboxId(it.user), EmptyInbox { is_last: false })])
+        .on(|it: &AccountClosed| vec![(SubscriberId(it.user), LeaveAll { is_last: false })])
+        .on(|it: &AccountClosed| vec![(TopicId::of_author(it.user), EndTopic { is_last: false })])
+        .on(|it: &PostPublished| {
+            let (author, announcement) = (it.author, it.post.0);
+            let is_comment = it.reply_to.is_some_and(|it| it.author != author);
+            if is_comment || it.visibility != Visibility::Public {
+                return Vec::new();
+            }
+            let shown = it.warning.as_ref().unwrap_or(&it.body);
+            let notice = Notice { excerpt: excerpt(shown), ..post(author, it.post) };
+            vec![(
+                TopicId::of_author(author),
+                Announce { announcement, told: Told::Notice(notice) },
+            )]
+        })
+        .on(|it: &PostDeleted| {
+            let (author, announcement) = (it.author, it.post.0);
+            let told = Told::Withdrawn(post(author, it.post).withdrawn());
+            vec![(TopicId::of_author(author), Announce { announcement, told })]
+        })
+        .channel::<NotificationsChannel>();
+    for_operators(for_users(service))
+}
+
+fn for_users(service: Service) -> Service {
+    let (one, target) =
+        ("/v1/me/notifications/{notification}", "/v1/me/notifications/targets/{target}");
+    let (topic, author) =
+        ("/v1/me/notifications/topics/{topic}", "/v1/me/notifications/authors/{user}");
+    let (preferences, me) = ("/v1/me/notifications/preferences", Of::Caller);
+    let read = "/v1/me/notifications/{notification}/read";
+    let opened = "/v1/me/notifications/{notification}/opened";
+    let code = "/v1/me/notifications/targets/{target}/code";
+    service
+        .route(Route::operation::<MyNotifications>(Method::Get, "/v1/me/notifications"))
+        .route(Route::command::<MarkSeen>(Method::Put, "/v1/me/notifications/seen", me))
+        .route(Route::command::<MarkAllRead>(Method::Put, "/v1/me/notifications/read", me))
+        .route(Route::command::<MarkRead>(Method::Put, read, me))
+        .route(Route::command::<MarkOpened>(Method::Post, opened, me))
+        .route(Route::command::<ArchiveNotification>(Method::Delete, one, me))
+        .route(Route::query::<ReadPreferences>(preferences, me))
+        .route(Route::command::<SetPreferences>(Method::Put, preferences, me))
+        .route(Route::query::<ListTargets>("/v1/me/notifications/targets", me))
+        .route(
+            Route::operation::<AddAddress>(Method::Post, "/v1/me/notifications/targets").creates(),
+        )
+        .route(Route::operation::<ConfirmAddress>(Method::Post, code))
+        .route(Route::command::<RemoveTarget>(Method::Delete, target, me))
+        .route(Route::query::<ListDeliveries>("/v1/me/notifications/deliveries", me))
+        .route(Route::query::<ListAuthors>("/v1/me/notifications/authors", me))
+        .route(Route::operation::<HearOf>(Method::Put, author))
+        .route(Route::command::<IgnoreAuthor>(Method::Delete, author, me))
+        .route(Route::query::<ListTopics>("/v1/me/notifications/topics", me))
+        .route(Route::command::<JoinTopic>(Method::Put, topic, me))
+        .route(Route::command::<LeaveTopic>(Method::Delete, topic, me))
+        .route(
+            Route::operation::<Unsubscribe>(Method::Post, unsubscribe::PATH)
+                .anyone()
+                .ignores_body(),
+        )
+        .route(Route::content::<AskToUnsubscribe>(unsubscribe::PATH, "text/html").anyone())
+}
+
+fn for_operators(service: Service) -> Service {
+    let (templates, book) = ("/v1/operator/notifications/templates", Of::Only("0"));
+    let template = "/v1/operator/notifications/templates/{category}/{language}";
+    let preview = "/v1/operator/notifications/templates/preview";
+    let broadcasts = "/v1/operator/notifications/topics/{topic}/broadcasts";
+    service
+        .route(Route::query::<ListTemplates>(templates, book).operator())
+        .route(Route::command::<SetTemplate>(Method::Put, template, book).operator())
+        .route(Route::command::<DeleteTemplate>(Method::Delete, template, book).operator())
+        .route(Route::operation::<PreviewTemplate>(Method::Post, preview).operator())
+        .route(Route::operation::<Broadcast>(Method::Post, broadcasts).operator().creates())
+        .route(Route::operation::<ReadBroadcasts>(Method::Get, broadcasts).operator())
+}
+
+/// New followers are one line.
+fn follow(follower: UserId) -> Notice {
+    let group = "followers".to_owned();
+    Notice { group, actor: Some(follower), ..Notice::new("follow", follower.to_string()) }
+}
+
+/// Owners are told of what they wait for, and not of what they have done themselves.
+fn video(ended: &VideoEnded) -> Option<Notice> {
+    let category = match ended.state {
+        VideoState::Ready => "video_ready",
+        VideoState::Failed => "video_failed",
+        VideoState::Waiting | VideoState::Processing | VideoState::Cancelled => return None,
+    };
+    Some(Notice::new(category, ended.video.to_string()))
+}
+
+fn post(author: UserId, post: PostId) -> Notice {
+    let (actor, subject) = (Some(author), Some(Subject { author, post }));
+    Notice { actor, subject, ..Notice::new("post", post.to_string()) }
+}

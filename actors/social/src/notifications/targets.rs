@@ -1,0 +1,229 @@
+//! Devices and addresses of a dispatcher. Mail addresses and phone numbers are confirmed by a code.
+
+use std::time::Duration;
+
+use base::accounts::api::{LABEL_CHARS_MAX, Secret, UserId};
+use entity::digest::sha256;
+use entity::{Answer, Handle, Id, Never, Table, Time, data};
+
+use crate::notifications::api::{
+    AddTarget, Address, CODE_LASTING, Channel, Claim, CodeOutcome, Delivery, GiveUp, ListTargets,
+    MailTarget, Notice, ReadMailTarget, RemoveTarget, StopMail, TARGETS_MAX, TargetError, TargetId,
+    TargetList, TargetMoved, TargetView, TryCode, UnknownTargetError, UnsubscribeError,
+};
+use crate::notifications::dispatcher::{Cx, Dispatcher, preferences};
+use crate::notifications::item::Item;
+use crate::notifications::mediums::{Medium, Parcel};
+use crate::notifications::template::CODE;
+use crate::notifications::unsubscribe::{PATH, UnsubscribeToken};
+
+/// Most codes that are sent for a user within a day: strangers must not get mails without end.
+pub(super) const CODES_MAX: u32 = 10;
+
+/// Most codes that may be tried until another one has to be sent.
+const TRIES_MAX: u32 = 5;
+
+/// Codes have 6 digits.
+const CODES: u64 = 1_000_000;
+
+const DAY: Duration = Duration::from_hours(24);
+
+/// Devices and addresses of the user.
+pub enum Targets {}
+
+impl Table for Targets {
+    const NAME: &'static str = "targets";
+    const TAG: u8 = 3;
+    type Key = TargetId;
+    type Row = Target;
+}
+
+/// A device or an address.
+#[data]
+pub struct Target {
+    pub(super) address: Address,
+    label: String,
+    /// What the code and the token for unsubscribing are made of.
+    secret: Secret,
+    pub(super) is_confirmed: bool,
+    code: Option<SentCode>,
+    added_at: Time,
+    /// Tells the registrations of a device apart: the latest counts.
+    registration: Id,
+}
+
+/// A code that was sent.
+#[data]
+#[derive(Copy)]
+pub struct SentCode {
+    until: Time,
+    tries: u32,
+}
+
+/// Codes that were sent within a day.
+#[data]
+#[derive(Copy, Default)]
+pub struct SentCodes {
+    since: Time,
+    count: u32,
+}
+
+impl Target {
+    fn view(self, target: TargetId) -> TargetView {
+        let Self { address, label, is_confirmed, added_at, .. } = self;
+        let (channel, address) = (address.channel(), address.of_person().map(str::to_owned));
+        TargetView { target, channel, label, address, is_confirmed, added_at }
+    }
+
+    fn code(&self) -> String {
+        let digest = sha256(&[b"code", &self.secret.0[..]].concat());
+        let number = u64::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes"));
+        format!("{:06}", number % CODES)
+    }
+
+    /// The path that ends the mails to it, for those who read them.
+    pub(super) fn unsubscribe(&self, user: UserId) -> Option<String> {
+        let is_mail = self.is_confirmed && self.address.channel() == Channel::Mail;
+        let (target, secret) = (self.address.target(), self.secret.clone());
+        let token = UnsubscribeToken { user, target, secret };
+        is_mail.then(|| PATH.replace("{token}", &token.to_string()))
+    }
+}
+
+impl Handle<AddTarget> for Dispatcher {
+    fn handle(&mut self, add: AddTarget, cx: &mut Cx<'_>) -> Result<TargetView, TargetError> {
+        let AddTarget { address, label, secret } = add;
+        let address = address.normalized()?;
+        let chars = label.chars().count();
+        if chars > LABEL_CHARS_MAX {
+            return Err(TargetError::Label { chars: chars as u64 });
+        }
+        let (id, registration) = (address.target(), cx.id());
+        let before = cx.get::<Targets>(&id);
+        if before.is_none() && targets(cx).len() == TARGETS_MAX {
+            return Err(TargetError::Full);
+        }
+        let is_device = address.of_person().is_none();
+        let is_confirmed = is_device || before.as_ref().is_some_and(|it| it.is_confirmed);
+        let code = if is_confirmed { None } else { Some(self.codes.next(cx.now())?) };
+
+        // Mails that were sent have the old secret in them.
+        let secret =
+            before.as_ref().filter(|it| it.is_confirmed).map_or(secret, |it| it.secret.clone());
+        let added_at = before.map_or(cx.now(), |it| it.added_at);
+        let target = Target { address, label, secret, is_confirmed, code, added_at, registration };
+        cx.put::<Targets>(&id, &target);
+
+        if is_device {
+            cx.send(&id, &Claim { user: cx.key().0, registration });
+        }
+        if target.code.is_some() {
+            self.send_code(&target, cx);
+        }
+        Ok(target.view(id))
+    }
+}
+
+impl Handle<TryCode> for Dispatcher {
+    fn handle(&mut self, tried: TryCode, cx: &mut Cx<'_>) -> Result<CodeOutcome, Never> {
+        let Some(target) = cx.get::<Targets>(&tried.target) else {
+            return Ok(CodeOutcome::Unknown);
+        };
+        if target.is_confirmed {
+            return Ok(CodeOutcome::Confirmed);
+        }
+        let code = target.code.filter(|it| cx.now() < it.until && it.tries < TRIES_MAX);
+        let Some(code) = code else { return Ok(CodeOutcome::Over) };
+
+        let is_confirmed = tried.code == target.code();
+        let code = SentCode { tries: code.tries + 1, ..code };
+        let code = Some(code).filter(|_| !is_confirmed);
+        cx.put::<Targets>(&tried.target, &Target { is_confirmed, code, ..target });
+        Ok(if is_confirmed { CodeOutcome::Confirmed } else { CodeOutcome::Wrong })
+    }
+}
+
+impl Handle<RemoveTarget> for Dispatcher {
+    fn handle(&mut self, remove: RemoveTarget, cx: &mut Cx<'_>) -> Result<(), UnknownTargetError> {
+        cx.get::<Targets>(&remove.target).ok_or(UnknownTargetError::Unknown)?;
+        remove_target(remove.target, cx);
+        Ok(())
+    }
+}
+
+impl Handle<TargetMoved> for Dispatcher {
+    fn handle(&mut self, moved: TargetMoved, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let target = cx.get::<Targets>(&moved.target);
+        if target.is_some_and(|it| it.registration == moved.registration) {
+            cx.remove::<Targets>(&moved.target);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<StopMail> for Dispatcher {
+    fn handle(&mut self, stop: StopMail, cx: &mut Cx<'_>) -> Result<(), UnsubscribeError> {
+        let target = mail_target(stop.target, &stop.secret, cx)?;
+        // It stays, so that a repeat finds it. To get mails again, the user adds it again.
+        cx.put::<Targets>(&stop.target, &Target { is_confirmed: false, code: None, ..target });
+        Ok(())
+    }
+}
+
+impl Answer<ListTargets> for Dispatcher {
+    fn answer(&self, _: ListTargets, cx: &Cx<'_>) -> Result<TargetList, Never> {
+        Ok(TargetList { targets: targets(cx).into_iter().map(|(id, it)| it.view(id)).collect() })
+    }
+}
+
+impl Answer<ReadMailTarget> for Dispatcher {
+    fn answer(&self, asked: ReadMailTarget, cx: &Cx<'_>) -> Result<MailTarget, UnsubscribeError> {
+        let target = mail_target(asked.target, &asked.secret, cx)?;
+        let address = target.address.of_person().unwrap_or_default().to_owned();
+        Ok(MailTarget { address })
+    }
+}
+
+impl Dispatcher {
+    fn send_code(&mut self, target: &Target, cx: &mut Cx<'_>) {
+        let notice = Notice { excerpt: target.code(), ..Notice::new(CODE, CODE) };
+        let line = Item::new(notice, 0, cx.now()).line();
+        let delivery = Parcel::urgent(Medium::Mail, line).delivery(target, &preferences(cx), cx);
+        let delivery = Delivery { expires_at: cx.now() + CODE_LASTING, ..delivery };
+        self.enqueue(&delivery, Medium::Mail, cx);
+    }
+}
+
+impl SentCodes {
+    /// Counts another code, unless there were too many.
+    fn next(&mut self, now: Time) -> Result<SentCode, TargetError> {
+        if now >= self.since + DAY {
+            *self = Self { since: now, count: 0 };
+        }
+        if self.count == CODES_MAX {
+            return Err(TargetError::Codes);
+        }
+        self.count += 1;
+        Ok(SentCode { until: now + CODE_LASTING, tries: 0 })
+    }
+}
+
+/// All devices and addresses.
+pub(super) fn targets(cx: &Cx<'_>) -> Vec<(TargetId, Target)> {
+    cx.scan_all::<Targets>(TARGETS_MAX)
+}
+
+/// The address that a mail was sent to, for a reader who knows its secret.
+fn mail_target(id: TargetId, secret: &Secret, cx: &Cx<'_>) -> Result<Target, UnsubscribeError> {
+    let target = cx.get::<Targets>(&id).filter(|it| it.secret.digest().is(&secret.digest()));
+    target.ok_or(UnsubscribeError::Unknown)
+}
+
+/// Removes a device or an address, and tells the device that it has no account.
+pub(super) fn remove_target(id: TargetId, cx: &mut Cx<'_>) {
+    let Some(target) = cx.get::<Targets>(&id) else { return };
+    cx.remove::<Targets>(&id);
+    if target.address.of_person().is_none() {
+        cx.send(&id, &GiveUp { registration: target.registration });
+    }
+}

@@ -1,0 +1,155 @@
+//! Topic entity: tells many users the same, one page of them at a time.
+
+use base::accounts::api::UserId;
+use entity::registry::Rows;
+use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
+
+use crate::notifications::api::{
+    ANNOUNCEMENTS_KEPT, ANNOUNCEMENTS_MAX, Announce, AnnounceError, AnnouncementView, GoOn,
+    InboxId, Join, Leave, Notify, ReadTopic, Told, TopicId, TopicView, Topics,
+};
+
+/// Users who are told in one record. Half of what one command may send.
+const PAGE: usize = 500;
+
+type Cx<'a> = Context<'a, Topic>;
+
+/// The users of a topic, and what they are still to be told.
+///
+/// The position is the last user who was told, not a number: users who join or leave meanwhile do not make others be
+/// told twice or not at all.
+#[data]
+#[derive(Default)]
+pub struct Topic {
+    users: u64,
+    /// How many announcements there ever were. They are numbered from 1.
+    added: u64,
+    /// How many of them are done. The next one, if there is one, is in hand.
+    done: u64,
+    /// The user who was told last of what is in hand.
+    position: Option<UserId>,
+}
+
+impl Entity for Topic {
+    type Kind = Topics;
+    type Tables = (Rows<Members>, Rows<Announcements>);
+}
+
+/// The users.
+pub enum Members {}
+
+impl Table for Members {
+    const NAME: &'static str = "members";
+    const TAG: u8 = 1;
+    type Key = UserId;
+    type Row = ();
+}
+
+/// What is to be told, and the latest of what was, by number.
+pub enum Announcements {}
+
+impl Table for Announcements {
+    const NAME: &'static str = "announcements";
+    const TAG: u8 = 2;
+    type Key = u64;
+    type Row = Announcement;
+}
+
+/// What all users of a topic are told.
+#[data]
+pub struct Announcement {
+    id: Id,
+    told: Told,
+    /// How many users have been told.
+    count: u64,
+}
+
+impl TopicId {
+    /// The topic of an author's posts. Lives where the author's account lives.
+    pub fn of_author(author: UserId) -> Self {
+        Self(author.0)
+    }
+}
+
+impl Handle<Join> for Topic {
+    fn handle(&mut self, join: Join, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if cx.get::<Members>(&join.user).is_none() {
+            self.users += 1;
+            cx.put::<Members>(&join.user, &());
+        }
+        Ok(())
+    }
+}
+
+impl Handle<Leave> for Topic {
+    fn handle(&mut self, leave: Leave, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if cx.get::<Members>(&leave.user).is_some() {
+            self.users -= 1;
+            cx.remove::<Members>(&leave.user);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<Announce> for Topic {
+    fn handle(&mut self, announce: Announce, cx: &mut Cx<'_>) -> Result<(), AnnounceError> {
+        // Most authors have no one who wants to hear of them at once.
+        if self.users == 0 {
+            return Ok(());
+        }
+        if self.added - self.done == ANNOUNCEMENTS_MAX {
+            return Err(AnnounceError::Full);
+        }
+
+        let was_idle = self.added == self.done;
+        self.added += 1;
+        let Announce { announcement, told } = announce;
+        cx.put::<Announcements>(&self.added, &Announcement { id: announcement, told, count: 0 });
+        if was_idle {
+            cx.wake_at(cx.now(), &GoOn {});
+        }
+        Ok(())
+    }
+}
+
+impl Handle<GoOn> for Topic {
+    fn handle(&mut self, _: GoOn, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let number = self.done + 1;
+        let Some(mut announcement) = cx.get::<Announcements>(&number) else { return Ok(()) };
+        let from = self.position.map_or(UserId::MIN, UserId::next);
+        let page = cx.scan::<Members>(&from, PAGE);
+
+        announcement.count += page.len() as u64;
+        cx.put::<Announcements>(&number, &announcement);
+        self.position = page.last().map(|(user, ())| *user).filter(|_| page.len() == PAGE);
+        if self.position.is_none() {
+            self.done = number;
+            if let Some(old) = number.checked_sub(ANNOUNCEMENTS_KEPT) {
+                cx.remove::<Announcements>(&old);
+            }
+        }
+
+        let inboxes = page.into_iter().map(|(user, ())| InboxId(user));
+        match announcement.told {
+            Told::Notice(notice) => cx.send_many(inboxes, &Notify { notice }),
+            Told::Withdrawn(withdraw) => cx.send_many(inboxes, &withdraw),
+        }
+        if self.done < self.added {
+            cx.wake_at(cx.now(), &GoOn {});
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ReadTopic> for Topic {
+    fn answer(&self, _: ReadTopic, cx: &Cx<'_>) -> Result<TopicView, Never> {
+        let kept = usize::try_from(ANNOUNCEMENTS_KEPT).unwrap_or(usize::MAX);
+        let rows = cx.scan_back::<Announcements>(&u64::MAX, kept).into_iter();
+        let view = |(number, Announcement { id, count, .. })| AnnouncementView {
+            announcement: id,
+            told: count,
+            is_done: number <= self.done,
+        };
+        Ok(TopicView { users: self.users, announcements: rows.map(view).collect() })
+    }
+}

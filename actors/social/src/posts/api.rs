@@ -1,0 +1,486 @@
+//! Contract of posts: commands, queries, and limits.
+
+use base::accounts::api::{HandleName, UserId};
+use base::page::{PAGE_ITEMS_MAX, PageLimit};
+use entity::limits::ANSWER_BYTES_MAX;
+use entity::{Id, Time, contract, data};
+use files::media::api::DESCRIPTION_CHARS_MAX;
+
+pub use crate::posts::access::{IsFollowed, IsFollowedBy};
+pub use crate::posts::attach::NewAttachment;
+pub use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
+pub use crate::posts::backfill::{MeasureGap, PostIds, PostIdsPage};
+pub use crate::posts::card::{PostCard, cards, look_up, look_up_for_followers, read_post};
+pub use crate::posts::events::{
+    PostCommented, PostDeleted, PostEdited, PostMentioned, PostPublished,
+};
+pub use crate::posts::followers::{FindFollowers, FollowerList};
+pub(crate) use crate::posts::markup::tags;
+pub use crate::posts::new_post::mentioned;
+pub use crate::posts::refusals::{LookupError, PinError, PublishError, UnknownPostError};
+use crate::posts::released::{FoundV1, PostViewV1, PostsPageV1};
+pub use crate::posts::settings::{PublicFeed, PullAboveFollowers};
+pub use crate::posts::shares::{AddShare, RemoveShare};
+pub use crate::posts::tag_name::{TAG_CHARS_MAX, TagName};
+
+contract! {
+    /// The family of authors, one per user.
+    pub Authors(AuthorId) "posts.author" = 20 {
+        commands {
+            1: Publish -> Published | PublishError,
+            #[frees_space]
+            2: Delete -> () | UnknownPostError,
+            3: AddFollower -> (),
+            #[frees_space]
+            4: RemoveFollower -> (),
+            5: ListFollowers -> (),
+            6: PublishPost -> Published | PublishError,
+            7: EditPost -> () | PublishError,
+            8: Pin -> () | PinError,
+            #[frees_space]
+            9: Unpin -> (),
+            10: AddShare -> (),
+            #[frees_space]
+            11: RemoveShare -> (),
+            #[frees_space]
+            20: RemoveAll -> (),
+            30: MeasureGap -> (),
+        }
+        queries {
+            1: Lookup -> Found | LookupError,
+            2: ReadPost -> PostView | UnknownPostError,
+            3: Posts -> PostsPage,
+            4: Pulled -> PulledPage,
+            5: Counts -> AuthorCounts,
+            6: Comments -> PostsPage,
+            7: History -> PostHistory | UnknownPostError,
+            8: Pinned -> PostsPage,
+            20: FindFollowers -> FollowerList,
+            9: IsFollowedBy -> IsFollowed,
+            30: PostIds -> PostIdsPage,
+        }
+    }
+
+    /// The family of hashtags.
+    pub Tags(TagName) "posts.tag" {
+        commands {
+            1: AddToTag -> (),
+            #[frees_space]
+            2: RemoveFromTag -> (),
+        }
+        queries {
+            1: TaggedPosts -> TaggedPage,
+        }
+    }
+}
+
+/// Names a user as an author. Lives where the user's account lives.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct AuthorId(pub UserId);
+
+entity::key! { AuthorId(UserId) }
+
+/// Names a post. Later posts have larger ids; the id says when the post was published.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct PostId(pub Id);
+
+entity::key! { PostId(Id) }
+
+impl PostId {
+    /// Before every post that there is.
+    pub const MIN: Self = Self(Id::MIN);
+    /// Behind every post that there is.
+    pub const MAX: Self = Self(Id::MAX);
+
+    /// The post that would come next in order of ids: where a page after this one begins.
+    #[must_use]
+    pub fn next(self) -> Self {
+        Self(Id(self.0.0.saturating_add(1)))
+    }
+}
+
+/// A post with its author, who has to be asked for it.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct PostRef {
+    /// Who published it.
+    pub author: UserId,
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Longest post, in characters (Unicode code points), as JSON Schema counts them. Each has up to four bytes.
+pub const BODY_CHARS_MAX: usize = 4_096;
+
+/// Longest content warning, in characters: a line or two above the text that it hides.
+pub const WARNING_CHARS_MAX: usize = 200;
+
+/// Longest beginning of a text in an event, in characters: what a notification shows.
+pub const EXCERPT_CHARS_MAX: usize = 200;
+
+/// Most accounts that one post mentions. A text may name more; the first ones are told.
+pub const MENTIONS_MAX: usize = 50;
+
+/// Most attachments of one post.
+pub const ATTACHMENTS_MAX: usize = 4;
+
+/// Most pictures and videos of one post.
+pub const PICTURES_MAX: usize = 4;
+
+/// Most hashtags that one post has. A text may have more; the first ones count.
+pub const TAGS_MAX: usize = 30;
+
+/// Most edits of one post. Their texts fit into one answer.
+pub const EDITS_MAX: u32 = 50;
+
+/// Most posts that one author pins.
+pub const PINS_MAX: usize = 5;
+
+/// Most bytes of a mention in an answer: an account, and a handle of up to 30.
+pub(crate) const MENTION_BYTES_MAX: usize = 64;
+
+/// Most bytes of a picture or a video in an answer, without its description.
+pub(crate) const PICTURE_BYTES_MAX: usize = 128;
+
+/// Most bytes of a post in an answer.
+const POST_BYTES_MAX: usize =
+    (BODY_CHARS_MAX + WARNING_CHARS_MAX + PICTURES_MAX * DESCRIPTION_CHARS_MAX)
+        * char::MAX.len_utf8()
+        + MENTIONS_MAX * MENTION_BYTES_MAX
+        + PICTURES_MAX * PICTURE_BYTES_MAX;
+
+/// Most followers that an author delivers to by itself, within the record that publishes. Half of
+/// what one command may send would do; a quarter keeps publishing quick for everybody else.
+pub const FOLLOWERS_INLINE_MAX: u32 = 256;
+
+/// Most followers in one answer to [`ListFollowers`]: as many as the fan-out tells in one record.
+pub const FOLLOWERS_PAGE_MAX: usize = 500;
+
+/// Most posts in one [`Lookup`]. As many as a page has items.
+pub const LOOKUP_MAX: usize = PAGE_ITEMS_MAX as usize;
+
+/// Bytes of texts in one answer, mentions included. What is left of [`ANSWER_BYTES_MAX`] is for ids and times.
+pub const TEXTS_BYTES_MAX: usize = ANSWER_BYTES_MAX * 9 / 10;
+
+/// Most posts that are asked for in one [`Lookup`]: the longest ones fit into the answer.
+const LOOKUP_ASKED: usize = TEXTS_BYTES_MAX / POST_BYTES_MAX;
+
+/// Most posts, published or deleted, that are kept for clients that come back. Who has missed more reads
+/// the list.
+pub const POSTED_MAX: u64 = 256;
+
+/// Publishes a post: it comes into the author's own feed and into those of all followers.
+#[data]
+pub struct Publish {
+    /// The text, at most 4096 characters, one of them visible at least.
+    #[schemars(length(min = 1, max = BODY_CHARS_MAX))]
+    pub body: String,
+}
+
+/// Publishes a post with all that one can have. An answer to another user's post is a comment. Comments, and posts for
+/// mentioned accounts, come into no feed.
+#[data]
+pub struct PublishPost {
+    /// The text, at most 4096 characters, one of them visible at least.
+    pub body: String,
+    /// The post that it answers. Whether there is one is not asked here.
+    pub reply_to: Option<PostRef>,
+    /// What readers are told before they see the text, at most [`WARNING_CHARS_MAX`] characters.
+    pub warning: Option<String>,
+    /// Accounts that the text names, at most [`MENTIONS_MAX`].
+    pub mentions: Vec<Mention>,
+    /// Who may read it.
+    pub visibility: Visibility,
+    /// The post that it quotes. Whether there is one is not asked here.
+    pub quote: Option<PostRef>,
+    /// What is attached to it, at most [`ATTACHMENTS_MAX`].
+    pub attachments: Vec<Attachment>,
+}
+
+/// An account that a text names.
+#[data]
+pub struct Mention {
+    /// The account.
+    pub user: UserId,
+    /// Its handle, as in the text but for capital letters.
+    pub handle: HandleName,
+}
+
+/// What was published.
+#[data]
+pub struct Published {
+    /// The new post.
+    pub post: PostId,
+}
+
+/// Deletes a post: it is gone from every feed.
+#[data]
+pub struct Delete {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Replaces the text of a post. A repeat changes nothing.
+#[data]
+pub struct EditPost {
+    /// Which post.
+    pub post: PostId,
+    /// The new text, at most 4096 characters, one of them visible at least.
+    pub body: String,
+    /// What readers are told before they see the text, at most [`WARNING_CHARS_MAX`] characters.
+    pub warning: Option<String>,
+    /// Accounts that the text names, at most [`MENTIONS_MAX`].
+    pub mentions: Vec<Mention>,
+}
+
+/// Asks for the texts that a post had before its edits.
+#[data]
+pub struct History {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// The texts that a post had.
+#[data]
+pub struct PostHistory {
+    /// Oldest first, at most [`EDITS_MAX`]. The text of today is not among them.
+    pub revisions: Vec<Revision>,
+}
+
+/// A text that a post had.
+#[data]
+pub struct Revision {
+    /// The text, at most 4096 characters.
+    pub body: String,
+    /// Its content warning, at most 200 characters.
+    pub warning: Option<String>,
+    /// When it was written.
+    pub written_at: Time,
+}
+
+/// Pins a post: the author's page shows it first. A repeat changes nothing.
+#[data]
+pub struct Pin {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Unpins a post. A repeat changes nothing.
+#[data]
+pub struct Unpin {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Asks for the author's pinned posts, newest first.
+#[data]
+pub struct Pinned {}
+
+/// Adds a post to a hashtag. A repeat changes nothing.
+#[data]
+pub struct AddToTag {
+    /// Which post.
+    pub of: PostRef,
+}
+
+/// Removes a post from a hashtag. A repeat changes nothing.
+#[data]
+pub struct RemoveFromTag {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Asks for the posts with the hashtag, newest first.
+#[data]
+pub struct TaggedPosts {
+    /// Begins with the first post older than this one, with the newest when not given.
+    pub before: Option<PostId>,
+    /// Most posts wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some of the posts with a hashtag.
+#[data]
+pub struct TaggedPage {
+    /// Newest first, at most as many as wanted.
+    pub posts: Vec<PostRef>,
+    /// Where to go on (`before`), when there are more.
+    pub next: Option<PostId>,
+}
+
+/// Adds a follower, who gets every post from now on. A repeat changes nothing.
+#[data]
+pub struct AddFollower {
+    /// Who.
+    pub follower: UserId,
+}
+
+/// Removes a follower. A repeat changes nothing.
+#[data]
+pub struct RemoveFollower {
+    /// Who.
+    pub follower: UserId,
+}
+
+/// Removes all followers and posts, page by page, because the account was deleted.
+#[data]
+#[derive(Copy)]
+pub struct RemoveAll {
+    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+    pub is_last: bool,
+}
+
+/// Tells the author's fan-out the next followers in the order of their ids, at most
+/// [`FOLLOWERS_PAGE_MAX`], by a [`FollowersPage`](crate::feeds::api::FollowersPage).
+#[data]
+pub struct ListFollowers {
+    /// Begins behind this follower, with the first one when not given.
+    pub after: Option<UserId>,
+}
+
+/// Asks for posts by their ids.
+#[data]
+pub struct Lookup {
+    /// Which posts, at most [`LOOKUP_MAX`].
+    pub posts: Vec<PostId>,
+}
+
+impl Lookup {
+    /// Asks one author for any number of posts.
+    pub(crate) fn all(
+        author: UserId,
+        posts: impl IntoIterator<Item = PostId>,
+    ) -> Vec<(AuthorId, Self)> {
+        let posts = Vec::from_iter(posts);
+        let parts = posts.chunks(LOOKUP_ASKED);
+        parts.map(|it| (AuthorId(author), Self { posts: it.to_vec() })).collect()
+    }
+}
+
+/// What was found.
+#[data(version = 2, release = 2, previous = FoundV1)]
+pub struct Found {
+    /// The posts in the order asked, at most [`LOOKUP_MAX`]; nothing where the author has no such one.
+    pub posts: Vec<Option<PostView>>,
+}
+
+/// A post.
+#[data(version = 2, release = 2, previous = PostViewV1)]
+pub struct PostView {
+    /// Its id.
+    pub post: PostId,
+    /// Its text, at most 4096 characters.
+    pub body: String,
+    /// When it was published.
+    pub created_at: Time,
+    /// The post that it answers.
+    pub reply_to: Option<PostRef>,
+    /// When its text was changed last.
+    pub edited_at: Option<Time>,
+    /// What readers are told before they see the text, at most 200 characters.
+    pub warning: Option<String>,
+    /// Accounts that the text names, at most 50.
+    pub mentions: Vec<Mention>,
+    /// Who may read it.
+    pub visibility: Visibility,
+    /// The post that it quotes.
+    pub quote: Option<PostRef>,
+    /// What is attached to it, at most 4.
+    pub attachments: Vec<Attachment>,
+    /// The post that this one only passes on to followers: it has no text of its own.
+    pub share_of: Option<PostRef>,
+}
+
+impl PostView {
+    /// A post with nothing but this text. Its id says when it was published.
+    pub(crate) fn new(post: PostId, body: String) -> Self {
+        let created_at = post.0.time();
+        let (reply_to, edited_at, warning, mentions) = Default::default();
+        let (visibility, quote, attachments, share_of) = Default::default();
+        Self {
+            post,
+            body,
+            created_at,
+            reply_to,
+            edited_at,
+            warning,
+            mentions,
+            visibility,
+            quote,
+            attachments,
+            share_of,
+        }
+    }
+}
+
+/// Asks for one post.
+#[data]
+pub struct ReadPost {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Asks for the author's posts, newest first. What comes into no feed is not among them.
+#[data]
+pub struct Posts {
+    /// Begins with the first post older than this one, with the newest when not given.
+    pub before: Option<PostId>,
+    /// Most posts wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Asks for the author's comments on posts of others and posts for mentioned accounts, newest first.
+#[data]
+pub struct Comments {
+    /// Begins with the first comment older than this one, with the newest when not given.
+    pub before: Option<PostId>,
+    /// Most comments wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some of an author's posts.
+#[data(version = 2, release = 2, previous = PostsPageV1)]
+pub struct PostsPage {
+    /// Newest first, at most as many as wanted. There may be fewer although more follow.
+    pub posts: Vec<PostView>,
+    /// Where to go on (`before`), when there are more.
+    pub next: Option<PostId>,
+}
+
+/// Asks which posts were not pushed into followers' feeds, newest first.
+#[data]
+pub struct Pulled {
+    /// Begins with the first post older than this one, with the newest when not given.
+    pub before: Option<PostId>,
+    /// Most posts wanted.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some of the posts that were not pushed.
+#[data]
+pub struct PulledPage {
+    /// Newest first, at most as many as wanted.
+    pub posts: Vec<PostId>,
+    /// Where to go on (`before`), when there are more.
+    pub next: Option<PostId>,
+}
+
+/// Asks how many followers and posts there are.
+#[data]
+pub struct Counts {}
+
+/// How many followers and posts an author has.
+#[data]
+pub struct AuthorCounts {
+    /// Users who follow the author.
+    pub followers: u32,
+    /// Posts that are not deleted, without comments on posts of others.
+    pub posts: u32,
+}

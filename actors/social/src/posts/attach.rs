@@ -1,0 +1,180 @@
+//! Attachments of a new post: checks, and the copy that feeds show.
+
+use base::accounts::api::UserId;
+use entity::{Operating, Stop, data};
+use files::media::api::{FileId, FileState, FileView, LibraryId, ReadFile};
+use files::videos::api::{ReadVideo, VideoId, VideoState, VideoView};
+
+use crate::polls::api::{PollId, Results};
+use crate::posts::api::{ATTACHMENTS_MAX, AttachedPicture, Attachment, PICTURES_MAX, PublishError};
+
+/// What is shown of a video before it is loaded, in the form of a blurred preview: black.
+const BLACK: &str = "000000";
+
+/// Something that an author attaches to a post.
+#[data]
+pub enum NewAttachment {
+    /// A poll.
+    Poll(PollId),
+    /// Own pictures that are ready and videos whose size is known, 1 to 4 in the order in which they are shown.
+    Files(Vec<FileId>),
+}
+
+/// Checks what an author attaches, and copies what feeds show of it.
+pub(super) fn attach(
+    wanted: &[NewAttachment],
+    author: UserId,
+    cx: &mut Operating<'_>,
+) -> Result<Vec<Attachment>, Stop> {
+    check(wanted)?;
+    let polls = wanted.iter().filter_map(|it| match it {
+        NewAttachment::Poll(poll) => Some((*poll, Results {})),
+        NewAttachment::Files(_) => None,
+    });
+    for poll in cx.ask_many(polls)? {
+        poll?;
+    }
+    let files = wanted.iter().flat_map(|it| match it {
+        NewAttachment::Poll(_) => &[],
+        NewAttachment::Files(files) => &files[..],
+    });
+    let files = cx.ask_many(files.map(|file| (LibraryId(author), ReadFile { file: *file })))?;
+    let files: Vec<FileView> = files.into_iter().collect::<Result<_, _>>()?;
+    let videos = files.iter().filter(|it| it.is_video).map(|it| (VideoId(it.file), ReadVideo {}));
+    let mut videos = cx.ask_many(videos)?.into_iter();
+    let shown = files.into_iter().map(|file| {
+        if file.is_video { video(file, videos.next().and_then(Result::ok)) } else { picture(file) }
+    });
+    let mut shown: Vec<AttachedPicture> = shown.collect::<Result<_, _>>()?;
+    // There is one attachment of files at most.
+    let attached = wanted.iter().map(|it| match it {
+        NewAttachment::Poll(poll) => Attachment::Poll(*poll),
+        NewAttachment::Files(_) => Attachment::Files(std::mem::take(&mut shown)),
+    });
+    Ok(attached.collect())
+}
+
+fn check(wanted: &[NewAttachment]) -> Result<(), PublishError> {
+    if wanted.len() > ATTACHMENTS_MAX {
+        return Err(PublishError::AttachmentCount { count: wanted.len() as u64 });
+    }
+    let counts = wanted.iter().filter_map(|it| match it {
+        NewAttachment::Poll(_) => None,
+        NewAttachment::Files(files) => Some(files.len()),
+    });
+    let counts: Vec<usize> = counts.collect();
+    match &counts[..] {
+        [] | [1..=PICTURES_MAX] => Ok(()),
+        counts => Err(PublishError::PictureCount { count: counts.iter().sum::<usize>() as u64 }),
+    }
+}
+
+fn picture(file: FileView) -> Result<AttachedPicture, PublishError> {
+    let FileView { file, state, picture, description, .. } = file;
+    let picture = picture.filter(|_| state == FileState::Ready).ok_or(PublishError::NoPicture)?;
+    Ok(AttachedPicture {
+        file,
+        width: picture.width,
+        height: picture.height,
+        blurhash: picture.blurhash,
+        is_animated: picture.is_animated,
+        description,
+        duration_ms: None,
+    })
+}
+
+/// A video can be attached before it can be watched, as soon as its size is known.
+fn video(file: FileView, video: Option<VideoView>) -> Result<AttachedPicture, PublishError> {
+    let is_hopeless = |it: &VideoView| it.state == VideoState::Failed && !it.is_playable;
+    let video = video.filter(|it| !is_hopeless(it)).ok_or(PublishError::NoPicture)?;
+    let source = video.source.ok_or(PublishError::NoPicture)?;
+    Ok(AttachedPicture {
+        file: file.file,
+        width: source.width,
+        height: source.height,
+        blurhash: BLACK.to_owned(),
+        is_animated: false,
+        description: file.description,
+        duration_ms: Some(source.duration_ms),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::{Id, Time};
+
+    use super::*;
+    use files::videos::api::{Rate, Source};
+
+    #[test]
+    fn attachments_are_counted() {
+        let files = |count| NewAttachment::Files(vec![FileId(Id(1)); count]);
+        let poll = || NewAttachment::Poll(PollId(Id(1)));
+        let pictures = |count| Err(PublishError::PictureCount { count });
+        let cases = [
+            (vec![], Ok(())),
+            (vec![files(4), poll()], Ok(())),
+            (vec![files(0)], pictures(0)),
+            (vec![files(5)], pictures(5)),
+            (vec![files(1), files(1)], pictures(2)),
+            (vec![poll(), poll(), poll(), poll()], Ok(())),
+            (
+                vec![poll(), poll(), poll(), poll(), files(1)],
+                Err(PublishError::AttachmentCount { count: 5 }),
+            ),
+        ];
+        for (wanted, expected) in cases {
+            assert_eq!(check(&wanted), expected, "{wanted:?}");
+        }
+    }
+    #[test]
+    fn videos_are_attached_once_their_size_is_known() {
+        let source = Source {
+            duration_ms: 7_000,
+            width: 640,
+            height: 360,
+            rate: Rate { frames: 25, seconds: 1 },
+            is_hdr: false,
+            sounds: Vec::new(),
+            captions: Vec::new(),
+        };
+        let view = |state, is_playable, source| VideoView {
+            video: VideoId(FileId(Id(1))),
+            owner: UserId(Id(2)),
+            state,
+            is_playable,
+            reason: None,
+            tasks_done: 0,
+            tasks: 1,
+            source,
+            renditions: Vec::new(),
+            previews: None,
+            views: 0,
+            created_at: Time::default(),
+        };
+        let file = FileView {
+            file: FileId(Id(1)),
+            owner: UserId(Id(2)),
+            name: "a".to_owned(),
+            content_type: "video/mp4".to_owned(),
+            bytes: 7,
+            state: FileState::Ready,
+            reason: None,
+            picture: None,
+            is_video: true,
+            description: None,
+            created_at: Time::default(),
+        };
+        let cases = [
+            (None, None),
+            (Some(view(VideoState::Waiting, false, None)), None),
+            (Some(view(VideoState::Processing, false, Some(source.clone()))), Some(7_000)),
+            (Some(view(VideoState::Failed, true, Some(source.clone()))), Some(7_000)),
+            (Some(view(VideoState::Failed, false, Some(source))), None),
+        ];
+        for (found, expected) in cases {
+            let attached = video(file.clone(), found.clone()).ok();
+            assert_eq!(attached.and_then(|it| it.duration_ms), expected, "{found:?}");
+        }
+    }
+}

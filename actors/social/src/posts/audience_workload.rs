@@ -1,0 +1,223 @@
+//! Simulation workload: authors who publish for everyone, for followers or for mentioned accounts, and share posts.
+//! Readers read what they may and nothing else, and feeds get each share once.
+
+use std::collections::BTreeMap;
+
+use base::accounts::api::UserId;
+use base::page::PageLimit;
+use entity::{Caller, Id};
+use workload::{
+    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+};
+
+use crate::posts::api::{
+    AddFollower, AddShare, AuthorId, Lookup, Mention, PostId, PostIds, PostRef, PostView,
+    PublishPost, Published, RemoveShare, Visibility,
+};
+use crate::posts::user_post::UserPost;
+
+/// The first author of this workload, and the first reader.
+const AUTHORS_FROM: u128 = 3_500_000;
+const READERS_FROM: u128 = 3_600_000;
+
+/// Readers: some follow, some are mentioned, some are neither.
+const READERS: u64 = 4;
+
+#[derive(Clone, Copy, Debug)]
+enum Operation {
+    Publish(Known),
+    Follow(AuthorId, UserId),
+    Share(AuthorId, PostId),
+    Unshare(AuthorId, PostId),
+}
+
+/// A post, who may read it, and whom it mentions.
+#[derive(Clone, Copy, Debug)]
+struct Known {
+    author: AuthorId,
+    visibility: Visibility,
+    mentioned: UserId,
+}
+
+/// What became of a share, and of its end.
+#[derive(Clone, Copy, Debug)]
+struct Shared {
+    begun: Fate,
+    ended: Option<Fate>,
+}
+
+/// Posts and their readers.
+#[derive(Debug, Default)]
+pub(super) struct Audience {
+    clients: usize,
+    authors: u64,
+    pending: PendingOperations<Operation>,
+    posts: BTreeMap<PostId, Known>,
+    follows: BTreeMap<(AuthorId, UserId), Fate>,
+    shares: BTreeMap<(AuthorId, PostId), Shared>,
+}
+
+impl Audience {
+    /// Some clients, some authors.
+    pub(super) fn new(chance: &mut Chance) -> Self {
+        Self {
+            clients: chance.within(1..=8).try_into().expect("a few"),
+            authors: chance.within(1..=4),
+            ..Self::default()
+        }
+    }
+
+    fn publish(&mut self, client: usize, author: AuthorId, chance: &mut Chance) -> Call {
+        let visibility =
+            *chance.pick(&[Visibility::Public, Visibility::Followers, Visibility::Mentioned]);
+        let mentioned = reader(chance.below(READERS));
+        self.pending.begin(client, Operation::Publish(Known { author, visibility, mentioned }));
+        let handle = "reader".parse().expect("a handle");
+        let mentions = vec![Mention { user: mentioned, handle }];
+        let post = PublishPost::of("Hello @reader".to_owned());
+        Call::command(&author, &PublishPost { mentions, visibility, ..post })
+    }
+
+    fn follow(&mut self, client: usize, author: AuthorId, chance: &mut Chance) -> Call {
+        let follower = reader(chance.below(READERS));
+        self.follows.entry((author, follower)).or_insert(Fate::Unknown);
+        self.pending.begin(client, Operation::Follow(author, follower));
+        Call::command(&author, &AddFollower { follower })
+    }
+
+    /// Shares a post, or ends that if it is shared already.
+    fn share(&mut self, client: usize, author: AuthorId, post: PostId) -> Option<Call> {
+        let of = PostRef { author: self.posts[&post].author.0, post };
+        match self.shares.get_mut(&(author, post)) {
+            None => {
+                self.shares.insert((author, post), Shared { begun: Fate::Unknown, ended: None });
+                self.pending.begin(client, Operation::Share(author, post));
+                Some(Call::command(&author, &AddShare { of }))
+            }
+            Some(shared @ Shared { begun: Fate::Done, ended: None }) => {
+                shared.ended = Some(Fate::Unknown);
+                self.pending.begin(client, Operation::Unshare(author, post));
+                Some(Call::command(&author, &RemoveShare { post }))
+            }
+            Some(_) => None,
+        }
+    }
+
+    /// Whether a reader reads a post; nothing if it is unknown.
+    fn is_readable(&self, post: &Known, by: UserId) -> Option<bool> {
+        let follow = self.follows.get(&(post.author, by));
+        match post.visibility {
+            Visibility::Public => Some(true),
+            _ if post.mentioned == by => Some(true),
+            Visibility::Followers if follow == Some(&Fate::Unknown) => None,
+            Visibility::Followers => Some(follow.is_some()),
+            Visibility::Mentioned => Some(false),
+        }
+    }
+
+    fn check_post(&self, post: PostId, view: &mut View<'_>) -> Result<(), String> {
+        let known = &self.posts[&post];
+        for by in (0..READERS).map(reader) {
+            let read = UserPost { user: known.author.0, post };
+            let read = view.perform(&Caller::Account(by.0), &read);
+            let expected = self.is_readable(known, by);
+            holds(expected.is_none_or(|it| it == read.is_ok()), || {
+                format!("{post} is {known:?}, and {by} reads {read:?}")
+            })?;
+        }
+        Ok(())
+    }
+
+    fn check_author(&self, author: AuthorId, view: &mut View<'_>) -> Result<(), String> {
+        let listed = listed(view, author)?;
+        for (post, known) in self.posts.iter().filter(|(_, it)| it.author == author) {
+            let is_listed = listed.iter().any(|it| it.post == *post);
+            holds(is_listed == (known.visibility != Visibility::Mentioned), || {
+                format!("{post} is {known:?}, and for feeds {is_listed}")
+            })?;
+        }
+        for ((_, post), shared) in self.shares.iter().filter(|((it, _), _)| *it == author) {
+            let of = listed.iter().filter(|it| it.share_of.is_some_and(|it| it.post == *post));
+            let count = of.count() as u64;
+            let is_right = match shared.ended {
+                None => shared.begun.allows(count),
+                Some(Fate::Unknown) => count <= 1,
+                Some(Fate::Done | Fate::Refused) => count == 0,
+            };
+            holds(is_right, || format!("{author} shares {post} {count} times: {shared:?}"))?;
+        }
+        Ok(())
+    }
+}
+
+fn reader(number: u64) -> UserId {
+    UserId(Id(READERS_FROM + u128::from(number)))
+}
+
+/// What feeds get of an author.
+fn listed(view: &mut View<'_>, author: AuthorId) -> Result<Vec<PostView>, String> {
+    let (mut listed, mut before) = (Vec::new(), PostId::MAX);
+    loop {
+        let page = view.ask(&author, &PostIds { before, limit: PageLimit::MAX })?;
+        let found = view.ask(&author, &Lookup { posts: page.posts })?;
+        listed.extend(found.posts.into_iter().flatten());
+        let Some(next) = page.next else { return Ok(listed) };
+        before = next;
+    }
+}
+
+impl Workload for Audience {
+    fn clients(&self) -> usize {
+        self.clients
+    }
+
+    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        let author = AuthorId(UserId(Id(AUTHORS_FROM + u128::from(chance.below(self.authors)))));
+        let posts: Vec<PostId> = self.posts.keys().copied().collect();
+        if !posts.is_empty() && chance.hits(Odds(400_000)) {
+            let post = *chance.pick(&posts);
+            if let Some(call) = self.share(client, author, post) {
+                return Some(call);
+            }
+        }
+        if chance.hits(Odds(100_000)) {
+            return Some(self.follow(client, author, chance));
+        }
+        Some(self.publish(client, author, chance))
+    }
+
+    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        let (operation, fate) = (self.pending.end(client), Fate::of(done));
+        holds(fate != Fate::Refused, || format!("{operation:?} was refused"))?;
+        if fate == Fate::Unknown {
+            return Ok(());
+        }
+        match operation {
+            Operation::Publish(known) => {
+                let Published { post } = done.reply().expect("it was published");
+                self.posts.insert(post, known);
+            }
+            Operation::Follow(author, reader) => {
+                self.follows.insert((author, reader), fate);
+            }
+            Operation::Share(author, post) => {
+                self.shares.insert((author, post), Shared { begun: fate, ended: None });
+            }
+            Operation::Unshare(author, post) => {
+                self.shares.insert((author, post), Shared { begun: fate, ended: Some(fate) });
+            }
+        }
+        Ok(())
+    }
+
+    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        for post in self.posts.keys() {
+            self.check_post(*post, view).under(post)?;
+        }
+        for number in 0..self.authors {
+            let author = AuthorId(UserId(Id(AUTHORS_FROM + u128::from(number))));
+            self.check_author(author, view).under(&author)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,346 @@
+//! Author entity: the posts of one user, and their delivery to followers.
+
+use base::accounts::api::UserId;
+use base::page::page;
+use entity::registry::{Items, Rows};
+use entity::{Command, Context, Entity, Handle, Never, Stream, Table, data};
+
+use crate::feeds::api::{
+    AnnouncePulled, AuthorPulled, BODY_DELIVERED_MAX, Deliver, FanOutId, FanOuts, FeedId, Feeds,
+    FollowersPage, Spread, SpreadWithdrawn, Withdraw,
+};
+use crate::posts::api::{
+    AddFollower, Authors, Delete, FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX, ListFollowers,
+    POSTED_MAX, PostCommented, PostDeleted, PostId, PostRef, PublicFeed, Publish, PublishError,
+    PublishPost, Published, PullAboveFollowers, RemoveFollower, UnknownPostError, Visibility,
+};
+use crate::posts::edit::{Revisions, forget_revisions, retag, tell_mentioned};
+use crate::posts::pins::Pins;
+use crate::posts::post::Post;
+use crate::posts::released::check_release;
+use crate::posts::shares::{SharedPosts, Shares};
+
+/// A user as an author of posts.
+#[data]
+#[derive(Default)]
+pub struct Author {
+    pub(super) follower_count: u32,
+    pub(super) post_count: u32,
+    /// Whether posts go through the fan-out. Once true it stays so: a post that the author delivered
+    /// itself could overtake one that the fan-out still has.
+    spread: bool,
+    /// Whether followers are told that there are posts to pull. Once true it stays so: those posts
+    /// remain, even when later ones are pushed again.
+    pulled: bool,
+}
+
+impl Entity for Author {
+    type Kind = Authors;
+    type Tables = (
+        Rows<Archive>,
+        Rows<Followers>,
+        Rows<PulledPosts>,
+        Items<Posted>,
+        Rows<CommentArchive>,
+        Rows<Revisions>,
+        Rows<Pins>,
+        Rows<Shares>,
+        Rows<SharedPosts>,
+    );
+}
+
+/// All posts that are not deleted, but for those that come into no feed.
+pub enum Archive {}
+
+impl Table for Archive {
+    const NAME: &'static str = "archive";
+    const TAG: u8 = 1;
+    type Key = PostId;
+    type Row = Post;
+}
+
+/// Who follows the author.
+pub enum Followers {}
+
+impl Table for Followers {
+    const NAME: &'static str = "followers";
+    const TAG: u8 = 2;
+    type Key = UserId;
+    type Row = ();
+}
+
+/// The posts that were not pushed.
+pub enum PulledPosts {}
+
+impl Table for PulledPosts {
+    const NAME: &'static str = "pulled_posts";
+    const TAG: u8 = 3;
+    type Key = PostId;
+    type Row = ();
+}
+
+/// What the author has done lately, as far as it is public.
+pub enum Posted {}
+
+impl Stream for Posted {
+    const NAME: &'static str = "posted";
+    const TAG: u8 = 4;
+    const ITEMS_MAX: u64 = POSTED_MAX;
+    type Item = PostChange;
+}
+
+/// A post came, changed, or went.
+#[data]
+#[derive(Copy)]
+pub enum PostChange {
+    /// It was published.
+    Published {
+        /// By whom.
+        author: UserId,
+        /// Which post.
+        post: PostId,
+    },
+    /// It was deleted.
+    Deleted {
+        /// Which post.
+        post: PostId,
+    },
+    /// Its text was changed.
+    Edited {
+        /// By whom.
+        author: UserId,
+        /// Which post.
+        post: PostId,
+    },
+}
+
+/// What comes into no feed, and is not deleted: comments on posts of others, and posts for mentioned accounts. It stays
+/// out of the way of those who read the author's posts.
+pub enum CommentArchive {}
+
+impl Table for CommentArchive {
+    const NAME: &'static str = "comment_archive";
+    const TAG: u8 = 5;
+    type Key = PostId;
+    type Row = Post;
+}
+
+/// How a post comes to the author's followers.
+enum Reach {
+    /// The author delivers it.
+    Inline,
+    /// The fan-out delivers it.
+    Spread,
+    /// They pull it.
+    Pull,
+}
+
+impl Handle<Publish> for Author {
+    fn handle(
+        &mut self,
+        Publish { body }: Publish,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<Published, PublishError> {
+        self.publish(PublishPost::of(body), cx)
+    }
+}
+
+impl Handle<PublishPost> for Author {
+    fn handle(
+        &mut self,
+        publish: PublishPost,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<Published, PublishError> {
+        self.publish(publish, cx)
+    }
+}
+
+impl Handle<Delete> for Author {
+    fn handle(
+        &mut self,
+        delete: Delete,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), UnknownPostError> {
+        let (author, post) = (cx.key().0, delete.post);
+        let archived = cx.get::<Archive>(&post);
+        let is_in_feeds = archived.is_some();
+        let row = archived.or_else(|| cx.get::<CommentArchive>(&post));
+        let row = row.ok_or(UnknownPostError::Unknown)?;
+
+        forget_revisions(post, &row, cx);
+        retag(PostRef { author, post }, row.public_body(), "", cx);
+        if is_in_feeds {
+            self.post_count -= 1;
+            cx.remove::<Archive>(&post);
+            cx.remove::<Pins>(&post);
+            if row.is_public() {
+                cx.append::<Posted>(&PostChange::Deleted { post });
+            }
+            cx.send_many(public_feed(&row, cx), &Withdraw { author, post });
+            cx.publish(&PostDeleted { author, post });
+            self.withdraw(author, post, cx);
+        } else {
+            cx.remove::<CommentArchive>(&post);
+            cx.publish(&PostDeleted { author, post });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<AddFollower> for Author {
+    fn handle(&mut self, add: AddFollower, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if cx.get::<Followers>(&add.follower).is_some() {
+            return Ok(());
+        }
+
+        self.follower_count += 1;
+        cx.put::<Followers>(&add.follower, &());
+
+        if self.pulled {
+            cx.send(&FeedId(add.follower), &AuthorPulled { author: cx.key().0 });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<RemoveFollower> for Author {
+    fn handle(&mut self, remove: RemoveFollower, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if cx.get::<Followers>(&remove.follower).is_none() {
+            return Ok(());
+        }
+
+        self.follower_count -= 1;
+        cx.remove::<Followers>(&remove.follower);
+        Ok(())
+    }
+}
+
+impl Handle<ListFollowers> for Author {
+    fn handle(&mut self, list: ListFollowers, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let ListFollowers { after } = list;
+        let from = after.map_or(UserId::MIN, UserId::next);
+        let rows = cx.scan::<Followers>(&from, FOLLOWERS_PAGE_MAX + 1);
+        let (rows, next) = page(rows, FOLLOWERS_PAGE_MAX);
+        let followers = rows.into_iter().map(|(follower, ())| follower).collect();
+        cx.send(&FanOutId(cx.key().0), &FollowersPage { after, followers, next });
+        Ok(())
+    }
+}
+
+impl Author {
+    fn publish(
+        &mut self,
+        publish: PublishPost,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<Published, PublishError> {
+        publish.check()?;
+        if publish.needs_details() {
+            check_release(cx)?;
+        }
+
+        let (author, post) = (cx.key().0, PostId(cx.id()));
+        let (reply_to, row) = (publish.reply_to, publish.row());
+        let is_comment = reply_to.is_some_and(|it| it.author != author);
+        let is_in_feeds = !is_comment && row.visibility() != Visibility::Mentioned;
+        if is_in_feeds {
+            self.post_count += 1;
+            cx.put::<Archive>(&post, &row);
+            if row.is_public() {
+                cx.append::<Posted>(&PostChange::Published { author, post });
+            }
+        } else {
+            cx.put::<CommentArchive>(&post, &row);
+        }
+
+        cx.publish(&row.published(PostRef { author, post }));
+        tell_mentioned(PostRef { author, post }, row.mentioned(), &row, cx);
+        retag(PostRef { author, post }, "", row.public_body(), cx);
+        if let Some(of) = reply_to {
+            let is_read = row.is_read_by(of.author, cx);
+            let excerpt = if is_read { row.excerpt() } else { String::new() };
+            let (actor, comment) = (author, post);
+            let (author, post) = (of.author, of.post);
+            cx.publish(&PostCommented { author, post, actor, comment, excerpt });
+        }
+        if is_in_feeds {
+            // What a post has besides a text is read from its author.
+            let public = public_feed(&row, cx);
+            let is_whole = row.details.is_none() && row.body.len() <= BODY_DELIVERED_MAX;
+            let deliver = Deliver { author, post, body: Some(row.body).filter(|_| is_whole) };
+            cx.send_many(public, &deliver);
+            self.deliver(&deliver, cx);
+        }
+        Ok(Published { post })
+    }
+
+    /// Brings a post into the author's feed, and into those of followers.
+    pub(super) fn deliver(&mut self, deliver: &Deliver, cx: &mut Context<'_, Self>) {
+        let post = deliver.post;
+        self.bring(post, deliver, &Spread { post }, cx);
+    }
+
+    /// Brings a post, or a share of one, into the author's feed, and into those of followers: `deliver` goes to each of
+    /// them, or `spread` to the fan-out.
+    pub(super) fn bring(
+        &mut self,
+        post: PostId,
+        deliver: &impl Command<Kind = Feeds>,
+        spread: &impl Command<Kind = FanOuts>,
+        cx: &mut Context<'_, Self>,
+    ) {
+        let author = cx.key().0;
+        cx.send(&FeedId(author), deliver);
+        match self.reach(cx) {
+            Reach::Inline => tell(deliver, cx),
+            Reach::Spread => {
+                self.spread = true;
+                cx.send(&FanOutId(author), spread);
+            }
+            Reach::Pull => self.leave_to_pull(author, post, cx),
+        }
+    }
+
+    /// Takes a post out of the author's feed, and out of those of followers.
+    pub(super) fn withdraw(&self, author: UserId, post: PostId, cx: &mut Context<'_, Self>) {
+        cx.send(&FeedId(author), &Withdraw { author, post });
+        if cx.get::<PulledPosts>(&post).is_some() {
+            cx.remove::<PulledPosts>(&post);
+            return;
+        }
+        match self.reach(cx) {
+            Reach::Inline => tell(&Withdraw { author, post }, cx),
+            // Behind its delivery, which may still be under way.
+            Reach::Spread | Reach::Pull => cx.send(&FanOutId(author), &SpreadWithdrawn { post }),
+        }
+    }
+
+    fn reach(&self, cx: &Context<'_, Self>) -> Reach {
+        if u64::from(self.follower_count) > cx.setting::<PullAboveFollowers>() {
+            Reach::Pull
+        } else if self.spread || self.follower_count > FOLLOWERS_INLINE_MAX {
+            Reach::Spread
+        } else {
+            Reach::Inline
+        }
+    }
+
+    /// Keeps the post where followers look for it, and has them told to look when it is the first.
+    fn leave_to_pull(&mut self, author: UserId, post: PostId, cx: &mut Context<'_, Self>) {
+        cx.put::<PulledPosts>(&post, &());
+        if !self.pulled {
+            self.pulled = true;
+            cx.send(&FanOutId(author), &AnnouncePulled {});
+        }
+    }
+}
+
+/// The public feed, if there is one and a post belongs there.
+fn public_feed(post: &Post, cx: &Context<'_, Author>) -> Option<FeedId> {
+    (post.is_public() && cx.setting::<PublicFeed>() == 1).then_some(FeedId::PUBLIC)
+}
+
+/// Tells the feed of every follower.
+fn tell<C: Command<Kind = Feeds>>(what: &C, cx: &mut Context<'_, Author>) {
+    let followers = cx.scan_all::<Followers>(FOLLOWERS_INLINE_MAX as usize);
+    cx.send_many(followers.into_iter().map(|(follower, ())| FeedId(follower)), what);
+}

@@ -1,0 +1,157 @@
+//! Cards: posts as lists show them, with the author's handle and the counts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
+use entity::{Id, Operating, Stop, Time, data};
+
+use crate::blocks::api::check_blocked;
+use crate::posts::access::{Reader, blocked};
+use crate::posts::api::{
+    Attachment, AuthorId, Lookup, Mention, PostId, PostRef, PostView, ReadPost, UnknownPostError,
+    Visibility,
+};
+use crate::reactions::api::{Engagement, engagement};
+
+/// A post with what is needed to show it.
+#[data]
+pub struct PostCard {
+    /// The post.
+    pub post: PostId,
+    /// Who published it.
+    pub author: UserId,
+    /// The author's handle.
+    pub handle: HandleName,
+    /// Name that is shown beside the handle, at most 50 characters, if the author has one.
+    pub display_name: Option<String>,
+    /// The file with the author's picture.
+    pub avatar: Option<Id>,
+    /// The text, at most 4096 characters.
+    pub body: String,
+    /// When it was published.
+    pub created_at: Time,
+    /// The post that it answers.
+    pub reply_to: Option<PostRef>,
+    /// When its text was changed last.
+    pub edited_at: Option<Time>,
+    /// What readers are told before they see the text, at most 200 characters.
+    pub warning: Option<String>,
+    /// Accounts that the text names, at most 50.
+    pub mentions: Vec<Mention>,
+    /// Who may read it.
+    pub visibility: Visibility,
+    /// The post that it quotes.
+    pub quote: Option<PostRef>,
+    /// What is attached to it, at most 4.
+    pub attachments: Vec<Attachment>,
+    /// Its counts, and what the reader has done with it.
+    pub engagement: Engagement,
+}
+
+/// Makes cards of posts, in their order. A deleted post has none, nor has one that the caller may not read, or whose
+/// author has no account.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn cards(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<PostCard>, Stop> {
+    let mut found = look_up(posts, cx)?;
+    found.retain(|_, it| it.share_of.is_none());
+    let authors: BTreeSet<UserId> = posts.iter().map(|it| it.author).collect();
+    let profiles = cx.ask_many_recent(authors.into_iter().map(|author| (author, Profile {})))?;
+    let profiles = profiles.into_iter().flatten();
+    let profiles: BTreeMap<_, _> = profiles.map(|it| (it.user, it)).collect();
+    let shown: Vec<PostId> = found.keys().copied().collect();
+    let engagements = engagement(&shown, cx)?;
+    let cards = posts.iter().filter_map(|PostRef { author, post }| {
+        let profile = profiles.get(author)?.clone();
+        let engagement = engagements.get(post).copied().unwrap_or_default();
+        Some(PostCard::new(found.remove(post)?, profile, engagement))
+    });
+    Ok(cards.collect())
+}
+
+impl PostCard {
+    fn new(view: PostView, profile: AccountProfile, engagement: Engagement) -> Self {
+        let AccountProfile { user: author, handle, display_name, avatar, .. } = profile;
+        let PostView { post, body, created_at, reply_to, edited_at, warning, mentions, .. } = view;
+        let PostView { visibility, quote, attachments, .. } = view;
+        Self {
+            post,
+            author,
+            handle,
+            display_name,
+            avatar,
+            body,
+            created_at,
+            reply_to,
+            edited_at,
+            warning,
+            mentions,
+            visibility,
+            quote,
+            attachments,
+            engagement,
+        }
+    }
+}
+
+/// Reads one post as the caller may read it.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`], then perhaps [`UnknownPostError`], or [`BlockedError`](crate::blocks::api::BlockedError).
+pub fn read_post(of: PostRef, cx: &mut Operating<'_>) -> Result<PostView, Stop> {
+    check_blocked(of.author, cx)?;
+    let post = cx.ask(&AuthorId(of.author), &ReadPost { post: of.post })??;
+    let readable = Reader::of(cx).readable(of.author, vec![post], cx)?;
+    Ok(readable.into_iter().next().ok_or(UnknownPostError::Unknown)?)
+}
+
+/// Reads the posts that are not deleted, as far as the caller may read them.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn look_up(
+    posts: &[PostRef],
+    cx: &mut Operating<'_>,
+) -> Result<BTreeMap<PostId, PostView>, Stop> {
+    let (mut found, _) = look_up_for_followers(posts, [], cx)?;
+    let authors: BTreeMap<PostId, UserId> = posts.iter().map(|it| (it.post, it.author)).collect();
+    let blocked = blocked(authors.values().copied().collect(), cx)?;
+    let mut reader = Reader::of(cx);
+    reader.learn(found.iter().map(|(post, view)| (authors[post], view)), cx)?;
+    found.retain(|post, view| {
+        let author = authors[post];
+        !blocked.contains(&author) && reader.may_read(author, view)
+    });
+    Ok(found)
+}
+
+/// Reads the posts that are not deleted as followers of their authors read them: mostly one question to each author.
+/// For feeds, which hold what their owner follows, and nothing for mentioned accounts. Reads the profiles of some users in
+/// the same step.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn look_up_for_followers(
+    posts: &[PostRef],
+    users: impl IntoIterator<Item = UserId>,
+    cx: &mut Operating<'_>,
+) -> Result<(BTreeMap<PostId, PostView>, Vec<AccountProfile>), Stop> {
+    let mut wanted = BTreeMap::<UserId, BTreeSet<PostId>>::new();
+    for PostRef { author, post } in posts {
+        wanted.entry(*author).or_default().insert(*post);
+    }
+    let questions = wanted.into_iter().flat_map(|(author, posts)| Lookup::all(author, posts));
+    let profiles = users.into_iter().map(|it| (it, Profile {}));
+    let (answers, profiles) = cx.ask_both_recent(questions, profiles)?;
+    let mut found = BTreeMap::new();
+    for answer in answers {
+        let answer = answer.expect("each question has as many posts as a lookup may have");
+        found.extend(answer.posts.into_iter().flatten().map(|it| (it.post, it)));
+    }
+    Ok((found, profiles.into_iter().flatten().collect()))
+}

@@ -1,0 +1,37 @@
+//! Operation that edits a post.
+
+use base::accounts::api::UserId;
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+
+use crate::posts::api::{
+    AuthorId, BODY_CHARS_MAX, EditPost, PostId, PublishError, WARNING_CHARS_MAX,
+};
+use crate::posts::new_post::mentioned;
+
+/// Replaces the text of a post, and its content warning. Readers see that it was edited, and what it was before.
+#[data]
+pub struct EditOwnPost {
+    /// Which post.
+    pub post: PostId,
+    /// The new text, at most 4096 characters, one of them visible at least.
+    #[schemars(length(min = 1, max = BODY_CHARS_MAX))]
+    pub body: String,
+    /// What readers are told before they see the text: 1 to 200 characters. Nothing removes it.
+    #[schemars(length(min = 1, max = WARNING_CHARS_MAX))]
+    pub warning: Option<String>,
+}
+
+impl Operation for EditOwnPost {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        PublishError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let author = AuthorId(UserId(cx.account()?));
+        let Self { post, body, warning } = self.clone();
+        let mentions = mentioned(&body, cx)?;
+        Ok(cx.call(&author, &EditPost { post, body, warning, mentions })??)
+    }
+}

@@ -1,0 +1,85 @@
+//! Events of posts.
+
+use base::accounts::api::UserId;
+use entity::{data, event};
+
+#[cfg(doc)]
+use crate::posts::api::{BODY_CHARS_MAX, EXCERPT_CHARS_MAX, MENTIONS_MAX, WARNING_CHARS_MAX};
+use crate::posts::api::{PostId, PostRef, Visibility};
+use crate::posts::released::PostPublishedV1;
+
+event! {
+    PostPublished "posts.published"
+    PostDeleted "posts.deleted"
+    PostCommented "posts.commented"
+    PostMentioned "posts.mentioned"
+    PostEdited "posts.edited"
+}
+
+/// A post was published.
+#[data(version = 2, release = 2, previous = PostPublishedV1)]
+pub struct PostPublished {
+    /// Who published it.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+    /// Who may read it. What is not public is not in the event.
+    pub visibility: Visibility,
+    /// Its text: 1 to [`BODY_CHARS_MAX`] characters; empty if it is not public.
+    pub body: String,
+    /// What readers are told before they see the text: at most [`WARNING_CHARS_MAX`] characters.
+    pub warning: Option<String>,
+    /// The post that it answers, if it is a comment.
+    pub reply_to: Option<PostRef>,
+    /// Accounts that the text names, at most [`MENTIONS_MAX`].
+    pub mentions: Vec<UserId>,
+}
+
+/// A post was answered by another one.
+#[data]
+pub struct PostCommented {
+    /// Whose post was answered.
+    pub author: UserId,
+    /// The post that was answered.
+    pub post: PostId,
+    /// Who answers.
+    pub actor: UserId,
+    /// The answer, a post of the actor.
+    pub comment: PostId,
+    /// The beginning of its text, at most [`EXCERPT_CHARS_MAX`] characters. Empty if the author of the post that was
+    /// answered may not read it: then they are not told.
+    pub excerpt: String,
+}
+
+/// A post was deleted.
+#[data]
+pub struct PostDeleted {
+    /// Who had published it.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+}
+
+/// A post mentions accounts that it has not mentioned before.
+#[data]
+pub struct PostMentioned {
+    /// Who mentions them.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+    /// The accounts, at most [`MENTIONS_MAX`].
+    pub users: Vec<UserId>,
+    /// The beginning of the text, at most [`EXCERPT_CHARS_MAX`] characters.
+    pub excerpt: String,
+}
+
+/// The text of a public post, or its content warning, was changed.
+#[data]
+pub struct PostEdited {
+    /// Who changed it.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+    /// The new text: 1 to [`BODY_CHARS_MAX`] characters.
+    pub body: String,
+}

@@ -1,0 +1,94 @@
+//! Operation that publishes a post.
+
+use std::collections::BTreeSet;
+
+use base::accounts::api::{FindOwner, HandleOwner, UserId};
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use files::media::api::UnknownFileError;
+
+use crate::blocks::api::BlockedError;
+use crate::polls::api::UnknownPollError;
+use crate::posts::access::blocked;
+use crate::posts::api::{
+    ATTACHMENTS_MAX, AuthorId, BODY_CHARS_MAX, Mention, NewAttachment, PostRef, Publish,
+    PublishError, PublishPost, Published, Visibility, WARNING_CHARS_MAX, read_post,
+};
+use crate::posts::attach::attach;
+use crate::posts::markup::mentions;
+
+/// Publishes a post: it comes into the author's own feed and into those of all followers. An answer to another
+/// user's post is a comment: it is shown below that post, and comes into no feed.
+#[data]
+pub struct NewPost {
+    /// The text, at most 4096 characters, one of them visible at least. It may be empty if pictures are attached.
+    #[schemars(length(max = BODY_CHARS_MAX))]
+    pub body: String,
+    /// The post that it answers.
+    pub reply_to: Option<PostRef>,
+    /// What readers are told before they see the text: 1 to 200 characters.
+    #[schemars(length(min = 1, max = WARNING_CHARS_MAX))]
+    pub warning: Option<String>,
+    /// Who may read it: everyone when not given. It stays so.
+    #[serde(default)]
+    pub visibility: Visibility,
+    /// The post that it quotes, which has to be public.
+    pub quote: Option<PostRef>,
+    /// What is attached to it, at most 4.
+    #[serde(default)]
+    #[schemars(length(max = ATTACHMENTS_MAX))]
+    pub attachments: Vec<NewAttachment>,
+}
+
+impl Operation for NewPost {
+    type Reply = Published;
+
+    fn problems() -> Vec<ProblemClass> {
+        let attached = [UnknownPollError::PROBLEMS, UnknownFileError::PROBLEMS].concat();
+        [PublishError::PROBLEMS, BlockedError::PROBLEMS, &attached].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<Published, Stop> {
+        let author = AuthorId(UserId(cx.account()?));
+        let Self { body, reply_to, warning, visibility, quote, attachments } = self.clone();
+        let attachments = attach(&attachments, author.0, cx)?;
+        let mentions = Vec::new();
+        let post =
+            PublishPost { body, reply_to, warning, mentions, visibility, quote, attachments };
+        post.check()?;
+        post.check_others(cx)?;
+        let mentions = mentioned(&post.body, cx)?;
+        if !post.needs_details() && mentions.is_empty() {
+            // What nodes of any release take.
+            return Ok(cx.call(&author, &Publish { body: post.body })??);
+        }
+        Ok(cx.call(&author, &PublishPost { mentions, ..post })??)
+    }
+}
+
+impl PublishPost {
+    /// Checks what the post refers to.
+    fn check_others(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        if let Some(of) = self.reply_to {
+            read_post(of, cx)?;
+        }
+        if let Some(of) = self.quote
+            && read_post(of, cx)?.visibility != Visibility::Public
+        {
+            return Err(PublishError::NotPublic.into());
+        }
+        Ok(())
+    }
+}
+
+/// The accounts that a text mentions. A handle is only text if no account has it, or one of the two blocks the other.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn mentioned(text: &str, cx: &mut Operating<'_>) -> Result<Vec<Mention>, Stop> {
+    let owners = cx.ask_many(mentions(text).into_iter().map(|it| (it, FindOwner {})))?;
+    let owners: Vec<HandleOwner> = owners.into_iter().flatten().collect();
+    let blocked = blocked(owners.iter().map(|it| it.user).collect::<BTreeSet<_>>(), cx)?;
+    let reached = owners.into_iter().filter(|it| !blocked.contains(&it.user));
+    Ok(reached.map(|HandleOwner { user, handle }| Mention { user, handle }).collect())
+}

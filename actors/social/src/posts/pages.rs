@@ -1,0 +1,49 @@
+//! Pages of an author's posts, as far as the caller may read them.
+
+use base::accounts::api::UserId;
+use base::page::PageLimit;
+use entity::{Never, Operating, Query, Stop};
+
+use crate::blocks::api::check_blocked;
+use crate::posts::access::Reader;
+use crate::posts::api::{AuthorId, Authors, PostId, PostsPage};
+
+/// Most pages read to fill one for a reader who may not see all. Behind them the answer has fewer posts than wanted.
+pub(super) const PAGES_READ_MAX: usize = 10;
+
+/// Which page of an author's posts is wanted.
+pub(super) struct Wanted {
+    pub(super) author: UserId,
+    pub(super) before: Option<PostId>,
+    pub(super) limit: PageLimit,
+}
+
+impl Wanted {
+    /// Reads the page. What the caller may not read is left out, and made up for by older posts.
+    pub(super) fn read<Q>(
+        self,
+        question: fn(Option<PostId>, PageLimit) -> Q,
+        cx: &mut Operating<'_>,
+    ) -> Result<PostsPage, Stop>
+    where
+        Q: Query<Kind = Authors, Reply = PostsPage, Error = Never>,
+    {
+        let Self { author, before, limit } = self;
+        check_blocked(author, cx)?;
+        let mut reader = Reader::of(cx);
+        let mut page = PostsPage { posts: Vec::new(), next: before };
+        for _ in 0..PAGES_READ_MAX {
+            let Some(left) = limit.left(page.posts.len()) else { break };
+            let read = cx.ask(&AuthorId(author), &question(page.next, left))??;
+            let count = read.posts.len();
+            let readable = reader.readable(author, read.posts, cx)?;
+            let is_complete = readable.len() == count;
+            page.posts.extend(readable);
+            page.next = read.next;
+            if is_complete || page.next.is_none() {
+                break;
+            }
+        }
+        Ok(page)
+    }
+}

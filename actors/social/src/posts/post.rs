@@ -1,0 +1,199 @@
+//! A post as its author stores it.
+
+use base::accounts::api::UserId;
+use base::text::is_blank;
+use entity::{Time, data};
+
+use crate::posts::api::{
+    ATTACHMENTS_MAX, AttachedPicture, Attachment, BODY_CHARS_MAX, EXCERPT_CHARS_MAX,
+    MENTION_BYTES_MAX, MENTIONS_MAX, Mention, PICTURE_BYTES_MAX, PostId, PostPublished, PostRef,
+    PostView, PublishError, PublishPost, Visibility, WARNING_CHARS_MAX,
+};
+use crate::posts::released::PostV1;
+
+/// One post; its id says when it was published.
+#[data(version = 2, release = 2, previous = PostV1)]
+pub struct Post {
+    /// The text.
+    pub body: String,
+    /// What most posts do not have.
+    pub details: Option<Box<Details>>,
+}
+
+/// What a post may have besides a text.
+#[data]
+#[derive(Default)]
+pub struct Details {
+    /// The post that it answers.
+    pub reply_to: Option<PostRef>,
+    /// When its text was changed last.
+    pub edited_at: Option<Time>,
+    /// What readers are told before they see the text.
+    pub warning: Option<String>,
+    /// Accounts that the text names.
+    pub mentions: Vec<Mention>,
+    /// How often its text was changed.
+    pub edits: u32,
+    /// Who may read it.
+    pub visibility: Visibility,
+    /// The post that it quotes.
+    pub quote: Option<PostRef>,
+    /// What is attached to it.
+    pub attachments: Vec<Attachment>,
+}
+
+impl Post {
+    /// What readers get.
+    pub(super) fn view(self, post: PostId) -> PostView {
+        let view = PostView::new(post, self.body);
+        let Some(details) = self.details else { return view };
+        let Details { reply_to, edited_at, warning, mentions, edits: _, .. } = *details;
+        let Details { visibility, quote, attachments, .. } = *details;
+        PostView { reply_to, edited_at, warning, mentions, visibility, quote, attachments, ..view }
+    }
+
+    /// Who may read it.
+    pub(super) fn visibility(&self) -> Visibility {
+        self.details.as_ref().map_or(Visibility::Public, |it| it.visibility)
+    }
+
+    /// Whether everyone may read it.
+    pub(super) fn is_public(&self) -> bool {
+        self.visibility() == Visibility::Public
+    }
+
+    /// Its text, if everyone may read it.
+    pub(super) fn public_body(&self) -> &str {
+        if self.is_public() { &self.body } else { "" }
+    }
+
+    /// What is told of it when it is published.
+    pub(super) fn published(&self, of: PostRef) -> PostPublished {
+        let PostRef { author, post } = of;
+        let (visibility, body) = (self.visibility(), self.public_body().to_owned());
+        let Details { reply_to, warning, .. } =
+            self.details.as_deref().cloned().unwrap_or_default();
+        let (warning, mentions) =
+            if self.is_public() { (warning, self.mentioned()) } else { Default::default() };
+        PostPublished { author, post, visibility, body, warning, reply_to, mentions }
+    }
+
+    /// The accounts that it mentions.
+    pub(super) fn mentioned(&self) -> Vec<UserId> {
+        let mentions = self.details.iter().flat_map(|it| &it.mentions);
+        mentions.map(|it| it.user).collect()
+    }
+
+    /// The beginning of its text. What a warning hides is not shown elsewhere.
+    pub(super) fn excerpt(&self) -> String {
+        let warning = self.details.as_ref().and_then(|it| it.warning.as_ref());
+        warning.unwrap_or(&self.body).chars().take(EXCERPT_CHARS_MAX).collect()
+    }
+
+    /// Roughly what its texts take in an answer, in bytes.
+    pub(super) fn text_bytes(&self) -> usize {
+        let of_details = self.details.as_ref().map_or(0, |it| {
+            let warning = it.warning.as_ref().map_or(0, String::len);
+            let attachments: usize = it.attachments.iter().map(Attachment::text_bytes).sum();
+            warning + it.mentions.len() * MENTION_BYTES_MAX + attachments
+        });
+        self.body.len() + of_details
+    }
+}
+
+impl Attachment {
+    /// Roughly what its texts take in an answer, in bytes.
+    fn text_bytes(&self) -> usize {
+        let Self::Files(pictures) = self else { return 0 };
+        let description = |it: &AttachedPicture| it.description.as_ref().map_or(0, String::len);
+        pictures.iter().map(|it| PICTURE_BYTES_MAX + description(it)).sum()
+    }
+}
+
+impl PublishPost {
+    /// A public post with nothing but this text.
+    pub(crate) fn of(body: String) -> Self {
+        let (reply_to, warning, mentions, visibility) = Default::default();
+        let (quote, attachments) = Default::default();
+        Self { body, reply_to, warning, mentions, visibility, quote, attachments }
+    }
+
+    /// Whether it has something that nodes of the first release cannot keep, and readers would miss.
+    pub(super) fn needs_details(&self) -> bool {
+        let has_more = self.reply_to.is_some() || self.warning.is_some() || self.quote.is_some();
+        has_more || self.visibility != Visibility::Public || !self.attachments.is_empty()
+    }
+
+    pub(super) fn check(&self) -> Result<(), PublishError> {
+        match self.body.chars().count() {
+            // Pictures speak for themselves.
+            0 if self.attachments.iter().any(|it| matches!(it, Attachment::Files(_))) => {}
+            1..=BODY_CHARS_MAX if is_blank(&self.body) => return Err(PublishError::BodyBlank),
+            1..=BODY_CHARS_MAX => {}
+            chars => return Err(PublishError::BodySize { chars: chars as u64 }),
+        }
+        let warning = self.warning.as_ref().map(|it| it.chars().count());
+        if let Some(chars) = warning.filter(|it| !(1..=WARNING_CHARS_MAX).contains(it)) {
+            return Err(PublishError::WarningSize { chars: chars as u64 });
+        }
+        if self.warning.as_ref().is_some_and(|it| is_blank(it)) {
+            return Err(PublishError::WarningBlank);
+        }
+        match (self.mentions.len(), self.attachments.len()) {
+            (0..=MENTIONS_MAX, 0..=ATTACHMENTS_MAX) => Ok(()),
+            (0..=MENTIONS_MAX, count) => Err(PublishError::AttachmentCount { count: count as u64 }),
+            (count, _) => Err(PublishError::MentionCount { count: count as u64 }),
+        }
+    }
+
+    /// What is stored of it.
+    pub(super) fn row(self) -> Post {
+        let Self { body, reply_to, warning, mentions, visibility, quote, attachments } = self;
+        let (edited_at, edits) = (None, 0);
+        let details = Details {
+            reply_to,
+            edited_at,
+            warning,
+            mentions,
+            edits,
+            visibility,
+            quote,
+            attachments,
+        };
+        let details = Some(details).filter(|it| *it != Details::default()).map(Box::new);
+        Post { body, details }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn texts_are_checked() {
+        let size = |chars| Err(PublishError::BodySize { chars });
+        let cases = [
+            (String::new(), size(0)),
+            ("a".into(), Ok(())),
+            (" \u{3000}\n".into(), Err(PublishError::BodyBlank)),
+            ("\u{200B}\u{3164}".into(), Err(PublishError::BodyBlank)),
+            ("한글".into(), Ok(())),
+            ("a".repeat(BODY_CHARS_MAX), Ok(())),
+            ("語".repeat(BODY_CHARS_MAX), Ok(())),
+            ("😀".repeat(BODY_CHARS_MAX), Ok(())),
+            ("a".repeat(BODY_CHARS_MAX + 1), size(4_097)),
+            (" ".repeat(BODY_CHARS_MAX + 1), size(4_097)),
+        ];
+        let publish = |body: &str, warning: Option<String>| PublishPost {
+            warning,
+            ..PublishPost::of(body.to_owned())
+        };
+        for (body, expected) in cases {
+            assert_eq!(publish(&body, None).check(), expected, "{body:?}");
+        }
+        for (chars, is_taken) in [(0, false), (1, true), (200, true), (201, false)] {
+            let checked = publish("a", Some("語".repeat(chars))).check();
+            assert_eq!(checked.is_ok(), is_taken, "{chars}");
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! Queries of the author entity.
+
+use base::page::{PageLimit, page};
+use entity::{Answer, Context, Never, Table};
+
+use crate::posts::api::{
+    AuthorCounts, Comments, Counts, Found, LOOKUP_MAX, Lookup, LookupError, PostId, PostView,
+    Posts, PostsPage, Pulled, PulledPage, ReadPost, TEXTS_BYTES_MAX, UnknownPostError,
+};
+use crate::posts::author::{Archive, Author, CommentArchive, PulledPosts};
+use crate::posts::post::Post;
+use crate::posts::shares::read_share;
+
+impl Answer<Lookup> for Author {
+    fn answer(&self, lookup: Lookup, view: &Context<'_, Self>) -> Result<Found, LookupError> {
+        let count = lookup.posts.len();
+        if count > LOOKUP_MAX {
+            return Err(LookupError::Count { count: count as u64 });
+        }
+        let posts = lookup.posts.into_iter();
+        let posts = posts.map(|post| read(post, view).or_else(|| read_share(post, view)));
+        Ok(Found { posts: posts.collect() })
+    }
+}
+
+impl Answer<ReadPost> for Author {
+    fn answer(
+        &self,
+        wanted: ReadPost,
+        view: &Context<'_, Self>,
+    ) -> Result<PostView, UnknownPostError> {
+        read(wanted.post, view).ok_or(UnknownPostError::Unknown)
+    }
+}
+
+impl Answer<Posts> for Author {
+    fn answer(&self, posts: Posts, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
+        Ok(newest::<Archive>(posts.before, posts.limit, view))
+    }
+}
+
+impl Answer<Comments> for Author {
+    fn answer(&self, comments: Comments, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
+        Ok(newest::<CommentArchive>(comments.before, comments.limit, view))
+    }
+}
+
+impl Answer<Pulled> for Author {
+    fn answer(&self, pulled: Pulled, view: &Context<'_, Self>) -> Result<PulledPage, Never> {
+        let before = pulled.before.unwrap_or(PostId::MAX);
+        let items_max = pulled.limit.items();
+        let (rows, next) = page(view.scan_back::<PulledPosts>(&before, items_max + 1), items_max);
+        Ok(PulledPage { posts: rows.into_iter().map(|(post, ())| post).collect(), next })
+    }
+}
+
+impl Answer<Counts> for Author {
+    fn answer(&self, _: Counts, _: &Context<'_, Self>) -> Result<AuthorCounts, Never> {
+        Ok(AuthorCounts { followers: self.follower_count, posts: self.post_count })
+    }
+}
+
+/// A page of a table of posts, newest first.
+fn newest<T: Table<Key = PostId, Row = Post>>(
+    before: Option<PostId>,
+    limit: PageLimit,
+    view: &Context<'_, Author>,
+) -> PostsPage {
+    let rows = view.scan_back::<T>(&before.unwrap_or(PostId::MAX), limit.items() + 1);
+    let items_max = limit.items().min(fitting(&rows));
+    let (rows, next) = page(rows, items_max);
+    let posts = rows.into_iter().map(|(post, row)| row.view(post)).collect();
+    PostsPage { posts, next }
+}
+
+/// How many rows, from the first one on, have texts that fit into one answer.
+fn fitting(rows: &[(PostId, Post)]) -> usize {
+    let mut bytes = 0;
+    let fits = |(_, row): &&(PostId, Post)| {
+        bytes += row.text_bytes();
+        bytes <= TEXTS_BYTES_MAX
+    };
+    rows.iter().take_while(fits).count()
+}
+
+fn read(post: PostId, view: &Context<'_, Author>) -> Option<PostView> {
+    let row = view.get::<Archive>(&post).or_else(|| view.get::<CommentArchive>(&post));
+    row.map(|row| row.view(post))
+}

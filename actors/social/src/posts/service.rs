@@ -1,0 +1,79 @@
+//! Service definition of posts: entities, events, routes, channels, and settings.
+
+use base::accounts::api::AccountClosed;
+use entity::route::Of;
+use entity::{Method, Route, Service};
+
+use crate::follows::api::{UserFollowed, UserUnfollowed};
+use crate::posts::api::{
+    AddFollower, AddShare, AuthorId, Delete, Pin, PostCommented, PostDeleted, PostEdited,
+    PostMentioned, PostPublished, PostRef, PublicFeed, PullAboveFollowers, RemoveAll,
+    RemoveFollower, RemoveShare, Unpin,
+};
+use crate::posts::edit_own_post::EditOwnPost;
+use crate::posts::new_post::NewPost;
+use crate::posts::notices::{commented, mentioned};
+use crate::posts::tag_posts::TagPosts;
+use crate::posts::user_comments::UserComments;
+use crate::posts::user_counts::UserCounts;
+use crate::posts::user_pins::UserPins;
+use crate::posts::user_post::{UserPost, UserPostHistory};
+use crate::posts::user_posts::UserPosts;
+use crate::posts::{Author, PostsChannel, Tag};
+use crate::reactions::api::{PostShared, PostUnshared};
+
+/// Entities, events, routes, channels and settings of posts.
+pub fn service() -> Service {
+    Service::new("posts")
+        .entity::<Author>()
+        .entity::<Tag>()
+        .publishes::<PostPublished>()
+        .publishes::<PostDeleted>()
+        .publishes::<PostCommented>()
+        .publishes::<PostMentioned>()
+        .publishes::<PostEdited>()
+        .on(|it: &UserFollowed| vec![(AuthorId(it.user), AddFollower { follower: it.follower })])
+        .on(|it: &UserUnfollowed| {
+            vec![(AuthorId(it.user), RemoveFollower { follower: it.follower })]
+        })
+        .on(|it: &PostShared| {
+            let of = PostRef { author: it.author, post: it.post };
+            vec![(AuthorId(it.actor), AddShare { of })]
+        })
+        .on(|it: &PostUnshared| vec![(AuthorId(it.actor), RemoveShare { post: it.post })])
+        .on(commented)
+        .on(mentioned)
+        .on(|it: &AccountClosed| vec![(AuthorId(it.user), RemoveAll { is_last: false })])
+        .route(named("Publish", Route::operation::<NewPost>(Method::Post, "/v1/me/feed").creates()))
+        .route(Route::command::<Delete>(Method::Delete, "/v1/me/posts/{post}", Of::Caller))
+        .route(Route::operation::<UserCounts>(Method::Get, "/v1/users/{user}/counts"))
+        .route(
+            Route::operation::<UserPosts>(Method::Get, "/v1/users/{user}/posts").cursor("before"),
+        )
+        .route(Route::operation::<UserComments>(Method::Get, "/v1/users/{user}/comments"))
+        .route(named(
+            "ReadPost",
+            Route::operation::<UserPost>(Method::Get, "/v1/users/{user}/posts/{post}"),
+        ))
+        .route(named(
+            "History",
+            Route::operation::<UserPostHistory>(
+                Method::Get,
+                "/v1/users/{user}/posts/{post}/history",
+            ),
+        ))
+        .route(Route::operation::<EditOwnPost>(Method::Put, "/v1/me/posts/{post}"))
+        .route(named("Pinned", Route::operation::<UserPins>(Method::Get, "/v1/users/{user}/pins")))
+        .route(Route::command::<Pin>(Method::Put, "/v1/me/pins/{post}", Of::Caller))
+        .route(Route::command::<Unpin>(Method::Delete, "/v1/me/pins/{post}", Of::Caller))
+        .route(Route::operation::<TagPosts>(Method::Get, "/v1/tags/{tag}/posts"))
+        .channel::<PostsChannel>()
+        .setting::<PublicFeed>()
+        .setting::<PullAboveFollowers>()
+}
+
+/// Gives a route the name that it was released under: it has that over a socket.
+fn named(name: &'static str, mut route: Route) -> Route {
+    route.name = name;
+    route
+}

@@ -1,0 +1,163 @@
+//! Simulation workload: users who comment on posts and on comments, and delete both. Each thread lists what was
+//! acknowledged, with gaps where a deleted post has comments.
+
+use std::collections::BTreeMap;
+
+use base::accounts::api::UserId;
+use base::page::PageLimit;
+use entity::Id;
+use workload::{
+    Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
+};
+
+use crate::posts::api::{AuthorId, Delete, PostId, PostRef, PublishPost, Published};
+use crate::reactions::api::{CommentEntry, CommentOrder, CountReactions, ListComments};
+
+/// The first user of this workload.
+const USERS_FROM: u128 = 7_500_000;
+
+#[derive(Clone, Copy, Debug)]
+enum Operation {
+    Publish { author: UserId, reply_to: Option<PostRef> },
+    Delete(PostId),
+}
+
+/// A post that was acknowledged.
+#[derive(Clone, Copy, Debug)]
+struct Known {
+    author: UserId,
+    reply_to: Option<PostId>,
+    deleted: Option<Fate>,
+}
+
+/// Comments.
+#[derive(Debug)]
+pub(super) struct Commenting {
+    clients: usize,
+    users: u64,
+    pending: PendingOperations<Operation>,
+    posts: BTreeMap<PostId, Known>,
+    /// Comments that may be there or not, by the post that they answer.
+    unknown: BTreeMap<PostId, usize>,
+}
+
+impl Commenting {
+    /// Some clients, some users.
+    pub(super) fn new(chance: &mut Chance) -> Self {
+        Self {
+            clients: chance.within(1..=8).try_into().expect("a few"),
+            users: chance.within(1..=8),
+            pending: PendingOperations::default(),
+            posts: BTreeMap::new(),
+            unknown: BTreeMap::new(),
+        }
+    }
+
+    fn publish(&mut self, client: usize, reply_to: Option<PostRef>, chance: &mut Chance) -> Call {
+        let author = UserId(Id(USERS_FROM + u128::from(chance.below(self.users))));
+        self.pending.begin(client, Operation::Publish { author, reply_to });
+        let publish = PublishPost { reply_to, ..PublishPost::of("What do you think?".to_owned()) };
+        Call::command(&AuthorId(author), &publish)
+    }
+
+    fn check_post(&self, post: PostId, view: &mut View<'_>) -> Result<(), String> {
+        let listed = comments(view, post, CommentOrder::Oldest)?;
+        let mut newest = comments(view, post, CommentOrder::Newest)?;
+        newest.reverse();
+        holds(listed == newest, || format!("{post} lists {listed:?}, and backwards {newest:?}"))?;
+        let shown = listed.iter().filter(|it| !it.is_deleted).count();
+        let counts = view.ask(&post, &CountReactions {})?;
+        holds(counts.comments as usize == shown, || {
+            format!("{post} counts {counts:?}, and lists {listed:?}")
+        })?;
+
+        let mut left: BTreeMap<PostId, CommentEntry> =
+            listed.into_iter().map(|it| (it.comment.post, it)).collect();
+        for (comment, known) in self.posts.iter().filter(|(_, it)| it.reply_to == Some(post)) {
+            let found = left.remove(comment);
+            let has_author = found.is_none_or(|it| it.comment.author == known.author);
+            holds(has_author, || format!("{comment} has another author: {found:?}"))?;
+            let has_comments = !comments(view, *comment, CommentOrder::Oldest)?.is_empty();
+            let found = found.map(|it| it.is_deleted);
+            let as_deleted = found == has_comments.then_some(true);
+            let is_right = match known.deleted {
+                None | Some(Fate::Refused) => found == Some(false),
+                Some(Fate::Done) => as_deleted,
+                Some(Fate::Unknown) => found == Some(false) || as_deleted,
+            };
+            holds(is_right, || format!("{comment} is {known:?}, and below {post} {found:?}"))?;
+        }
+        let unknown = self.unknown.get(&post).copied().unwrap_or(0);
+        holds(left.len() <= unknown, || format!("{post} lists {left:?}, which no client published"))
+    }
+}
+
+/// All comments on a post.
+fn comments(
+    view: &mut View<'_>,
+    post: PostId,
+    order: CommentOrder,
+) -> Result<Vec<CommentEntry>, String> {
+    let (mut found, mut cursor) = (Vec::new(), None);
+    loop {
+        let page = view.ask(&post, &ListComments { order, cursor, limit: PageLimit::default() })?;
+        found.extend(page.comments);
+        cursor = page.next;
+        if cursor.is_none() {
+            return Ok(found);
+        }
+    }
+}
+
+impl Workload for Commenting {
+    fn clients(&self) -> usize {
+        self.clients
+    }
+
+    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        let kept = self.posts.iter().filter(|(_, it)| it.deleted.is_none());
+        let kept: Vec<_> =
+            kept.map(|(post, it)| PostRef { author: it.author, post: *post }).collect();
+        if kept.is_empty() || chance.hits(Odds(50_000)) {
+            return Some(self.publish(client, None, chance));
+        }
+        let of = *chance.pick(&kept);
+        if !chance.hits(Odds(250_000)) {
+            return Some(self.publish(client, Some(of), chance));
+        }
+        self.posts.get_mut(&of.post).expect("it is kept").deleted = Some(Fate::Unknown);
+        self.pending.begin(client, Operation::Delete(of.post));
+        Some(Call::command(&AuthorId(of.author), &Delete { post: of.post }))
+    }
+
+    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        let (operation, fate) = (self.pending.end(client), Fate::of(done));
+        holds(fate != Fate::Refused, || format!("{operation:?} was refused"))?;
+        match operation {
+            Operation::Delete(post) => {
+                self.posts.get_mut(&post).expect("it was published").deleted = Some(fate);
+            }
+            Operation::Publish { author, reply_to } => {
+                let reply_to = reply_to.map(|it| it.post);
+                if let Some(Published { post }) = done.reply() {
+                    self.posts.insert(post, Known { author, reply_to, deleted: None });
+                } else if let Some(post) = reply_to {
+                    *self.unknown.entry(post).or_default() += 1;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        for operation in self.pending.unfinished() {
+            if let Operation::Publish { reply_to: Some(PostRef { post, .. }), .. } = operation {
+                *self.unknown.entry(*post).or_default() += 1;
+            }
+        }
+        for post in self.posts.keys() {
+            self.check_post(*post, view).under(post)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,91 @@
+//! Engagement: the counts of many posts, and what the reader has done with them.
+
+use std::collections::BTreeMap;
+
+use base::accounts::api::UserId;
+use entity::{Caller, Operating, Operation, ProblemClass, Refusal, Stop, data};
+
+use crate::blocks::api::BlockedError;
+use crate::posts::api::{PostId, PostRef, UnknownPostError, read_post};
+use crate::reactions::api::{
+    CountReactions, FOUND_MAX, FindOwn, OwnReaction, PostCounts, Reaction, ReactorId,
+};
+
+/// What is shown below a post.
+#[data]
+#[derive(Copy, Default)]
+pub struct Engagement {
+    /// Users who like it.
+    pub likes: u32,
+    /// Users who have shared it.
+    pub shares: u32,
+    /// Comments on it that are not deleted.
+    pub comments: u32,
+    /// Whether the reader likes it.
+    pub is_liked: bool,
+    /// Whether the reader has shared it.
+    pub is_shared: bool,
+    /// Whether the reader has bookmarked it.
+    pub is_bookmarked: bool,
+}
+
+/// Counts any number of posts: one question to each post, mostly answered from memory, and one to the reader's own
+/// reactions. Counts may be a second old; the reader's own reactions never are.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn engagement(
+    posts: &[PostId],
+    cx: &mut Operating<'_>,
+) -> Result<BTreeMap<PostId, Engagement>, Stop> {
+    let counts = cx.ask_many_recent(posts.iter().map(|post| (*post, CountReactions {})))?;
+    let counted = posts.iter().zip(counts).map(|(post, counts)| {
+        let PostCounts { likes, shares, comments } = counts?;
+        Ok((*post, Engagement { likes, shares, comments, ..Engagement::default() }))
+    });
+    let mut found: BTreeMap<_, _> = counted.collect::<Result<_, Stop>>()?;
+    for OwnReaction { post, reaction } in own(posts, cx)? {
+        let of_post = found.entry(post).or_default();
+        match reaction {
+            Reaction::Like => of_post.is_liked = true,
+            Reaction::Share => of_post.is_shared = true,
+            Reaction::Bookmark => of_post.is_bookmarked = true,
+        }
+    }
+    Ok(found)
+}
+
+/// Asks how many users have reacted to a post, and how the reader has.
+#[data]
+pub struct PostEngagement {
+    /// Whose post it is.
+    pub user: UserId,
+    /// Which post.
+    pub post: PostId,
+}
+
+impl Operation for PostEngagement {
+    type Reply = Engagement;
+
+    fn problems() -> Vec<ProblemClass> {
+        [UnknownPostError::PROBLEMS, BlockedError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<Engagement, Stop> {
+        read_post(PostRef { author: self.user, post: self.post }, cx)?;
+        Ok(engagement(&[self.post], cx)?.remove(&self.post).unwrap_or_default())
+    }
+}
+
+/// The reader's own reactions. A reader without an account has none.
+fn own(posts: &[PostId], cx: &mut Operating<'_>) -> Result<Vec<OwnReaction>, Stop> {
+    let Caller::Account(reader) = *cx.caller() else { return Ok(Vec::new()) };
+    let reader = ReactorId(UserId(reader));
+    let pages = posts.chunks(FOUND_MAX).map(|it| (reader, FindOwn { posts: it.to_vec() }));
+    let mut own = Vec::new();
+    for found in cx.ask_many(pages)? {
+        own.extend(found?.reactions);
+    }
+    Ok(own)
+}

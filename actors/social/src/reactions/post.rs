@@ -1,0 +1,235 @@
+//! Post entity of reactions: who has reacted to one post, and what comments on it.
+
+use std::collections::BTreeSet;
+
+use base::accounts::api::UserId;
+use base::page::page;
+use entity::registry::{Items, Rows};
+use entity::{Answer, Context, Entity, Handle, Id, Never, Stream, Table, Time, data};
+
+use crate::posts::api::{AuthorId, PostRef, RemoveShare};
+use crate::reactions::api::{
+    AddReaction, CHANGES_MAX, CLEARED_MAX, COUNTS_INTERVAL, ClearReactions, CloseReactions,
+    CountReactions, ForgetPost, ListReactors, PostCounts, PostDeletedError, PostLiked, PostShared,
+    PostUnliked, PostUnshared, ReactedPosts, Reaction, ReactorId, ReactorsPage, RemoveReaction,
+    TellCounts,
+};
+use crate::reactions::comments::{Below, CommentPlace, CommentsBelow};
+use crate::reactions::totals::Totals;
+
+/// A post as what users react to. It exists from the first reaction or comment on.
+#[data]
+#[derive(Default)]
+pub struct ReactedPost {
+    totals: Totals,
+    pub(super) comments: Below,
+    /// Where the post hangs, if it is a comment.
+    pub(super) place: Option<CommentPlace>,
+    /// Whether the post is deleted. It stays so, and takes no more reactions.
+    pub(super) is_deleted: bool,
+    /// When the channel was told the counts last.
+    told_at: Time,
+    /// Whether a wake-up will tell them.
+    is_telling: bool,
+}
+
+impl Entity for ReactedPost {
+    type Kind = ReactedPosts;
+    type Tables = (Rows<Users>, Rows<Latest>, Items<Changes>, Rows<CommentsBelow>);
+}
+
+/// Who has reacted.
+pub enum Users {}
+
+impl Table for Users {
+    const NAME: &'static str = "users";
+    const TAG: u8 = 1;
+    type Key = (Reaction, UserId);
+    type Row = Place;
+}
+
+/// The same in the order of time.
+pub enum Latest {}
+
+impl Table for Latest {
+    const NAME: &'static str = "latest";
+    const TAG: u8 = 2;
+    type Key = (Reaction, Id);
+    type Row = UserId;
+}
+
+/// Where a reaction stands in the order of time.
+#[data]
+pub struct Place {
+    /// Later reactions have larger ones.
+    pub id: Id,
+}
+
+/// What has happened to a post.
+#[data]
+#[derive(Copy)]
+pub enum ThreadChange {
+    /// Users have reacted or commented, or taken it back.
+    Counted(PostCounts),
+    /// A comment has come.
+    Commented(PostRef),
+    /// A comment is deleted.
+    CommentDeleted(PostRef),
+    /// The post is deleted.
+    Deleted,
+}
+
+/// What has changed lately.
+pub enum Changes {}
+
+impl Stream for Changes {
+    const NAME: &'static str = "changes";
+    const TAG: u8 = 3;
+    const ITEMS_MAX: u64 = CHANGES_MAX;
+    type Item = ThreadChange;
+}
+
+impl Handle<AddReaction> for ReactedPost {
+    fn handle(
+        &mut self,
+        add: AddReaction,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), PostDeletedError> {
+        let AddReaction { author, user, reaction } = add;
+        if self.is_deleted {
+            return Err(PostDeletedError::Deleted);
+        }
+        if cx.get::<Users>(&(reaction, user)).is_some() {
+            return Ok(());
+        }
+
+        let id = cx.id();
+        *self.totals.of(reaction) += 1;
+        cx.put::<Users>(&(reaction, user), &Place { id });
+        cx.put::<Latest>(&(reaction, id), &user);
+
+        let (post, actor) = (cx.key(), user);
+        match reaction {
+            Reaction::Like => cx.publish(&PostLiked { author, post, actor }),
+            Reaction::Share => cx.publish(&PostShared { author, post, actor }),
+            Reaction::Bookmark => return Ok(()),
+        }
+        self.counted(cx);
+        Ok(())
+    }
+}
+
+impl Handle<RemoveReaction> for ReactedPost {
+    fn handle(&mut self, remove: RemoveReaction, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let RemoveReaction { author, user, reaction } = remove;
+        let Some(Place { id }) = cx.get::<Users>(&(reaction, user)) else { return Ok(()) };
+
+        self.remove(reaction, user, id, cx);
+
+        let (post, actor) = (cx.key(), user);
+        match reaction {
+            Reaction::Like => cx.publish(&PostUnliked { author, post, actor }),
+            Reaction::Share => cx.publish(&PostUnshared { author, post, actor }),
+            Reaction::Bookmark => return Ok(()),
+        }
+        self.counted(cx);
+        Ok(())
+    }
+}
+
+impl Handle<CloseReactions> for ReactedPost {
+    fn handle(&mut self, _: CloseReactions, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if self.is_deleted {
+            return Ok(());
+        }
+
+        self.is_deleted = true;
+        cx.append::<Changes>(&ThreadChange::Deleted);
+        self.tell_parent(cx);
+        self.go_on_clearing(cx);
+        Ok(())
+    }
+}
+
+impl Handle<ClearReactions> for ReactedPost {
+    fn handle(&mut self, _: ClearReactions, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let rows = cx.scan_all::<Users>(CLEARED_MAX);
+        for ((reaction, user), Place { id }) in &rows {
+            self.remove(*reaction, *user, *id, cx);
+        }
+        let sharers = rows.iter().filter(|((reaction, _), _)| *reaction == Reaction::Share);
+        let sharers: Vec<_> = sharers.map(|((_, user), _)| AuthorId(*user)).collect();
+        let users: BTreeSet<_> = rows.into_iter().map(|((_, user), _)| ReactorId(user)).collect();
+        let post = cx.key();
+        cx.send_many(users, &ForgetPost { post });
+        cx.send_many(sharers, &RemoveShare { post });
+        self.go_on_clearing(cx);
+        Ok(())
+    }
+}
+
+impl Handle<TellCounts> for ReactedPost {
+    fn handle(&mut self, _: TellCounts, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        self.is_telling = false;
+        if !self.is_deleted {
+            self.tell_counts(cx);
+        }
+        Ok(())
+    }
+}
+
+impl Answer<CountReactions> for ReactedPost {
+    fn answer(&self, _: CountReactions, _: &Context<'_, Self>) -> Result<PostCounts, Never> {
+        Ok(self.counts())
+    }
+}
+
+impl Answer<ListReactors> for ReactedPost {
+    fn answer(&self, list: ListReactors, view: &Context<'_, Self>) -> Result<ReactorsPage, Never> {
+        let ListReactors { reaction, before, limit } = list;
+        let before = (reaction, before.unwrap_or(Id::MAX));
+        let mut rows = view.scan_back::<Latest>(&before, limit.items() + 1);
+        rows.retain(|((it, _), _)| *it == reaction);
+        let (rows, next) = page(rows, limit.items());
+        let users = rows.into_iter().map(|(_, user)| user).collect();
+        Ok(ReactorsPage { users, next: next.map(|(_, id)| id) })
+    }
+}
+
+impl ReactedPost {
+    fn remove(&mut self, reaction: Reaction, user: UserId, id: Id, cx: &mut Context<'_, Self>) {
+        *self.totals.of(reaction) -= 1;
+        cx.remove::<Users>(&(reaction, user));
+        cx.remove::<Latest>(&(reaction, id));
+    }
+
+    /// Removes the next reactions of a deleted post, if there are any.
+    fn go_on_clearing(&self, cx: &mut Context<'_, Self>) {
+        if self.totals != Totals::default() {
+            cx.send(&cx.key(), &ClearReactions {});
+        }
+    }
+
+    fn counts(&self) -> PostCounts {
+        self.totals.with_comments(self.comments.shown)
+    }
+
+    /// Has the channel told the new counts: now, or once [`COUNTS_INTERVAL`] has passed since the last time.
+    pub(super) fn counted(&mut self, cx: &mut Context<'_, Self>) {
+        if self.is_telling {
+            return;
+        }
+        let next = self.told_at + COUNTS_INTERVAL;
+        if next <= cx.now() {
+            self.tell_counts(cx);
+        } else {
+            self.is_telling = true;
+            cx.wake_at(next, &TellCounts {});
+        }
+    }
+
+    fn tell_counts(&mut self, cx: &mut Context<'_, Self>) {
+        self.told_at = cx.now();
+        cx.append::<Changes>(&ThreadChange::Counted(self.counts()));
+    }
+}

@@ -1,0 +1,146 @@
+//! Reactor entity: the reactions of one user.
+
+use std::collections::BTreeSet;
+
+use base::page::page;
+use entity::registry::Rows;
+use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
+
+use crate::posts::api::{PostId, PostRef};
+use crate::reactions::api::{
+    AddReaction, FOUND_MAX, FindOwn, ForgetPost, ListOwn, OwnError, OwnFound, OwnPage, OwnReaction,
+    REACTIONS_MAX, React, ReactError, Reaction, Reactors, RemoveReaction, Unreact,
+};
+use crate::reactions::post::Place;
+use crate::reactions::totals::Totals;
+
+/// Rows read at once to find reactions to the posts of a page. These are neighbours in time, so mostly it takes one
+/// read.
+const READ_ROWS: usize = 200;
+
+/// A user as one who reacts to posts.
+#[data]
+#[derive(Default)]
+pub struct Reactor {
+    totals: Totals,
+}
+
+impl Entity for Reactor {
+    type Kind = Reactors;
+    type Tables = (Rows<Given>, Rows<GivenLatest>);
+}
+
+/// The reactions by post.
+pub enum Given {}
+
+impl Table for Given {
+    const NAME: &'static str = "given";
+    const TAG: u8 = 1;
+    type Key = (PostId, Reaction);
+    type Row = Place;
+}
+
+/// The same in the order of time, with whose post it is.
+pub enum GivenLatest {}
+
+impl Table for GivenLatest {
+    const NAME: &'static str = "given_latest";
+    const TAG: u8 = 2;
+    type Key = (Reaction, Id);
+    type Row = PostRef;
+}
+
+impl Handle<React> for Reactor {
+    fn handle(&mut self, react: React, cx: &mut Context<'_, Self>) -> Result<(), ReactError> {
+        let React { of, reaction } = react;
+        if cx.get::<Given>(&(of.post, reaction)).is_some() {
+            return Ok(());
+        }
+        if self.totals.get(reaction) == REACTIONS_MAX {
+            return Err(ReactError::Full);
+        }
+
+        let id = cx.id();
+        *self.totals.of(reaction) += 1;
+        cx.put::<Given>(&(of.post, reaction), &Place { id });
+        cx.put::<GivenLatest>(&(reaction, id), &of);
+
+        let add = AddReaction { author: of.author, user: cx.key().0, reaction };
+        // A post that is deleted at the same moment refuses it.
+        cx.send_or(&of.post, &add, &ForgetPost { post: of.post });
+        Ok(())
+    }
+}
+
+impl Handle<Unreact> for Reactor {
+    fn handle(&mut self, unreact: Unreact, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let Unreact { user: author, post, reaction } = unreact;
+        let of = PostRef { author, post };
+        let Some(id) = find(post, reaction, cx) else { return Ok(()) };
+        if cx.get::<GivenLatest>(&(reaction, id)) != Some(of) {
+            return Ok(());
+        }
+
+        self.remove(post, reaction, id, cx);
+        cx.send(&post, &RemoveReaction { author, user: cx.key().0, reaction });
+        Ok(())
+    }
+}
+
+impl Handle<ForgetPost> for Reactor {
+    fn handle(&mut self, forget: ForgetPost, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        for reaction in Reaction::ALL {
+            if let Some(id) = find(forget.post, reaction, cx) {
+                self.remove(forget.post, reaction, id, cx);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Answer<FindOwn> for Reactor {
+    fn answer(&self, find: FindOwn, view: &Context<'_, Self>) -> Result<OwnFound, OwnError> {
+        let count = find.posts.len();
+        if count > FOUND_MAX {
+            return Err(OwnError::Count { count: count as u64 });
+        }
+        let wanted: BTreeSet<PostId> = find.posts.into_iter().collect();
+        let Some(first) = wanted.first() else { return Ok(OwnFound { reactions: Vec::new() }) };
+        let rows = view.scan::<Given>(&(*first, Reaction::Like), READ_ROWS);
+        let read_to = rows.last().filter(|_| rows.len() == READ_ROWS).map(|(key, _)| *key);
+        let mut found: Vec<_> = rows.into_iter().map(|(key, _)| key).collect();
+        if let Some(read_to) = read_to {
+            let keys = wanted.iter().flat_map(|post| Reaction::ALL.map(|it| (*post, it)));
+            let unread = keys.filter(|it| *it > read_to);
+            found.extend(unread.filter(|it| view.get::<Given>(it).is_some()));
+        }
+        found.retain(|(post, _)| wanted.contains(post));
+        let own = |(post, reaction)| OwnReaction { post, reaction };
+        Ok(OwnFound { reactions: found.into_iter().map(own).collect() })
+    }
+}
+
+impl Answer<ListOwn> for Reactor {
+    fn answer(&self, list: ListOwn, view: &Context<'_, Self>) -> Result<OwnPage, Never> {
+        let ListOwn { reaction, before, limit } = list;
+        let before = (reaction, before.unwrap_or(Id::MAX));
+        let mut rows = view.scan_back::<GivenLatest>(&before, limit.items() + 1);
+        rows.retain(|((it, _), _)| *it == reaction);
+        let (rows, next) = page(rows, limit.items());
+        let posts = rows.into_iter().map(|(_, of)| of).collect();
+        Ok(OwnPage { posts, next: next.map(|(_, id)| id) })
+    }
+}
+
+impl Reactor {
+    fn remove(&mut self, post: PostId, reaction: Reaction, id: Id, cx: &mut Context<'_, Self>) {
+        *self.totals.of(reaction) -= 1;
+        cx.remove::<Given>(&(post, reaction));
+        cx.remove::<GivenLatest>(&(reaction, id));
+    }
+}
+
+/// The place of a reaction to a post in the order of time, if there is one.
+fn find(post: PostId, reaction: Reaction, cx: &Context<'_, Reactor>) -> Option<Id> {
+    cx.get::<Given>(&(post, reaction)).map(|Place { id }| id)
+}

@@ -1,0 +1,56 @@
+//! Service definition of reactions: entities, events, routes, and channels.
+
+use base::accounts::api::AccountClosed;
+use entity::route::Of;
+use entity::{Method, Route, Service};
+
+use crate::posts::api::{PostCommented, PostDeleted, PostRef};
+use crate::reactions::ancestors::Ancestors;
+use crate::reactions::api::{
+    CloseReactions, OpenComment, PostLiked, PostShared, PostUnliked, PostUnshared, ReactorId,
+    Unreact, UnreactAll,
+};
+use crate::reactions::engagement::PostEngagement;
+use crate::reactions::notices::{liked, shared, unliked, unshared};
+use crate::reactions::own_reactions::OwnReactions;
+use crate::reactions::post_comments::PostComments;
+use crate::reactions::react::ReactToPost;
+use crate::reactions::reactors::PostReactors;
+use crate::reactions::{PostChannel, ReactedPost, Reactor};
+
+/// Entities, events, routes, channels of reactions.
+pub fn service() -> Service {
+    const REACTIONS: &str = "/v1/users/{user}/posts/{post}/reactions";
+    const REACTION: &str = "/v1/users/{user}/posts/{post}/reactions/{reaction}";
+    Service::new("reactions")
+        .entity::<ReactedPost>()
+        .entity::<Reactor>()
+        .publishes::<PostLiked>()
+        .publishes::<PostUnliked>()
+        .publishes::<PostShared>()
+        .publishes::<PostUnshared>()
+        .on(|it: &PostDeleted| vec![(it.post, CloseReactions {})])
+        .on(|it: &AccountClosed| vec![(ReactorId(it.user), UnreactAll { is_last: false })])
+        .on(liked)
+        .on(unliked)
+        .on(shared)
+        .on(unshared)
+        .on(|it: &PostCommented| {
+            let reply_to = PostRef { author: it.author, post: it.post };
+            vec![(it.comment, OpenComment { author: it.actor, reply_to })]
+        })
+        .route(Route::operation::<PostEngagement>(Method::Get, REACTIONS))
+        .route(Route::operation::<PostReactors>(Method::Get, REACTION))
+        .route(Route::operation::<ReactToPost>(Method::Put, REACTION))
+        .route(Route::command::<Unreact>(Method::Delete, REACTION, Of::Caller))
+        .route(Route::operation::<PostComments>(
+            Method::Get,
+            "/v1/users/{user}/posts/{post}/comments",
+        ))
+        .route(Route::operation::<Ancestors>(
+            Method::Get,
+            "/v1/users/{user}/posts/{post}/ancestors",
+        ))
+        .route(Route::operation::<OwnReactions>(Method::Get, "/v1/me/reactions/{reaction}"))
+        .channel::<PostChannel>()
+}
