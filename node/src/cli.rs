@@ -2,16 +2,16 @@
 
 use bench::Bench;
 use clap::{Parser, Subcommand};
+use client::operate::consumers::Consumers;
+use client::operate::files::Files;
+use client::operate::finalize::Finalize;
+use client::operate::jobs::Jobs;
+use client::operate::shards::Shards;
+use client::operate::status::Status;
+use client::operate::token::Token;
 use import::Import;
 use server::commands::dev::Dev;
 use server::commands::node::Node;
-use server::operate::consumers::Consumers;
-use server::operate::files::Files;
-use server::operate::finalize::Finalize;
-use server::operate::jobs::Jobs;
-use server::operate::shards::Shards;
-use server::operate::status::Status;
-use server::operate::token::Token;
 
 /// The back end of a social and media platform in one program.
 #[derive(Debug, Parser)]

@@ -7,6 +7,7 @@
 //! | [`node`]                | a running node: puts all of this together, and takes the messages of other nodes |
 //! | [`wire`]                | messages between nodes                                                           |
 //! | [`client`]              | client for entities, on whatever node their shard is led                         |
+//! | [`calls`]               | typed requests on top of it                                                      |
 //! | [`router`]              | request router: finds the leader of a shard, and retries                         |
 //! | `leaders`               | leader cache of the router                                                       |
 //! | `open`, `pause`         | requests that are still retried, and the backoff between attempts                |
@@ -33,6 +34,7 @@
 //! | [`clock`], [`disk`]     | time of day; free space                                                          |
 
 pub mod asker;
+pub mod calls;
 pub mod client;
 pub mod clock;
 mod compactor;

@@ -14,6 +14,16 @@ use blobs::check::ask_for_checks;
 use blobs::client::Agreement;
 use blobs::reads::note_reads;
 use blobs::{ObjectClient, Settings as BlobSettings};
+use boot::assembly::{
+    Founding, Line, Plan, Room, Running, Stamp, StampError, StartError, die, over_quic,
+};
+use boot::bootstrap::{
+    Announcement, Meeting, MeetingError, Presence, Reception, Stage, announce, meet,
+};
+use boot::open_files::Files;
+use boot::probe::{self, Probe};
+use boot::secret::{OperatorToken, Secret};
+use boot::world;
 use cluster::events::{EventsKeptHours, EventsKeptMib};
 use cluster::executor::Knobs;
 use cluster::meta::{Member, Meta};
@@ -35,18 +45,8 @@ use tokio::time::sleep;
 use video::{Scratch, Settings as VideoSettings};
 use wal::disk::{DiskFolder, RESERVE_BYTES};
 
-use crate::assembly::{
-    Founding, Line, Plan, Room, Running, Stamp, StampError, StartError, die, over_quic,
-};
-use crate::bootstrap::{
-    Announcement, Meeting, MeetingError, Presence, Reception, Stage, announce, meet,
-};
-use crate::files::Files;
-use crate::gateway::{self, CommandBatcher, EdgeCache, Gateway, OperatorToken, Ports};
-use crate::probe::{self, Probe};
-use crate::secret::Secret;
+use crate::gateway::{self, CommandBatcher, EdgeCache, Gateway, Ports};
 use crate::settings::{self, SettingError};
-use crate::world;
 
 /// Between two looks whether a node is ready.
 const READY_PERIOD: Duration = Duration::from_millis(50);

@@ -8,7 +8,7 @@ use actors::accounts::api::UserId;
 use actors::objects::api::{BlobId, FindReads, ForgetReads, StorageId};
 use config::Config;
 use entity::Id;
-use pool::calls;
+use runtime::calls;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 

@@ -6,8 +6,8 @@ use std::io::{Write as _, stderr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use client::api::ApiError;
 use import::{Form, Import, ImportError};
-use server::api::ApiError;
 
 use crate::oracle::{Expected, Imported, next, tokens};
 use crate::rig::{Rig, ask, folder, rig, variable};

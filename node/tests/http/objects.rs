@@ -12,7 +12,7 @@ use actors::objects::api::{
 };
 use entity::Id;
 use futures::future::join_all;
-use pool::calls::call;
+use runtime::calls::call;
 use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 

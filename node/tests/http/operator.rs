@@ -75,7 +75,7 @@ async fn probes_keep_what_was_written_last() {
     assert_eq!(operate(&rig, write("two", "b")).await.json(), 2);
     let read = operate(&rig, ask("GET /v1/operator/probes/7")).await.json();
     assert_eq!((&read["writes"], &read["value"]), (&2.into(), &"b".into()));
-    let long = "x".repeat(server::probe::VALUE_BYTES_MAX + 1);
+    let long = "x".repeat(boot::probe::VALUE_BYTES_MAX + 1);
     assert_eq!(operate(&rig, write("three", &long)).await.code(), "probe_too_long");
     assert_eq!(rig.send(write("four", "a")).await.code(), "not_found", "operators only");
 }

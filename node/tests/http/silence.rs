@@ -7,13 +7,13 @@ use std::iter::{once, repeat};
 use std::time::Duration;
 
 use axum::Router;
+use boot::secret::Secret;
 use futures::{SinkExt, StreamExt};
 use serde_json::json;
 use server::gateway::{
     CommandBatcher, ConnectionTracker, EdgeCache, Gateway, Knobs, Ports, RealtimeSettings, Remote,
     Setup,
 };
-use server::secret::Secret;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};

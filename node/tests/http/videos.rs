@@ -13,7 +13,7 @@ use actors::objects::api::{
 use actors::videos::api::{TaskId, VideoId, VideoJob, Work, queue};
 use config::Config;
 use entity::Id;
-use pool::calls;
+use runtime::calls;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use boot::world;
 use cluster::request::Answer;
 use entity::Time;
 use runtime::clock::Clock;
-use server::world;
 
 use super::rig::Nodes;
 use super::tally::Add;

@@ -10,8 +10,8 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::Duration;
 
+use boot::assembly::Room;
 use cluster::request::{Answer, Failure};
-use server::assembly::Room;
 
 use super::rig::{NODES, Nodes, ROOM};
 use super::tally::Clear;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 
+use boot::assembly::{Connect, Line, Plan, Room, Running, StartError, over_quic, say_nothing};
 use bytes::Bytes;
 use cluster::executor::Knobs;
 use cluster::meta::api::Found;
@@ -29,7 +30,6 @@ use raft::timing::Timing;
 use runtime::client::Client;
 use runtime::clock::Clock;
 use runtime::meta;
-use server::assembly::{Connect, Line, Plan, Room, Running, StartError, over_quic, say_nothing};
 use tasks::Shared;
 use wal::disk::DiskFolder;
 

@@ -14,8 +14,8 @@ use actors::objects::api::{
     NoteCheck, NoteSpace, ReadKinds, StorageId, StoreSpace, StoredBlob,
 };
 use futures::TryStreamExt;
-use pool::calls::call;
 use pool::{Failure, Worker};
+use runtime::calls::call;
 use tokio::time::sleep;
 
 use crate::client::ObjectClient;

@@ -13,7 +13,7 @@ use bytes::Bytes;
 use cluster::request::Failure;
 use entity::{Command, Id, Problem, ProblemClass, Query, Refusal};
 use futures::{Stream, StreamExt};
-use pool::calls;
+use runtime::calls;
 use runtime::client::Client;
 
 use crate::cold::ColdAgreement;

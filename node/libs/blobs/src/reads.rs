@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use actors::objects::api::{BlobId, LISTED_MAX, NoteReads, StorageId};
 use entity::Time;
-use pool::calls::call;
+use runtime::calls::call;
 use tasks::Shared;
 use tokio::time::sleep;
 

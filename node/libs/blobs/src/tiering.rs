@@ -7,8 +7,8 @@ use actors::accounts::api::UserId;
 use actors::jobs::api::QueueId;
 use actors::objects::api::{AreKnown, BlobId, FindReads, ForgetReads, KnownBlob, StorageId};
 use futures::TryStreamExt;
-use pool::calls::{ask, call};
 use pool::{Failure, Worker};
+use runtime::calls::{ask, call};
 
 use crate::client::ObjectClient;
 use crate::cold::ColdAgreement;

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use axum::http::Method;
+use client::api::{Api, ApiError, Call};
 use entity::digest::{hex, sha256};
 use serde_json::{Value, json};
-
-use crate::api::{Api, ApiError, Call};
 
 /// The password of all of them.
 pub(super) const PASSWORD: &str = "correct horse";

@@ -7,7 +7,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use actors::posts::api::PublicFeed;
+use boot::secret::{OperatorToken, Secret};
 use clap::Args;
+use client::operate::status::TWO_NODES;
 use config::Config;
 use entity::Setting;
 use tokio::sync::{mpsc, watch};
@@ -16,12 +18,9 @@ use tokio::task::JoinSet;
 use super::children::{Event, RESTART_PAUSE, Spec, keep};
 use super::demo;
 use super::error::CommandError;
-use super::node::TWO_NODES;
 use super::places::Places;
 use super::process::{check, stop_signal};
 use super::tls::Files;
-use crate::gateway::OperatorToken;
-use crate::secret::Secret;
 
 /// Starts a local development cluster: each node is a process of its own that can be killed.
 ///

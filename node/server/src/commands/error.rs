@@ -3,10 +3,10 @@
 use std::fmt;
 use std::io;
 
+use boot::secret::SecretError;
 use config::ConfigError;
 
 use crate::launch::LaunchError;
-use crate::secret::SecretError;
 use crate::settings::SettingError;
 
 /// Why roost does not start, or does not go on.

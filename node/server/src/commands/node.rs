@@ -7,7 +7,11 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::thread::Builder;
 
+use boot::open_files::Files;
+use boot::secret::Secret;
+use boot::world;
 use clap::Args;
+use client::operate::status::TWO_NODES;
 use config::Config;
 use tokio::sync::{oneshot, watch};
 use tokio::task::spawn_blocking;
@@ -15,11 +19,8 @@ use tokio::task::spawn_blocking;
 use super::error::CommandError;
 use super::log::log;
 use super::process::{check, stop_signal};
-use crate::files::Files;
 use crate::gateway::{Server, waiting};
 use crate::launch::{self, Serving};
-use crate::secret::Secret;
-use crate::world;
 
 /// Starts a node. The same line starts every node of a cluster.
 ///
@@ -78,10 +79,6 @@ Examples:
   roost node --peers a:7400,b:7400,c:7400 --cluster home --secret-file secret --data /var/lib/roost
   roost node --secret-file secret --listen 0.0.0.0:443 --tls-cert chain.pem --tls-key key.pem
   ROOST_PEERS=a:7400,b:7400,c:7400 roost node --config roost.toml --listen 0.0.0.0:8080";
-
-/// What two nodes can do: `roost node`, `roost dev` and `roost status` tell it to operators of two.
-pub(crate) const TWO_NODES: &str = "Two nodes lose nothing, but stop while either is away. A third one \
-                                    lets them go on without any one of the three.";
 
 impl Node {
     /// Runs until Ctrl-C or SIGTERM.

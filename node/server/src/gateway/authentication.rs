@@ -3,8 +3,8 @@
 
 use actors::accounts::api::{Accounts, Token, VerifySession};
 use axum::http::{HeaderMap, HeaderValue, header};
+use boot::secret::OperatorToken;
 use cluster::request::{Answer, Trace};
-use entity::digest::{hex, same, sha256};
 use entity::operation::Request;
 use entity::registry::Outcome;
 use entity::route::{Access, admits};
@@ -13,40 +13,9 @@ use runtime::client::Client;
 
 use super::cookie;
 use super::problem::{NOT_FOUND, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
-use crate::secret::Secret;
-
-/// How the operator's token begins.
-const OPERATOR_PREFIX: &str = "roost_operator_";
 
 /// What is said of a path that leads nowhere, and of one that is not for everybody.
 pub(crate) const NOTHING: &str = "There is nothing at this path. See /openapi.json.";
-
-/// The operator's token. `Debug` does not show it.
-#[derive(Clone)]
-pub struct OperatorToken(String);
-
-impl OperatorToken {
-    /// The operator token of a cluster, derived from its secret.
-    pub fn of(secret: &Secret) -> Self {
-        Self(format!("{OPERATOR_PREFIX}{}", hex(&secret.derive("operator"))))
-    }
-
-    /// The token as the operator sends it.
-    pub fn text(&self) -> &str {
-        &self.0
-    }
-
-    /// Compares digests: the time tells nothing about the token.
-    fn is(&self, text: &str) -> bool {
-        same(&sha256(self.0.as_bytes()), &sha256(text.as_bytes()))
-    }
-}
-
-impl std::fmt::Debug for OperatorToken {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("OperatorToken(..)")
-    }
-}
 
 /// Decides who asks, and who may.
 #[derive(Clone, Debug)]
@@ -144,6 +113,8 @@ fn token_invalid() -> Problem {
 
 #[cfg(test)]
 mod tests {
+    use boot::secret::Secret;
+
     use super::*;
 
     #[test]

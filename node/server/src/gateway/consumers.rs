@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use client::status::ConsumerStatus;
 use cluster::events::{ListConsumers, Published, event_log};
 use cluster::request::Answer;
 use cluster::slots::{META, ShardId};
@@ -12,29 +13,10 @@ use entity::registry::Outcome;
 use entity::{Address, Caller, Data, Key, Kind, Query, Release, Time};
 use futures::future::join_all;
 use runtime::client::Client;
-use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 /// How long a shard is asked. Operators look above all when one does not answer.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
-
-/// A consumer of the event log of a shard.
-#[derive(Clone, Debug, Deserialize, JsonSchema, Serialize)]
-pub struct ConsumerStatus {
-    /// Its name.
-    pub name: String,
-    /// The shard whose events it consumes.
-    pub shard: u32,
-    /// Offset of the last event that it has handled.
-    pub position: u64,
-    /// Number of events that it has not handled.
-    pub lag: u64,
-    /// When the oldest event was published that is kept and that it has not handled.
-    pub oldest_at: Option<Time>,
-    /// Whether events that it has not handled are no longer kept: it has to rebuild.
-    pub is_behind: bool,
-}
 
 /// Consumers of several shards.
 #[derive(Debug, Default)]

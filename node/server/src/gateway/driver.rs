@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use boot::world::SECRET_BYTES;
 use cluster::request::{Answer, Failure, RequestId, Trace};
 use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop};
 use entity::registry::Outcome;
@@ -17,7 +18,6 @@ use super::passwords::Passwords;
 use super::ports::Ports;
 use super::problem::{INTERNAL, OUTCOME_UNKNOWN, TIMEOUT, is_repeated};
 use super::signer::Signer;
-use crate::world::SECRET_BYTES;
 
 /// How long [`Step::AskReachable`] waits: longer than a shard usually has no leader.
 const REACHABLE_MAX: Duration = Duration::from_secs(2);

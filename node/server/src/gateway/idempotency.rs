@@ -1,6 +1,7 @@
 //! `Idempotency-Key` header: derives command ids, so that a repeated request has no second effect.
 
 use axum::http::{HeaderMap, Method, Uri};
+use boot::world::SECRET_BYTES;
 use cluster::operator::Shards;
 use cluster::request::RequestId;
 use cluster::slots::Slot;
@@ -9,7 +10,6 @@ use entity::{Address, Caller, Id, Key, Kind, Problem};
 
 use super::driver::Driver;
 use super::problem::IDEMPOTENCY_KEY_INVALID;
-use crate::world::SECRET_BYTES;
 
 /// Name of the header.
 pub(crate) const HEADER: &str = "idempotency-key";

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors::jobs::api::QueueId;
+use boot::world::{self, Used};
 use bytes::Bytes;
+use client::status::ConsumerStatus;
 use cluster::slots::META;
 use entity::{Problem, Time};
 use futures::FutureExt;
@@ -21,9 +23,8 @@ use runtime::report::{CopyReport, LedReport, NodeReport};
 use runtime::traffic::Counters;
 use tokio::time::timeout;
 
-use super::consumers::{ConsumerStatus, Consumers};
+use super::consumers::Consumers;
 use super::problem::INTERNAL;
-use crate::world::{self, Used};
 
 /// Upper ends of how long requests take, in seconds.
 const SECONDS: [f64; 12] =

@@ -101,13 +101,11 @@ mod videos;
 mod waiting;
 
 pub use self::edge::{EdgeCache, OpenError};
-pub use authentication::OperatorToken;
-pub use consumers::ConsumerStatus;
 pub use gatherer::CommandBatcher;
 pub use hall::ConnectionTracker;
 pub use knobs::Knobs;
 pub use origin::register;
-pub use overview::{CopyStatus, NodeStatus, ShardStatus, is_ready};
+pub use overview::is_ready;
 pub use peer::Remote;
 pub use ports::{Entropy, Ports};
 pub use realtime::RealtimeSettings;

@@ -5,12 +5,11 @@ use std::num::NonZero;
 use std::sync::Arc;
 use std::thread::{Builder, available_parallelism};
 
+use boot::world::{self, SECRET_BYTES, SystemClock};
 use entity::Id;
 use runtime::clock::Clock;
 use rustix::process::nice;
 use tasks::{Offload, Work};
-
-use crate::world::{self, SECRET_BYTES, SystemClock};
 
 /// How much nicer than others threads are that hash passwords and make pictures, as Linux counts it: each gets a tenth
 /// of what another one gets that wants its core. However many people log in, shards go on.

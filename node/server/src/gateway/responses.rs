@@ -211,13 +211,13 @@ fn of_problems(classes: Vec<ProblemClass>) -> Map<String, Value> {
     by_status.into_iter().map(|(status, it)| (status.to_string(), response(it))).collect()
 }
 
-/// Where the schema of [`super::consumers::ConsumerStatus`] is.
+/// Where the schema of [`client::status::ConsumerStatus`] is.
 const CONSUMER_SCHEMA: &str = "#/components/schemas/ConsumerStatus";
 
-/// Where the schema of [`super::overview::NodeStatus`] is.
+/// Where the schema of [`client::status::NodeStatus`] is.
 const NODE_SCHEMA: &str = "#/components/schemas/NodeStatus";
 
-/// Where the schema of [`super::overview::ShardStatus`] is.
+/// Where the schema of [`client::status::ShardStatus`] is.
 const SHARD_SCHEMA: &str = "#/components/schemas/ShardStatus";
 
 const PROBLEM_SCHEMA: &str = "#/components/schemas/Problem";

@@ -12,16 +12,17 @@ use axum::middleware::from_fn_with_state;
 use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter, get, on, put};
 use blobs::ObjectClient;
+use boot::secret::{OperatorToken, Secret};
 use bytes::Bytes;
+use client::status::{ConsumerStatus, NodeStatus, ShardStatus};
 use config::{Config, Network};
 use entity::{Method, Service};
 use runtime::client::Client;
 use schemars::generate::SchemaSettings;
 
 use super::adapter::{ADAPTERS, adapting};
-use super::authentication::{Authenticator, NOTHING, OperatorToken};
+use super::authentication::{Authenticator, NOTHING};
 use super::channels::{Hub, described};
-use super::consumers::ConsumerStatus;
 use super::cors::{Origins, cors};
 use super::driver::Driver;
 use super::edge::{EdgeCache, in_front_of};
@@ -33,7 +34,6 @@ use super::limiter::Limiter;
 use super::media::Resizer;
 use super::metrics::Metrics;
 use super::openapi;
-use super::overview::{NodeStatus, ShardStatus};
 use super::pages::{self, Page};
 use super::passwords::Passwords;
 use super::polls::Polls;
@@ -45,7 +45,6 @@ use super::serve::{PathParts, serve};
 use super::signer::Signer;
 use super::socket::{self, Watchlist};
 use super::{app, cookie, sqs};
-use crate::secret::Secret;
 use crate::settings;
 
 /// What all requests share.

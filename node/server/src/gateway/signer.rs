@@ -2,10 +2,9 @@
 
 use std::fmt;
 
+use boot::secret::Secret;
 use entity::digest::{DIGEST_BYTES, hex};
 use ring::hmac;
-
-use crate::secret::Secret;
 
 /// Bytes of a signature: 128 bits cannot be guessed, and addresses stay short.
 const SIGNATURE_BYTES: usize = 16;

@@ -4,13 +4,13 @@ use axum::Router;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use boot::world;
 use cluster::request::Trace;
 use tokio::sync::watch;
 
 use super::envelope::REQUEST_ID;
 use super::pages::ALIVE;
 use super::problem::{NOT_READY, respond};
-use crate::world;
 
 /// Says that the process runs, and otherwise what it waits for, as `why` has it.
 pub fn waiting(why: watch::Receiver<String>) -> Router {

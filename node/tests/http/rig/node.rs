@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::{Builder, JoinHandle};
 
 use ::runtime::client::Client;
+use boot::secret::Secret;
 use config::Config;
 use entity::Service;
 use serde_json::json;
 use server::gateway::Server;
 use server::launch::Serving;
-use server::secret::Secret;
 use tokio::runtime;
 use tokio::sync::{oneshot, watch};
 use tokio::task::spawn_blocking;

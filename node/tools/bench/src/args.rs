@@ -5,11 +5,11 @@ use std::io::{self, Write};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use boot::world::Cores;
 use clap::{Args, Subcommand};
 use futures::FutureExt;
 use futures::future::LocalBoxFuture;
 use raft::timing::Timing;
-use server::world::Cores;
 
 use super::executor::{self, Load};
 use super::figure::{Figure, heading};

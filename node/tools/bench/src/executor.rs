@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use boot::world::{self, Used};
 use cluster::executor::{Executor, Input, Knobs, Output, Setup};
 use cluster::memory::MemoryShard;
 use cluster::request::{Answer, Request, Trace, Verb};
@@ -11,7 +12,6 @@ use cluster::slots::{Directory, ShardId};
 use entity::kind::Kind;
 use entity::registry::Registry;
 use entity::{Address, Caller, Command, Data, Key, Query, Release};
-use server::world::{self, Used};
 
 use super::counter::{Add, Counter, Counters, Look};
 use super::figure::{Figure, as_float};

@@ -4,11 +4,11 @@ use std::error::Error;
 use std::fs;
 use std::time::Duration;
 
+use boot::world::{self, Used};
 use clap::Args;
 use futures::stream::{StreamExt, iter};
 use senders::sink::{Reply, Sink};
 use senders::{Address, Message, Ports, Senders, Settings, Urgency};
-use server::world::{self, Used};
 use tasks::{Drift, NodeContext};
 
 use super::figure::{Figure, as_float};

@@ -5,10 +5,10 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use boot::world::{self, Used};
 use bytes::Bytes;
 use engine::{Applied, Change, Engine, EngineError};
 use engine_fjall::FjallEngine;
-use server::world::{self, Used};
 use wal::disk::DiskFolder;
 use wal::folder::Folder;
 use wal::{LogError, Write};

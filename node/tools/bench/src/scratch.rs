@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use server::world;
+use boot::world;
 
 /// A folder of its own. What is in it in the end goes with it.
 #[derive(Debug)]

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
+use boot::world::Used;
 use clap::Args;
 use images::{Output, Picture, Shape};
-use server::world::Used;
 
 use crate::figure::Figure;
 use crate::progress::Progress;

@@ -4,7 +4,7 @@ use std::fmt;
 use std::io;
 use std::path::PathBuf;
 
-use server::api::ApiError;
+use client::api::ApiError;
 use tables::TableError;
 
 /// Why an import stopped. What was done stays done: the next run goes on behind it.

@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn lists_are_read_as_they_are_saved() {
-        let path = std::env::temp_dir().join(format!("roost-follows-{}.txt", server::world::id()));
+        let path = std::env::temp_dir().join(format!("roost-follows-{}.txt", boot::world::id()));
         for bytes in [
             &b"\xef\xbb\xbf0 1\r\n1 2\r\n"[..],
             b"\xff\xfe0\0\t\x001\0\r\0\n\x001\0\t\x002\0",

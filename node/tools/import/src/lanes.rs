@@ -72,7 +72,7 @@ impl Watermark {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use server::api::ApiError;
+    use client::api::ApiError;
 
     #[test]
     fn the_watermark_stops_at_a_gap() {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Method;
+use client::api::{Api, ApiError, Call};
 use entity::digest::{hex, sha256};
 use serde_json::{Value, json};
-use server::api::{Api, ApiError, Call};
 use tokio::time::Instant;
 
 use super::ImportError;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Method;
-use server::api::Call;
+use client::api::Call;
 use tokio::time::{Instant, sleep};
 
 use super::ImportError;

@@ -8,8 +8,8 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+use boot::world;
 use serde::{Deserialize, Serialize};
-use server::world;
 
 use super::ImportError;
 use super::plan::{Phase, Plan};

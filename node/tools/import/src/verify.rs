@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Method;
+use client::api::{ApiError, Call};
 use serde::Deserialize;
-use server::api::{ApiError, Call};
 use tokio::time::{Instant, sleep};
 
 use super::ImportError;

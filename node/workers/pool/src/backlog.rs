@@ -10,10 +10,10 @@ use actors::jobs::api::{
 use entity::Id;
 use futures::future::{try_join, try_join_all};
 use futures::stream::{StreamExt, TryStreamExt, iter};
+use runtime::calls::call;
 use runtime::client::Client;
 use tokio::time::sleep;
 
-use crate::calls::call;
 use crate::probe::ProbeJob;
 use crate::worker::Failure;
 

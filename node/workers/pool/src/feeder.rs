@@ -11,12 +11,12 @@ use actors::jobs::api::{
 };
 use cluster::request::Failure as NoAnswer;
 use futures::FutureExt;
+use runtime::calls::{address, ask, call};
 use runtime::client::Client;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::timeout;
 
-use crate::calls::{address, ask, call};
 use crate::handle::JobHandle;
 use crate::partition::{LEASE_SECONDS, Partition};
 use crate::worker::{Failure, Job, Worker};

@@ -9,13 +9,11 @@
 //! - `reporter`: extends leases and reports endings, both in batches
 //! - `listener`: follows a partition's events
 //! - `release`: ends the leases of nodes that are gone
-//! - [`calls`]: typed requests to entities
 //! - [`survey`]: queues for metrics
 //! - [`probe`]: a worker for tests and measurements
 //! - `backlog`: the load that it makes on a queue
 
 mod backlog;
-pub mod calls;
 mod feeder;
 pub mod handle;
 pub mod list;

@@ -7,10 +7,10 @@ use actors::jobs::api::{Partitions, QueueEvent};
 use actors::jobs::partition::Events;
 use cluster::stream::StreamId;
 use entity::{Data, Stream};
+use runtime::calls::address;
 use runtime::client::Client;
 use runtime::follow::Event;
 
-use crate::calls::address;
 use crate::partition::Partition;
 
 /// Before a stream is followed again.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors::jobs::api::{ChangeQueue, OpenQueue, QueueOwnerId, ReadQueue, SettingsError, WorkerId};
+use runtime::calls::{ask, call};
 use runtime::client::Client;
 use runtime::supervisor::{Child, Supervisor};
 use tasks::NodeContext;
@@ -13,7 +14,6 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
-use crate::calls::{ask, call};
 use crate::feeder::Feeder;
 use crate::listener::listen;
 use crate::partition::Partition;

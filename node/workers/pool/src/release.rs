@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors::jobs::api::{Release, WorkerId};
+use runtime::calls::call;
 use runtime::client::Client;
 
-use crate::calls::call;
 use crate::feeder::is_led_here;
 use crate::partition::Partition;
 

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actors::jobs::api::{Ending, Extend, Extension, Finish, FinishedJob};
+use runtime::calls::call;
 use runtime::client::Client;
 
-use crate::calls::call;
 use crate::partition::{LEASE_SECONDS, Partition};
 
 /// Between two extensions of a lease: two may be lost before it ends.

@@ -6,9 +6,9 @@ use actors::jobs::api::{Counts, ListQueues, QueueId, QueueOwnerId, ReadPartition
 use actors::page::PageLimit;
 use entity::Time;
 use futures::future::join_all;
+use runtime::calls::ask;
 use runtime::client::Client;
 
-use crate::calls::ask;
 use crate::feeder::is_led_here;
 
 /// Jobs of the partitions of a queue that a node leads.

@@ -8,8 +8,8 @@ use actors::notifications::api::{
     Address, Channel, Delivery, DispatcherId, FindTemplates, Known, NoteDelivery, Outcome,
     TemplateBookId, compose,
 };
-use pool::calls::{ask_recent, call};
 use pool::{Failure, Job, JobHandle, Worker};
+use runtime::calls::{ask_recent, call};
 use runtime::client::Client;
 use serde::{Deserialize, Serialize};
 

@@ -19,8 +19,8 @@ use futures::stream::poll_fn;
 use futures::{FutureExt, StreamExt};
 use pictures::FileStorage;
 use pictures::storage::is_quota;
-use pool::calls::{ask, call};
 use pool::{Failure, Job, JobHandle, Worker};
+use runtime::calls::{ask, call};
 use tasks::NodeContext;
 use tokio::time::sleep;
 

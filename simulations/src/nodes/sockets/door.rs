@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use boot::secret::Secret;
 use config::Config;
 use runtime::client::Client;
 use runtime::clock::Clock;
@@ -9,7 +10,6 @@ use server::gateway::{
     CommandBatcher, ConnectionTracker, EdgeCache, Gateway, Knobs, Ports, RealtimeSettings, Remote,
     Setup,
 };
-use server::secret::Secret;
 use tasks::{NodeContext, Offload, Shared};
 use tokio::sync::mpsc;
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use client::status::{CopyStatus, NodeStatus, ShardStatus};
 use cluster::transport::NodeId;
 use runtime::client::Client;
 use serde_json::Value;
@@ -12,7 +13,7 @@ use super::health::health;
 use super::rates::Rates;
 use super::status::{ClusterStatus, CopyLine, NodeLine, ShardLine, Totals};
 use crate::gateway::edge::EdgeCache;
-use crate::gateway::overview::{CopyStatus, NodeStatus, Overview, ShardStatus, Unready};
+use crate::gateway::overview::{Overview, Unready};
 
 /// What the channel is called. It is for operators.
 pub(in crate::gateway) const CHANNEL: &str = "cluster:status";

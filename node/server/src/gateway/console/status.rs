@@ -2,12 +2,12 @@
 //!
 //! It is at most as large as what waits for a connection may be, for the largest cluster there can be.
 
+use client::status::NodeStatus;
 use http_cache::{Counts, Traffic};
 use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::health::Health;
-use crate::gateway::overview::NodeStatus;
 
 /// How the cluster is doing.
 #[derive(Clone, Debug, JsonSchema, Serialize)]

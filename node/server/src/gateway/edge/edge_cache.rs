@@ -11,6 +11,7 @@ use axum::extract::Request;
 use axum::http::HeaderValue;
 use axum::http::header::{EXPECT, HOST, HeaderName};
 use axum::response::Response;
+use boot::world;
 use config::Config;
 use futures::FutureExt;
 use http_body_util::BodyExt;
@@ -23,7 +24,6 @@ use super::room::keep_free;
 use super::upstreams::Upstreams;
 use crate::gateway::peer::Peer;
 use crate::settings::SettingError;
-use crate::world;
 
 const FORWARDED: HeaderName = HeaderName::from_static("forwarded");
 const FORWARDED_PORT: HeaderName = HeaderName::from_static("x-forwarded-port");

@@ -216,7 +216,7 @@ fn disposition(how: &str, name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::secret::Secret;
+    use boot::secret::Secret;
 
     fn headers(given: &[(HeaderName, &'static str)]) -> HeaderMap {
         given.iter().map(|(name, it)| (name.clone(), HeaderValue::from_static(it))).collect()

@@ -17,7 +17,7 @@ use blobs::ObjectClient;
 use entity::route::Access;
 use entity::{Caller, Command, Id, Problem, Query, Time};
 use futures::FutureExt;
-use pool::calls;
+use runtime::calls;
 
 use super::protocol::{
     ALGORITHMS, Concat, EXTENSIONS, HEADER, RESUMABLE, TUS_CHECKSUM_ALGORITHM, TUS_EXTENSION,

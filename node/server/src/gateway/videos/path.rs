@@ -126,7 +126,7 @@ mod tests {
     use actors::videos::address::{address, address_until};
 
     use super::*;
-    use crate::secret::Secret;
+    use boot::secret::Secret;
 
     #[test]
     fn every_resource_has_one_path() {

@@ -7,10 +7,10 @@ use std::thread::sleep;
 use std::time::Duration;
 use std::{fmt, io};
 
+use boot::assembly::StartError;
+use boot::world::Used;
 use cluster::request::Failure;
 use raft::timing::Timing;
-use server::assembly::StartError;
-use server::world::Used;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::clients::Crew;

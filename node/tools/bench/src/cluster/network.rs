@@ -5,11 +5,11 @@ use std::net::{Ipv4Addr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use boot::assembly::{Connect, Line, Running, StartError, over_quic, say_nothing};
+use boot::world;
 use bytes::Bytes;
 use cluster::transport::{Lane, NodeId, Transport};
 use quic::identity::Authority;
-use server::assembly::{Connect, Line, Running, StartError, over_quic, say_nothing};
-use server::world;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 
 use super::tally::Tally;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::thread::sleep;
 use std::time::Duration;
 
+use boot::assembly::{Connect, Plan, Room, Running, die};
 use cluster::executor::Knobs;
 use cluster::meta::api::Found;
 use cluster::meta::{Member, Meta, MetaKey, Metas, NodeRecord};
@@ -18,7 +19,6 @@ use entity::operation::Request;
 use entity::registry::Registry;
 use entity::{Address, Caller, Command, Data, Id, Key, Release};
 use runtime::client::Client;
-use server::assembly::{Connect, Plan, Room, Running, die};
 use wal::disk::DiskFolder;
 
 use super::clients::{counter, look};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use boot::world;
 use clap::{Args, ValueEnum};
 use import::{Account, Graph};
-use server::world;
 
 use super::audience::Audience;
 use super::publishing::{Author, Publishing, people};

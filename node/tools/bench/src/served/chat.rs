@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use boot::world;
 use clap::Args;
+use client::api::{Api, ApiError, Call};
 use futures::{StreamExt, TryStreamExt, stream};
 use hyper::Method;
 use import::{Account, Graph};
 use serde_json::{Value, json};
-use server::api::{Api, ApiError, Call};
-use server::world;
 
 use super::audience::Audience;
 use super::publishing::{Author, Publishing, people};

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use boot::world::{self, Cores, Used};
 use clap::{Args, ValueEnum};
-use server::world::{self, Cores, Used};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use boot::world;
 use clap::Args;
 use import::{Account, Graph};
-use server::world;
 
 use super::audience::Audience;
 use super::publishing::{Author, POSTS, Publishing, people};

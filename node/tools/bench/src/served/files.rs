@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use axum::http::Method;
 use blobs::s3_client;
+use boot::world;
 use bytes::Bytes;
 use clap::Args;
+use client::api::{Api, Call};
 use futures::{StreamExt, TryFutureExt, TryStreamExt, stream};
 use object_store::aws::AmazonS3;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt, PutPayload, WriteMultipart};
 use serde_json::json;
-use server::api::{Api, Call};
-use server::world;
 use tokio::time::{Instant, timeout};
 
 use super::spawned::Spawned;

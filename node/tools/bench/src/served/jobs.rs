@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use axum::http::Method;
+use boot::world;
 use clap::Args;
+use client::api::{Api, Call};
 use serde_json::{Value, json};
-use server::api::{Api, Call};
-use server::world;
 use tokio::time::{Instant, sleep};
 
 use super::latency::Latencies;

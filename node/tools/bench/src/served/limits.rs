@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Method;
+use boot::world;
 use clap::{Args, ValueEnum};
+use client::api::{Api, Call};
 use serde_json::json;
-use server::api::{Api, Call};
-use server::world;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use axum::http::Method;
+use client::api::{Api, Call};
+use client::status::{NodeStatus, ShardStatus};
 use cluster::slots::{Directory, META, ShardId};
 use entity::Key;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use server::api::{Api, Call};
-use server::gateway::{NodeStatus, ShardStatus};
 use tokio::time::sleep;
 
 use super::target::ServedError;

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use server::world::Used;
+use boot::world::Used;
 use tokio::time::sleep;
 
 use super::etcd::Etcd;

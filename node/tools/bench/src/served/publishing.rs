@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use boot::world;
 use import::{Account, Graph, Phases, Plan};
-use server::world;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 

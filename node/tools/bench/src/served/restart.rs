@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use boot::probe::VALUE_BYTES_MAX;
+use boot::world;
 use clap::Args;
-use server::probe::VALUE_BYTES_MAX;
-use server::world;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};

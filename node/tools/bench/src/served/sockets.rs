@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use boot::world::{self, Used};
 use clap::Args;
-use server::world::{self, Used};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;

@@ -3,11 +3,11 @@
 use std::io;
 
 use axum::http::Method;
+use boot::world;
 use clap::Args;
+use client::api::{Api, ApiError, Call};
+use client::operate::proof::{Proof, ProofError};
 use serde_json::json;
-use server::api::{Api, ApiError, Call};
-use server::operate::proof::{Proof, ProofError};
-use server::world;
 
 use super::map::{Map, Until};
 use super::members::Members;

@@ -6,11 +6,11 @@ use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use axum::http::Method;
+use boot::world::{self, Used};
 use clap::Args;
+use client::api::{Api, ApiError, Call};
 use rustix::process::getpriority_process;
 use serde::Deserialize;
-use server::api::{Api, ApiError, Call};
-use server::world::{self, Used};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 use video::NICENESS;

@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::asking::{Asking, OperateError};
-use crate::gateway::NodeStatus;
+use crate::status::NodeStatus;
 
 /// Finalizes an upgrade: the cluster starts to write the storage layouts of the new release.
 ///

@@ -3,11 +3,9 @@
 use std::fmt;
 use std::path::PathBuf;
 
+use boot::secret::{OperatorToken, Secret, SecretError};
 use clap::Args;
 use config::ConfigError;
-
-use crate::gateway::OperatorToken;
-use crate::secret::{Secret, SecretError};
 
 /// Where `roost dev` keeps the secret, unless it was told otherwise.
 const DEV_SECRET: &str = "data/secret";

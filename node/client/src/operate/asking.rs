@@ -3,13 +3,13 @@
 use std::fmt;
 
 use axum::http::Method;
+use boot::world;
 use clap::Args;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::proof::{Proof, ProofError};
 use crate::api::{Api, ApiError, Call};
-use crate::world;
 
 /// Where to ask, and how to prove who asks.
 #[derive(Args, Clone, Debug)]

@@ -1,10 +1,11 @@
-//! Typed requests to entities, for the pool and for workers.
+//! Typed requests to entities, as the operator: for workers and the node's own tasks.
 
 use cluster::request::{Answer, Failure};
 use entity::operation::Request;
 use entity::registry::Outcome;
 use entity::{Address, Caller, Command, Data, Key, Kind, Query, Release};
-use runtime::client::Client;
+
+use crate::client::Client;
 
 /// Sends a command, and tries again for some seconds.
 ///
@@ -50,7 +51,7 @@ pub async fn ask_recent<Q: Query>(
 }
 
 /// The address of an entity.
-pub(crate) fn address<K: Kind>(key: &K::Key) -> Address {
+pub fn address<K: Kind>(key: &K::Key) -> Address {
     Address { kind: K::TAG, key: key.to_bytes() }
 }
 

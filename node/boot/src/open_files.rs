@@ -13,16 +13,16 @@ const LEAST: usize = 16;
 
 /// Shares in the files that a process may have open.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) struct Files {
+pub struct Files {
     /// Most tables of rows that stay open.
-    pub(crate) rows: usize,
+    pub rows: usize,
     /// Most connections of clients.
-    pub(crate) connections: usize,
+    pub connections: usize,
 }
 
 impl Files {
     /// Shares of a process that may have so many files open.
-    pub(crate) fn share(all: usize) -> Self {
+    pub fn share(all: usize) -> Self {
         let rows = (all / 4).clamp(LEAST, ROWS_MAX);
         let connections = all.saturating_sub(rows + RESERVED).max(LEAST);
         Self { rows, connections }

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::io::{self, Write};
 
+use boot::world;
 use clap::Args;
 use entity::Time;
 
 use super::asking::{Asking, OperateError};
 use super::table::{Table, or_dash};
-use crate::gateway::ConsumerStatus;
-use crate::world;
+use crate::status::ConsumerStatus;
 
 /// Shows the consumers of events and their lag; with a consumer, its position in each shard.
 #[derive(Args, Clone, Debug)]

@@ -7,7 +7,7 @@ use cluster::slots::META;
 
 use super::asking::{Asking, OperateError};
 use super::table::{Table, or_dash, yes};
-use crate::gateway::{CopyStatus, ShardStatus};
+use crate::status::{CopyStatus, ShardStatus};
 
 /// Shows the status of the shards of a cluster: leader, replicas, lag.
 #[derive(Args, Clone, Debug)]

@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use actors::jobs::api::{JobStage, JobView};
 use actors::jobs::operate::QueueStatus;
 use axum::http::Method;
+use boot::world;
 use clap::Args;
 use entity::Time;
 use serde::de::DeserializeOwned;
@@ -12,7 +13,6 @@ use serde_json::{Value, json};
 
 use super::asking::{Asking, OperateError};
 use super::table::{Table, or_dash, yes};
-use crate::world;
 
 /// Shows the job queues of a cluster; with a queue, its running jobs and dead letters.
 #[derive(Args, Clone, Debug)]

@@ -8,8 +8,11 @@ use serde_json::json;
 use super::asking::{Asking, OperateError};
 use super::shards;
 use super::table::{Table, bytes, or_dash, yes};
-use crate::commands::node::TWO_NODES;
-use crate::gateway::NodeStatus;
+use crate::status::NodeStatus;
+
+/// What two nodes can do: `roost node`, `roost dev` and `roost status` tell it to operators of two.
+pub const TWO_NODES: &str = "Two nodes lose nothing, but stop while either is away. A third one \
+                                    lets them go on without any one of the three.";
 
 /// Shows the status of the nodes of a cluster and a summary of its shards.
 #[derive(Args, Clone, Debug)]

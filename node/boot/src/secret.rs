@@ -6,13 +6,16 @@ use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use entity::digest::{DIGEST_BYTES, hex, sha256};
+use entity::digest::{DIGEST_BYTES, hex, same, sha256};
 use quic::identity::SECRET_BYTES_MIN;
 
 use crate::world;
 
 /// Most bytes of a secret: what is longer is some other file.
 const SECRET_BYTES_MAX: usize = 4_096;
+
+/// How the operator's token begins.
+const OPERATOR_PREFIX: &str = "roost_operator_";
 
 /// What all nodes of a cluster know, and nobody else. `Debug` does not show it.
 #[derive(Clone)]
@@ -72,12 +75,12 @@ impl Secret {
     }
 
     /// The secret itself.
-    pub(crate) fn bytes(&self) -> &[u8] {
+    pub fn bytes(&self) -> &[u8] {
         &self.0
     }
 
     /// What follows from it for one purpose, and tells nothing of it.
-    pub(crate) fn derive(&self, purpose: &str) -> [u8; DIGEST_BYTES] {
+    pub fn derive(&self, purpose: &str) -> [u8; DIGEST_BYTES] {
         sha256(&[b"roost ", purpose.as_bytes(), &[0], &self.0].concat())
     }
 }
@@ -85,6 +88,33 @@ impl Secret {
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Secret(..)")
+    }
+}
+
+/// The operator's token. `Debug` does not show it.
+#[derive(Clone)]
+pub struct OperatorToken(String);
+
+impl OperatorToken {
+    /// The operator token of a cluster, derived from its secret.
+    pub fn of(secret: &Secret) -> Self {
+        Self(format!("{OPERATOR_PREFIX}{}", hex(&secret.derive("operator"))))
+    }
+
+    /// The token as the operator sends it.
+    pub fn text(&self) -> &str {
+        &self.0
+    }
+
+    /// Whether a text is this token. Compares digests: the time tells nothing about the token.
+    pub fn is(&self, text: &str) -> bool {
+        same(&sha256(self.0.as_bytes()), &sha256(text.as_bytes()))
+    }
+}
+
+impl fmt::Debug for OperatorToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("OperatorToken(..)")
     }
 }
 

@@ -1,0 +1,19 @@
+//! Start of a node: its data folder, its place in a cluster, and what it takes from the machine.
+//!
+//! In reading order:
+//!
+//! | module         | is                                                |
+//! |----------------|---------------------------------------------------|
+//! | [`secret`]     | cluster secret, and keys that are derived from it |
+//! | [`bootstrap`]  | founding or joining a cluster                     |
+//! | [`assembly`]   | data folder, threads and shards of a node         |
+//! | [`open_files`] | budget of open files                              |
+//! | [`world`]      | clock and random numbers of this machine          |
+//! | [`mod@probe`]  | entities for measuring a running cluster          |
+
+pub mod assembly;
+pub mod bootstrap;
+pub mod open_files;
+pub mod probe;
+pub mod secret;
+pub mod world;
