@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use blobs::check::ask_for_checks;
+use blobs::FileStorage;
 use blobs::client::Agreement;
 use blobs::reads::note_reads;
 use blobs::{ObjectClient, Settings as BlobSettings};
@@ -35,12 +35,13 @@ use entity::registry::Registry;
 use entity::service::registry;
 use entity::{Release, Service};
 use futures::future::join;
-use pictures::{FileStorage, Settings as MediaSettings};
+use pictures::Settings as MediaSettings;
 use pool::{Pool, Worker};
 use quic::identity::{Authority, IdentityError};
 use raft::timing::Timing;
 use runtime::client::Client;
 use senders::{Ports as SenderPorts, Senders, Settings as SenderSettings};
+use storage::check::ask_for_checks;
 use tokio::time::sleep;
 use video::{Scratch, Settings as VideoSettings};
 use wal::disk::{DiskFolder, RESERVE_BYTES};
@@ -241,9 +242,9 @@ fn start_workers(
     let files = FileStorage::new(objects.clone());
     let all = pool::list::workers().into_iter().chain(senders::workers::workers(senders));
     let of_objects = [
-        blobs::check::worker(objects.clone()),
-        blobs::collector::worker(objects.clone()),
-        blobs::tiering::worker(objects.clone()),
+        storage::check::worker(objects.clone()),
+        storage::collector::worker(objects.clone()),
+        storage::tiering::worker(objects.clone()),
         pictures::worker(files.clone(), media.clamd),
     ];
     let of_videos = video_worker(config, running, &video, files)?;

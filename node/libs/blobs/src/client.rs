@@ -37,7 +37,7 @@ pub const CONTENT_INCOMPLETE: ProblemClass =
 pub struct ObjectClient {
     pub(crate) client: Client,
     pub(crate) store: BlobStore,
-    pub(crate) ids: Arc<dyn Fn() -> Id + Send + Sync>,
+    ids: Arc<dyn Fn() -> Id + Send + Sync>,
     is_shared: Arc<AtomicBool>,
     pub(crate) reads: ReadLog,
 }
@@ -71,6 +71,16 @@ impl ObjectClient {
     pub fn new(client: Client, store: BlobStore, ids: Arc<dyn Fn() -> Id + Send + Sync>) -> Self {
         let is_shared = Arc::new(AtomicBool::new(true));
         Self { client, store, ids, is_shared, reads: ReadLog::default() }
+    }
+
+    /// The client for entities that it uses.
+    pub fn client(&self) -> &Client {
+        &self.client
+    }
+
+    /// The blob store that it uses.
+    pub fn store(&self) -> &BlobStore {
+        &self.store
     }
 
     /// Draws an id.

@@ -64,7 +64,11 @@ impl BlobStore {
     }
 
     /// Since when this store has cold storage, since 1970.
-    pub(crate) async fn cold_since(&self) -> io::Result<Option<Duration>> {
+    ///
+    /// # Errors
+    ///
+    /// The store does not answer.
+    pub async fn cold_since(&self) -> io::Result<Option<Duration>> {
         match self.store.head(&Path::from(COLD_ID)).await {
             Ok(found) => {
                 let seconds = found.last_modified.timestamp().try_into().unwrap_or(0);

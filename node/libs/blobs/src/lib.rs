@@ -10,31 +10,26 @@
 //! | [`cold`]      | cold storage: a second, cheaper store for blobs that were not read for long         |
 //! | `frames`      | compression in frames, so that ranges can be read                                   |
 //! | [`writer`]    | streaming write of a blob, with its hash                                            |
-//! | `reader`      | streaming read of a blob or a range of it                                           |
+//! | [`reader`]    | streaming read of a blob or a range of it                                           |
 //! | [`client`]    | object client: stores bytes, then commits the object that names them                |
 //! | `content`     | streaming read of an object, whatever its bytes are stored as                       |
+//! | [`file_storage`] | uploaded files, as objects of their owners                                       |
 //! | [`reads`]     | notes on which blobs are read                                                       |
-//! | `pages`       | blobs of a store in pages                                                           |
-//! | [`collector`] | worker that removes bytes that nothing refers to                                    |
-//! | [`check`]     | daily check of the stores                                                           |
-//! | [`tiering`]   | worker that moves blobs to cold storage                                             |
 
-pub mod check;
 pub mod client;
 pub mod cold;
-pub mod collector;
 mod content;
+pub mod file_storage;
 mod frames;
-mod pages;
-mod reader;
+pub mod reader;
 pub mod reads;
 mod s3;
 pub mod settings;
 pub mod store;
-pub mod tiering;
 pub mod writer;
 
 pub use client::{ObjectClient, Received};
+pub use file_storage::{FileName, FileStorage};
 pub use s3::s3_client;
 pub use settings::{SettingError, Settings};
 pub use store::{BlobName, BlobStore, ByteStream};

@@ -17,7 +17,7 @@ use crate::store::{BlobName, BlobStore, ByteStream};
 const PIECE_BYTES: u64 = 256 << 10;
 
 /// Reads a range of the content of a blob. It begins with the first poll.
-pub(crate) fn read(store: BlobStore, owner: Id, blob: Blob, range: Range<u64>) -> ByteStream {
+pub fn read(store: BlobStore, owner: Id, blob: Blob, range: Range<u64>) -> ByteStream {
     let name = BlobName { owner, blob: blob.id.0 };
     if range.is_empty() {
         return stream::empty().boxed();

@@ -10,6 +10,7 @@ use actors::media::api::{
     UnknownFileError, queue,
 };
 use blobs::ByteStream;
+use blobs::file_storage::{FileName, FileStorage, is_quota};
 use bytes::{Bytes, BytesMut};
 use entity::Problem;
 use futures::{StreamExt, stream};
@@ -18,13 +19,12 @@ use images::{Format, ImageError};
 use pool::{Failure, Job, JobHandle, Worker};
 use runtime::calls::{ask, call};
 use runtime::client::Client;
+use sizes::{Made, make};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 use crate::clamd::{Clamd, Verdict};
-use crate::sizes::{Made, make};
-use crate::storage::{FileName, FileStorage, is_quota};
 use crate::videos::{START_BYTES, is_video};
 
 /// Files that a node works on at once: most of the time it waits for the scanner and the storage.

@@ -5,8 +5,8 @@ use std::io::{self, Seek, Write};
 use std::path::Path;
 use std::time::Duration;
 
-use pictures::sizes::Pixels;
 use rustix::fs::{MemfdFlags, memfd_create};
+use sizes::Pixels;
 use transcode::{Frame, Order, Report};
 
 use crate::process::{Process, ProcessError};

@@ -7,7 +7,7 @@ use std::process::Stdio;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use pictures::FileStorage;
+use blobs::FileStorage;
 use pool::Worker;
 use tokio::process::Command;
 use tokio::time::timeout;

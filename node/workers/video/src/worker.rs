@@ -14,11 +14,11 @@ use actors::videos::api::{
     NoteTask, Outcome, ReadPlan, TaskId, TaskNoted, UnknownVideoError, VideoId, VideoJob, Work,
     queue,
 };
+use blobs::FileStorage;
+use blobs::file_storage::is_quota;
 use entity::{Id, Problem};
 use futures::stream::poll_fn;
 use futures::{FutureExt, StreamExt};
-use pictures::FileStorage;
-use pictures::storage::is_quota;
 use pool::{Failure, Job, JobHandle, Worker};
 use runtime::calls::{ask, call};
 use tasks::NodeContext;

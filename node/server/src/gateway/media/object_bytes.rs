@@ -5,11 +5,11 @@ use std::ops::Range;
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::Response;
+use blobs::FileStorage;
+use blobs::file_storage::Found;
 use bytes::Bytes;
 use cluster::request::Trace;
 use http_range_header::parse_range_header;
-use pictures::FileStorage;
-use pictures::storage::Found;
 
 use super::super::problem::{RANGE_NOT_SATISFIABLE, respond};
 

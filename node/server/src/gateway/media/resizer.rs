@@ -8,7 +8,7 @@ use bytes::{Bytes, BytesMut};
 use config::{Config, find_program};
 use entity::Problem;
 use futures::TryStreamExt;
-use pictures::sizes::{ImageError, Output, pixels, resize};
+use sizes::{ImageError, Output, pixels, resize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 

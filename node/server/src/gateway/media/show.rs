@@ -12,11 +12,11 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
+use blobs::FileStorage;
 use entity::digest::{hex, sha256};
 use entity::{Caller, Operation, Problem};
 use futures::FutureExt;
-use pictures::FileStorage;
-use pictures::sizes::Output;
+use sizes::Output;
 use tokio::time::Instant;
 
 use super::super::Gateway;

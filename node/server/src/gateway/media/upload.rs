@@ -12,12 +12,12 @@ use axum::body::{Body, BodyDataStream};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
+use blobs::FileName;
 use bytes::Bytes;
 use entity::route::Access;
 use entity::{Caller, Operating, Problem, Stop};
 use futures::stream::{BoxStream, try_unfold};
 use futures::{FutureExt, StreamExt, TryStreamExt};
-use pictures::FileName;
 use ring::digest::{Context, SHA256};
 use tokio::time::{Instant, timeout};
 

@@ -2,11 +2,11 @@
 
 use actors::jobs::api::QueueId;
 use actors::objects::api::{COLLECT_QUEUE, CollectJob, GRACE, ListGarbage, RemovedBlobs};
+use blobs::client::ObjectClient;
+use blobs::store::BlobName;
 use entity::Time;
 use pool::{Failure, Job, Worker};
 
-use crate::client::ObjectClient;
-use crate::store::BlobName;
 use crate::tiering::forget_reads;
 
 /// Storages whose blobs are removed at once by a node.
@@ -26,14 +26,14 @@ pub fn worker(objects: ObjectClient) -> Worker {
 async fn collect(objects: &ObjectClient, job: &Job) -> Result<(), Failure> {
     let CollectJob { storage } = job.read()?;
     loop {
-        let before = Time(objects.client.now().0.saturating_sub(micros()));
+        let before = Time(objects.client().now().0.saturating_sub(micros()));
         let asked = objects.ask(storage, &ListGarbage { before }).await;
         let blobs = asked.map_err(|it| Failure::retry(it.detail))?.blobs;
         if blobs.is_empty() {
             return Ok(());
         }
         let names = blobs.iter().map(|it| BlobName { owner: storage.0.0, blob: it.0 });
-        objects.store.remove(names.collect()).await?;
+        objects.store().remove(names.collect()).await?;
         forget_reads(objects, storage, blobs.clone()).await?;
         let noted = objects.call(storage, &RemovedBlobs { blobs }).await;
         noted.map_err(|it| Failure::retry(it.detail))?;

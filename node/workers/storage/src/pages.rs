@@ -3,9 +3,8 @@
 use std::io;
 use std::pin::Pin;
 
+use blobs::store::FoundBlob;
 use futures::stream::{BoxStream, Stream, StreamExt, TryStreamExt, try_unfold};
-
-use crate::store::FoundBlob;
 
 /// Most blobs of a page.
 const PAGE: usize = 500;
@@ -38,7 +37,7 @@ mod tests {
     use futures::stream::iter;
 
     use super::*;
-    use crate::store::BlobName;
+    use blobs::store::BlobName;
 
     #[tokio::test]
     async fn a_page_has_blobs_of_one_account() {

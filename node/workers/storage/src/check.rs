@@ -13,15 +13,15 @@ use actors::objects::api::{
     AreKnown, BlobId, BlobKind, BlobStoreId, CheckReport, DAMAGED_MAX, DamagedBlob, KnownBlob,
     NoteCheck, NoteSpace, ReadKinds, StorageId, StoreSpace, StoredBlob,
 };
+use blobs::client::ObjectClient;
+use blobs::reader;
+use blobs::store::{BlobName, FoundBlob};
 use futures::TryStreamExt;
 use pool::{Failure, Worker};
 use runtime::calls::call;
 use tokio::time::sleep;
 
-use crate::client::ObjectClient;
 use crate::pages::pages;
-use crate::reader;
-use crate::store::{BlobName, FoundBlob};
 use crate::tiering;
 
 /// The queue of checks.
@@ -52,7 +52,7 @@ pub async fn ask_for_checks(objects: ObjectClient) {
         sleep(pause).await;
         pause = ASKED_EVERY;
         ask_for(QUEUE, &objects).await;
-        if objects.store.cold().is_some() {
+        if objects.store().cold().is_some() {
             ask_for(tiering::QUEUE, &objects).await;
         }
     }
@@ -63,7 +63,7 @@ async fn ask_for(queue: &'static str, objects: &ObjectClient) {
     let unique = Unique { key: queue.to_owned(), seconds: CHECKED_EVERY_SECONDS };
     let job = NewJob { unique: Some(unique), priority: Priority::Low, ..job };
     let partition = job.partition(&QueueId::system(queue));
-    if let Err(failure) = call(&objects.client, &partition, &Enqueue { jobs: vec![job] }).await {
+    if let Err(failure) = call(objects.client(), &partition, &Enqueue { jobs: vec![job] }).await {
         let problem = failure.problem().detail;
         tracing::debug!(queue, problem, "asking for work on the blob store failed");
     }
@@ -90,15 +90,15 @@ struct Check<'a> {
 }
 
 async fn check(objects: &ObjectClient) -> Result<(), Failure> {
-    let now = Duration::from_micros(objects.client.now().0);
+    let now = Duration::from_micros(objects.client().now().0);
     let round = now.as_secs() / YOUNG.as_secs();
     let (report, space) = Default::default();
     let mut check = Check { objects, round, report, space };
-    let mut found = pin!(pages(objects.store.list(now)));
+    let mut found = pin!(pages(objects.store().list(now)));
     while let Some(page) = found.try_next().await? {
         check.check_page(page, COMPARED_ONE_OF).await?;
     }
-    if let Some(cold) = objects.store.cold() {
+    if let Some(cold) = objects.store().cold() {
         let hot_bytes = check.report.bytes;
         let mut found = pin!(pages(cold.store.list(now)));
         while let Some(page) = found.try_next().await? {
@@ -145,19 +145,19 @@ impl Check<'_> {
             }
         }
         report.removed += removed.len() as u64;
-        Ok(objects.store.remove(removed).await?)
+        Ok(objects.store().remove(removed).await?)
     }
 
     /// Reports what was found.
     async fn end(self) -> Result<(), Failure> {
         let Self { objects, mut report, space, .. } = self;
-        report.ended_at = objects.client.now();
+        report.ended_at = objects.client().now();
         if report.damaged > 0 {
             tracing::error!(damaged = report.damaged, blobs = ?report.damaged_blobs, "blobs are damaged");
         }
-        let noted = call(&objects.client, &BlobStoreId::ONLY, &NoteSpace { space }).await;
+        let noted = call(objects.client(), &BlobStoreId::ONLY, &NoteSpace { space }).await;
         noted.map_err(Failure::retry)?.map_err(|never| match never {})?;
-        let noted = call(&objects.client, &BlobStoreId::ONLY, &NoteCheck { report }).await;
+        let noted = call(objects.client(), &BlobStoreId::ONLY, &NoteCheck { report }).await;
         noted.map_err(Failure::retry)?.map_err(|never| match never {})
     }
 }
@@ -172,7 +172,7 @@ fn is_due(name: BlobName, round: u64, one_of: u64) -> bool {
 /// Whether the bytes of a blob are those that were stored. One that cannot be read is not.
 async fn is_whole(objects: &ObjectClient, name: BlobName, stored: StoredBlob) -> bool {
     let StoredBlob { blob, hash } = stored;
-    let mut bytes = reader::read(objects.store.clone(), name.owner, blob, 0..blob.size);
+    let mut bytes = reader::read(objects.store().clone(), name.owner, blob, 0..blob.size);
     let mut hasher = blake3::Hasher::new();
     let read: io::Result<()> = async {
         while let Some(piece) = bytes.try_next().await? {

@@ -9,10 +9,11 @@ use actors::objects::api::{
     Condition, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject, ListObjects,
     ObjectHeaders, ObjectPlace, PutObject, ReadUsage, StorageId, StoreError,
 };
-use blobs::{ByteStream, ObjectClient, Received};
 use bytes::Bytes;
 use entity::{Id, Problem, Refusal};
 use futures::Stream;
+
+use crate::{ByteStream, ObjectClient, Received};
 
 /// Stores and reads the objects of files. Clones are the same.
 #[derive(Clone, Debug)]

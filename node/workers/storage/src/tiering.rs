@@ -6,14 +6,14 @@ use std::time::Duration;
 use actors::accounts::api::UserId;
 use actors::jobs::api::QueueId;
 use actors::objects::api::{AreKnown, BlobId, FindReads, ForgetReads, KnownBlob, StorageId};
+use blobs::client::ObjectClient;
+use blobs::cold::ColdAgreement;
+use blobs::store::FoundBlob;
 use futures::TryStreamExt;
 use pool::{Failure, Worker};
 use runtime::calls::{ask, call};
 
-use crate::client::ObjectClient;
-use crate::cold::ColdAgreement;
 use crate::pages::pages;
-use crate::store::FoundBlob;
 
 /// The queue of moves.
 pub(crate) const QUEUE: &str = "objects.tier";
@@ -30,17 +30,17 @@ pub fn worker(objects: ObjectClient) -> Worker {
 }
 
 async fn tier(objects: &ObjectClient) -> Result<(), Failure> {
-    let Some(cold) = objects.store.cold() else { return Ok(()) };
-    if objects.store.agree_on_cold(&*objects.ids).await? != ColdAgreement::Same {
+    let Some(cold) = objects.store().cold() else { return Ok(()) };
+    if objects.store().agree_on_cold(&|| objects.id()).await? != ColdAgreement::Same {
         return Err(Failure::retry("the cold storage of this node is not that of its cluster"));
     }
-    let now = Duration::from_micros(objects.client.now().0);
+    let now = Duration::from_micros(objects.client().now().0);
     // Reads are noted since then.
-    let Some(since) = objects.store.cold_since().await? else { return Ok(()) };
+    let Some(since) = objects.store().cold_since().await? else { return Ok(()) };
     if now.saturating_sub(since) < cold.after {
         return Ok(());
     }
-    let (mut pages, mut moved) = (pin!(pages(objects.store.list(now))), 0);
+    let (mut pages, mut moved) = (pin!(pages(objects.store().list(now))), 0);
     while let Some(mut page) = pages.try_next().await? {
         page.retain(|it| it.age >= cold.after);
         moved += tier_page(objects, &page, cold.after).await?;
@@ -58,17 +58,17 @@ async fn tier_page(
     let Some(owner) = page.first().map(|it| it.name.owner) else { return Ok(0) };
     let storage = StorageId(UserId(owner));
     let blobs: Vec<_> = page.iter().map(|it| BlobId(it.name.blob)).collect();
-    let found = ask(&objects.client, &storage, &FindReads { blobs: blobs.clone() }).await;
+    let found = ask(objects.client(), &storage, &FindReads { blobs: blobs.clone() }).await;
     let found = found.map_err(Failure::retry)?.unwrap_or_else(|never| match never {});
     let known = objects.ask(storage, &AreKnown { blobs }).await;
     let known = known.map_err(|it| Failure::retry(it.detail))?.blobs;
-    let now = objects.client.now();
+    let now = objects.client().now();
     let mut moved = Vec::new();
     for ((blob, known), read_at) in page.iter().zip(known).zip(found.read_at) {
         // What nothing refers to is about to be removed.
         let is_referenced = matches!(known, KnownBlob::Referenced(_));
         if is_referenced && read_at.is_none_or(|it| now.since(it) >= after) {
-            objects.store.cool(blob.name).await?;
+            objects.store().cool(blob.name).await?;
             moved.push(BlobId(blob.name.blob));
         }
     }
@@ -83,9 +83,9 @@ pub(crate) async fn forget_reads(
     storage: StorageId,
     blobs: Vec<BlobId>,
 ) -> Result<(), Failure> {
-    if blobs.is_empty() || objects.store.cold().is_none() {
+    if blobs.is_empty() || objects.store().cold().is_none() {
         return Ok(());
     }
-    let forgotten = call(&objects.client, &storage, &ForgetReads { blobs }).await;
+    let forgotten = call(objects.client(), &storage, &ForgetReads { blobs }).await;
     forgotten.map_err(Failure::retry)?.map_err(|never| match never {})
 }
