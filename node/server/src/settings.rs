@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use actors::limits::api::{LimitName, SetLimit};
-use actors::limits::defaults::defaults;
+use base::limits::api::{LimitName, SetLimit};
+use base::limits::defaults::defaults;
 use entity::setting::{SettingType, Settings};
 use entity::{Refusal, Service};
 
@@ -143,7 +143,7 @@ fn limit(text: &str, known: &BTreeMap<LimitName, SetLimit>) -> Result<SetLimit, 
 mod tests {
     use std::path::Path;
 
-    use actors::posts::api::PullAboveFollowers;
+    use social::posts::api::PullAboveFollowers;
 
     use super::*;
     use crate::launch::operators;

@@ -4,12 +4,12 @@ use std::fmt;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-use actors::media::api::{FileList, FileState, FileView};
 use axum::body::Body;
 use axum::http::header::{AUTHORIZATION, CONTENT_LENGTH};
 use axum::http::{Method, Request};
 use bytes::{Bytes, BytesMut};
 use clap::{Args, Subcommand};
+use files::media::api::{FileList, FileState, FileView};
 use futures::{TryStreamExt, stream};
 use http_body_util::BodyExt;
 use hyper_util::client::legacy::Client;

@@ -2,9 +2,9 @@
 
 use std::io::{self, Write};
 
-use actors::jobs::api::{JobStage, JobView};
-use actors::jobs::operate::QueueStatus;
 use axum::http::Method;
+use base::jobs::api::{JobStage, JobView};
+use base::jobs::operate::QueueStatus;
 use boot::world;
 use clap::Args;
 use entity::Time;
@@ -209,7 +209,7 @@ fn short(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use actors::jobs::api::{Counts, JobId, LeaseView, Priority, Progress, QueueId, WorkerId};
+    use base::jobs::api::{Counts, JobId, LeaseView, Priority, Progress, QueueId, WorkerId};
     use entity::Id;
 
     use super::*;

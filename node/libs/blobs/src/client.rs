@@ -5,13 +5,13 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use actors::objects::api::{
-    BlobStoreId, Discard, INLINE_BYTES_MAX, NewBody, ObjectPut, PutObject, RegisterStore,
-    StorageId, Storages, StoredBlob,
-};
 use bytes::Bytes;
 use cluster::request::Failure;
 use entity::{Command, Id, Problem, ProblemClass, Query, Refusal};
+use files::objects::api::{
+    BlobStoreId, Discard, INLINE_BYTES_MAX, NewBody, ObjectPut, PutObject, RegisterStore,
+    StorageId, Storages, StoredBlob,
+};
 use futures::{Stream, StreamExt};
 use runtime::calls;
 use runtime::client::Client;

@@ -150,8 +150,8 @@ mod tests {
     use std::pin::pin;
     use std::task::Poll;
 
-    use actors::objects::api::StoredBlob;
     use bytes::Bytes;
+    use files::objects::api::StoredBlob;
 
     use super::*;
     use crate::writer::BlobWriter;

@@ -3,10 +3,10 @@
 use std::io;
 use std::ops::Range;
 
-use actors::objects::api::{
+use bytes::Bytes;
+use files::objects::api::{
     Blob, Content, FoundObject, LISTED_MAX, ListParts, PartList, StorageId, UploadId,
 };
-use bytes::Bytes;
 use futures::stream::{self, StreamExt, TryStreamExt};
 
 use crate::client::ObjectClient;
@@ -83,8 +83,8 @@ fn slices(blobs: Vec<Blob>, range: &Range<u64>) -> Vec<Slice> {
 
 #[cfg(test)]
 mod tests {
-    use actors::objects::api::{BlobForm, BlobId};
     use entity::Id;
+    use files::objects::api::{BlobForm, BlobId};
 
     use super::*;
 

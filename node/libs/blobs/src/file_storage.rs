@@ -3,14 +3,14 @@
 use std::io;
 use std::ops::Range;
 
-use actors::accounts::api::UserId;
-use actors::media::api::{BUCKET, FileId, Stored};
-use actors::objects::api::{
+use base::accounts::api::UserId;
+use bytes::Bytes;
+use entity::{Id, Problem, Refusal};
+use files::media::api::{BUCKET, FileId, Stored};
+use files::objects::api::{
     Condition, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject, ListObjects,
     ObjectHeaders, ObjectPlace, PutObject, ReadUsage, StorageId, StoreError,
 };
-use bytes::Bytes;
-use entity::{Id, Problem, Refusal};
 use futures::Stream;
 
 use crate::{ByteStream, ObjectClient, Received};

@@ -4,9 +4,9 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::Range;
 
-use actors::objects::api::{Blob, BlobForm};
 use bytes::{Bytes, BytesMut};
 use entity::Id;
+use files::objects::api::{Blob, BlobForm};
 use futures::stream::{self, StreamExt, TryStreamExt};
 use object_store::{GetOptions, GetRange, GetResultPayload};
 

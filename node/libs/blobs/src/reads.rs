@@ -5,8 +5,8 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::objects::api::{BlobId, LISTED_MAX, NoteReads, StorageId};
 use entity::Time;
+use files::objects::api::{BlobId, LISTED_MAX, NoteReads, StorageId};
 use runtime::calls::call;
 use tasks::Shared;
 use tokio::time::sleep;
@@ -86,7 +86,7 @@ pub async fn note_reads(objects: ObjectClient) {
 
 #[cfg(test)]
 mod tests {
-    use actors::accounts::api::UserId;
+    use base::accounts::api::UserId;
     use entity::Id;
 
     use super::*;

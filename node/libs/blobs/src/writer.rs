@@ -3,8 +3,8 @@
 use std::io;
 use std::mem::take;
 
-use actors::objects::api::{Blob, BlobForm, BlobId, ContentHash, StoredBlob};
 use bytes::Bytes;
+use files::objects::api::{Blob, BlobForm, BlobId, ContentHash, StoredBlob};
 use object_store::{ObjectStoreExt, PutPayload, WriteMultipart};
 
 use crate::frames::{FRAME_BYTES, compress, compress_always, write_index};

@@ -1,8 +1,8 @@
 //! Sizes of a picture: all named ones, which are made ahead, or one that is asked for.
 
-use actors::media::api::{AnySize, CustomSize, Picture as PictureView, PictureShape, Size, Stored};
-use actors::media::size::AVATAR_SIDE;
 use bytes::Bytes;
+use files::media::api::{AnySize, CustomSize, Picture as PictureView, PictureShape, Size, Stored};
+use files::media::size::AVATAR_SIDE;
 pub use images::{ImageError, Output, Pixels};
 use images::{Picture, Shape};
 use tokio::time::Instant;

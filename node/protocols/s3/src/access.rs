@@ -1,8 +1,8 @@
 //! Access control: whose request it is, by its access key, and what the key may do.
 
-use actors::objects::api::{AccessKey, AccessKeyId, FindKey, StorageId};
 use blobs::ObjectClient;
 use entity::Problem;
+use files::objects::api::{AccessKey, AccessKeyId, FindKey, StorageId};
 use s3s::access::{S3Access, S3AccessContext};
 use s3s::auth::{S3Auth, SecretKey};
 use s3s::path::S3Path;

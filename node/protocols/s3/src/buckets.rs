@@ -1,6 +1,6 @@
 //! Buckets and their rules.
 
-use actors::objects::api::{
+use files::objects::api::{
     BucketRules, BucketView, ConfigureBucket, CorsRule, CreateBucket, DeleteBucket, ExpiryRule,
     ListBuckets, ReadBucket, StorageId, Versioning,
 };

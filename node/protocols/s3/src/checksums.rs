@@ -1,9 +1,9 @@
 //! `ETag`s and checksums of content: computed while it comes, and compared with what its client says.
 
-use actors::objects::api::{Checksum, ChecksumKind};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use entity::digest::hex;
+use files::objects::api::{Checksum, ChecksumKind};
 use http::HeaderMap;
 use md5::{Digest, Md5};
 use s3s::checksum::ChecksumHasher;

@@ -1,9 +1,9 @@
 //! Checksum of an object that is uploaded in parts, combined from those of its parts: no byte is read again.
 
-use actors::objects::api::{Checksum, ChecksumKind, PartView};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use crc_fast::{CrcAlgorithm, checksum_combine};
+use files::objects::api::{Checksum, ChecksumKind, PartView};
 use s3s::dto::{self, ChecksumType, CompleteMultipartUploadInput};
 use s3s::{S3Result, s3_error};
 

@@ -2,7 +2,7 @@
 //!
 //! A preflight has no signature. It names the account only if the URL is presigned.
 
-use actors::objects::api::CorsRule;
+use files::objects::api::CorsRule;
 use http::header::{
     ACCESS_CONTROL_ALLOW_HEADERS, ACCESS_CONTROL_ALLOW_METHODS, ACCESS_CONTROL_ALLOW_ORIGIN,
     ACCESS_CONTROL_EXPOSE_HEADERS, ACCESS_CONTROL_MAX_AGE, ACCESS_CONTROL_REQUEST_HEADERS,

@@ -1,6 +1,6 @@
 //! Lists of objects and versions.
 
-use actors::objects::api::{
+use files::objects::api::{
     KEY_BYTES_MAX, LISTED_MAX, ListObjects, ListVersions, ListedObject, ListedVersion,
     ObjectList as Page, StorageId,
 };

@@ -2,14 +2,14 @@
 
 use std::io;
 
-use actors::objects::api::{
+use blobs::Received;
+use bytes::Bytes;
+use entity::digest::hex;
+use files::objects::api::{
     Condition, CopyObject, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, INLINE_BYTES_MAX,
     NewBody, ObjectNotes, ObjectPlace, PutObject, ReadUsage, StorageId, TagObject, TextPair,
     VersionName,
 };
-use blobs::Received;
-use bytes::Bytes;
-use entity::digest::hex;
 use futures::TryStreamExt;
 use s3s::dto::{
     CopyObjectInput, CopyObjectOutput, CopyObjectResult, CopySource, DeleteObjectInput,
@@ -30,8 +30,8 @@ use crate::text::{etag, read_tags, read_version, timestamp, write_version};
 /// Notes of the requests that store something.
 macro_rules! notes {
     ($input:expr) => {
-        actors::objects::api::ObjectNotes {
-            headers: actors::objects::api::ObjectHeaders {
+        files::objects::api::ObjectNotes {
+            headers: files::objects::api::ObjectHeaders {
                 content_type: $input.content_type.take(),
                 content_disposition: $input.content_disposition.take(),
                 content_encoding: $input.content_encoding.take(),

@@ -2,7 +2,7 @@
 
 use std::ops;
 
-use actors::objects::api::{
+use files::objects::api::{
     Checksum, Content, FindObject, FoundObject, Object, ObjectPlace, StorageId, TextPair,
 };
 use s3s::dto::{

@@ -3,10 +3,10 @@
 use std::fmt;
 use std::sync::Arc;
 
-use actors::accounts::api::UserId;
-use actors::objects::api::{AccessKeyId, CorsRule, ReadBucket, StorageId};
+use base::accounts::api::UserId;
 use blobs::ObjectClient;
 use entity::Problem;
+use files::objects::api::{AccessKeyId, CorsRule, ReadBucket, StorageId};
 use futures::future::BoxFuture;
 use http::{Request, Response, StatusCode};
 use s3s::service::{S3Service, S3ServiceBuilder};

@@ -3,8 +3,8 @@
 use std::fmt::Write;
 use std::time::{Duration, SystemTime};
 
-use actors::objects::api::{TextPair, UploadId, VersionName};
 use entity::Time;
+use files::objects::api::{TextPair, UploadId, VersionName};
 use s3s::dto::{ETag, EncodingType, Timestamp};
 use s3s::{S3Result, s3_error};
 

@@ -2,13 +2,13 @@
 
 use std::io;
 
-use actors::objects::api::{
+use bytes::Bytes;
+use entity::digest::hex;
+use files::objects::api::{
     AbortUpload, BeginUpload, CompleteUpload, FindObject, FindUpload, LISTED_MAX, ListParts,
     ListUploads, ObjectNotes, ObjectPlace, Part as NewPart, PartNumbers, PartView, PutPart,
     StorageId, UploadId, UploadView,
 };
-use bytes::Bytes;
-use entity::digest::hex;
 use futures::{Stream, TryStreamExt, stream};
 use s3s::dto::{
     AbortMultipartUploadInput, AbortMultipartUploadOutput, CompleteMultipartUploadInput,

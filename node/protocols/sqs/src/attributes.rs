@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use actors::jobs::api::{Backoff, Counts, PAYLOAD_BYTES_MAX, QueueId, QueueSettings, QueueView};
+use base::jobs::api::{Backoff, Counts, PAYLOAD_BYTES_MAX, QueueId, QueueSettings, QueueView};
 use entity::{Operating, ProblemClass, Stop};
 use serde_json::{Value, json};
 

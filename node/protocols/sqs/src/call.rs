@@ -1,6 +1,6 @@
 //! Calls of the protocol by name, and their replies.
 
-use actors::jobs::api::PartitionId;
+use base::jobs::api::PartitionId;
 use entity::{Operating, Problem, Stop};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};

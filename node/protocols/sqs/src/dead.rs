@@ -1,6 +1,6 @@
 //! Calls for dead-letter queues: which queues use one, and moves of its messages.
 
-use actors::jobs::api::{
+use base::jobs::api::{
     QueueId, QueueOwnerId, ReadPartition, ReadQueue, StartSweep, Sweep, SweepError, SweepView,
 };
 use entity::{Operating, Refusal, Stop};

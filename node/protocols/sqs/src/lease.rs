@@ -1,8 +1,6 @@
 //! Calls that delete received messages, or change how long they are hidden: a receipt handle is a lease.
 
-use actors::jobs::api::{
-    Ending, Extend, Extension, Finish, FinishedJob, Lease, LeaseState, QueueId,
-};
+use base::jobs::api::{Ending, Extend, Extension, Finish, FinishedJob, Lease, LeaseState, QueueId};
 use entity::{Operating, Problem, Stop};
 use serde::Deserialize;
 use serde_json::json;

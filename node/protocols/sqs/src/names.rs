@@ -1,7 +1,7 @@
 //! URLs and ARNs of queues, ids and receipt handles of messages.
 
-use actors::accounts::api::UserId;
-use actors::jobs::api::{JobId, Lease, QueueError, QueueId, QueueOwnerId, QueueView, ReadQueue};
+use base::accounts::api::UserId;
+use base::jobs::api::{JobId, Lease, QueueError, QueueId, QueueOwnerId, QueueView, ReadQueue};
 use entity::{Id, Operating, Problem, Stop};
 
 use crate::errors::{INVALID_ADDRESS, NO_QUEUE, NO_RECEIPT, NO_RESOURCE, PARAMETER};

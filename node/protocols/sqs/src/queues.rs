@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use actors::jobs::api::{self, QueueId, QueueOwnerId, ReadPartition, StartSweep, Sweep};
-use actors::jobs::own_queues::{self, ReplaceQueue};
-use actors::page::PageLimit;
+use base::jobs::api::{self, QueueId, QueueOwnerId, ReadPartition, StartSweep, Sweep};
+use base::jobs::own_queues::{self, ReplaceQueue};
+use base::page::PageLimit;
 use entity::{Operating, Operation, Stop};
 use serde::Deserialize;
 use serde_json::json;

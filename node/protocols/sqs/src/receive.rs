@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use actors::jobs::api::{QueueId, Take, TakenJob};
+use base::jobs::api::{QueueId, Take, TakenJob};
 use entity::{Operating, Stop};
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -1,8 +1,6 @@
 //! Calls that send messages: each is a job.
 
-use actors::jobs::api::{
-    Enqueue, EnqueueError, EnqueuedJob, JobId, NewJob, QueueId, Start, Unique,
-};
+use base::jobs::api::{Enqueue, EnqueueError, EnqueuedJob, JobId, NewJob, QueueId, Start, Unique};
 use entity::digest::{hex, sha256};
 use entity::{Id, Operating, Problem, Refusal, Stop};
 use serde::Deserialize;

@@ -6,12 +6,12 @@ use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use actors::posts::api::PublicFeed;
 use boot::secret::{OperatorToken, Secret};
 use clap::Args;
 use client::operate::status::TWO_NODES;
 use config::Config;
 use entity::Setting;
+use social::posts::api::PublicFeed;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 

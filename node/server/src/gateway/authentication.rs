@@ -1,8 +1,8 @@
 //! Authentication: resolves a token to a caller. Every request to a service passes
 //! `Authenticator::authenticate`.
 
-use actors::accounts::api::{Accounts, Token, VerifySession};
 use axum::http::{HeaderMap, HeaderValue, header};
+use base::accounts::api::{Accounts, Token, VerifySession};
 use boot::secret::OperatorToken;
 use cluster::request::{Answer, Trace};
 use entity::operation::Request;

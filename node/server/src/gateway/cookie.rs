@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
-use actors::accounts::api::SESSION_LASTING;
 use axum::extract::{Extension, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use base::accounts::api::SESSION_LASTING;
 use entity::Problem;
 use entity::route::Access;
 use tokio::time::timeout_at;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::jobs::api::QueueId;
+use base::jobs::api::QueueId;
 use boot::world::{self, Used};
 use bytes::Bytes;
 use client::status::ConsumerStatus;

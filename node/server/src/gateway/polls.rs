@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use actors::jobs::api::{PartitionId, Partitions};
-use actors::jobs::partition::Events;
+use base::jobs::api::{PartitionId, Partitions};
+use base::jobs::partition::Events;
 use cluster::request::Failure;
 use cluster::stream::StreamId;
 use entity::{Address, Key, Kind, Offset, Stream};

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::media::api::FileView;
 use axum::Router;
 use axum::extract::{Extension, Request, State};
 use axum::http::{HeaderValue, header};
@@ -17,6 +16,7 @@ use bytes::Bytes;
 use client::status::{ConsumerStatus, NodeStatus, ShardStatus};
 use config::{Config, Network};
 use entity::{Method, Service};
+use files::media::api::FileView;
 use runtime::client::Client;
 use schemars::generate::SchemaSettings;
 

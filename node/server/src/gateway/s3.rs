@@ -4,12 +4,12 @@
 
 use std::sync::Arc;
 
-use actors::accounts::api::UserId;
 use axum::body::Body;
 use axum::extract::{Extension, Request, State};
 use axum::http::StatusCode;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
+use base::accounts::api::UserId;
 use cluster::request::Trace;
 use entity::route::Access;
 use entity::{Caller, Problem};

@@ -4,15 +4,15 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::jobs::api::{Backoff, QueueSettings};
-use actors::media::api::{
-    FileState, FileView, LibraryId, MediaJob, NoteProcessed, Outcome, ReadFile, Stored, Task,
-    UnknownFileError, queue,
-};
+use base::jobs::api::{Backoff, QueueSettings};
 use blobs::ByteStream;
 use blobs::file_storage::{FileName, FileStorage, is_quota};
 use bytes::{Bytes, BytesMut};
 use entity::Problem;
+use files::media::api::{
+    FileState, FileView, LibraryId, MediaJob, NoteProcessed, Outcome, ReadFile, Stored, Task,
+    UnknownFileError, queue,
+};
 use futures::{StreamExt, stream};
 use images::limits::FILE_BYTES_MAX;
 use images::{Format, ImageError};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use actors::jobs::api::{
+use base::jobs::api::{
     ENQUEUED_MAX, Ending, Enqueue, Finish, FinishedJob, JobId, NewJob, PartitionId, QueueId, Take,
     TakenJob,
 };

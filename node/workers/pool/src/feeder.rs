@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use actors::jobs::api::{
+use base::jobs::api::{
     ERROR_BYTES_MAX, Ending, FailedAttempt, PartitionId, Partitions, ReadPartition, Take, TakenJob,
     WorkerId,
 };

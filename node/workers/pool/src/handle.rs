@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use actors::jobs::api::{CHECKPOINT_BYTES_MAX, Lease, Progress};
+use base::jobs::api::{CHECKPOINT_BYTES_MAX, Lease, Progress};
 use runtime::client::Client;
 
 use crate::partition::Partition;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::jobs::api::{Partitions, QueueEvent};
-use actors::jobs::partition::Events;
+use base::jobs::api::{Partitions, QueueEvent};
+use base::jobs::partition::Events;
 use cluster::stream::StreamId;
 use entity::{Data, Stream};
 use runtime::calls::address;

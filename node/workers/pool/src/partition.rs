@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use actors::jobs::api::{
+use base::jobs::api::{
     Ending, Extension, FinishedJob, JobId, Lease, LeaseState, PartitionId, Progress,
 };
 use tasks::{Moment, Shared};

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::jobs::api::{ChangeQueue, OpenQueue, QueueOwnerId, ReadQueue, SettingsError, WorkerId};
+use base::jobs::api::{ChangeQueue, OpenQueue, QueueOwnerId, ReadQueue, SettingsError, WorkerId};
 use runtime::calls::{ask, call};
 use runtime::client::Client;
 use runtime::supervisor::{Child, Supervisor};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use actors::jobs::api::{Backoff, QueueId, QueueSettings};
+use base::jobs::api::{Backoff, QueueId, QueueSettings};
 use entity::data;
 
 use crate::backlog;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::jobs::api::{Release, WorkerId};
+use base::jobs::api::{Release, WorkerId};
 use runtime::calls::call;
 use runtime::client::Client;
 

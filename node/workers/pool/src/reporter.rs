@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::jobs::api::{Ending, Extend, Extension, Finish, FinishedJob};
+use base::jobs::api::{Ending, Extend, Extension, Finish, FinishedJob};
 use runtime::calls::call;
 use runtime::client::Client;
 

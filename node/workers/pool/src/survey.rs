@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use actors::jobs::api::{Counts, ListQueues, QueueId, QueueOwnerId, ReadPartition};
-use actors::page::PageLimit;
+use base::jobs::api::{Counts, ListQueues, QueueId, QueueOwnerId, ReadPartition};
+use base::page::PageLimit;
 use entity::Time;
 use futures::future::join_all;
 use runtime::calls::ask;

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::jobs::api::{JobId, QueueId, QueueSettings, TakenJob};
+use base::jobs::api::{JobId, QueueId, QueueSettings, TakenJob};
 use serde_json::Error;
 
 use crate::handle::JobHandle;

@@ -4,7 +4,6 @@ use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use actors::notifications::api::Urgency;
 use bytes::Bytes;
 use entity::Time;
 use entity::digest::sha256;
@@ -15,6 +14,7 @@ use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
 use rustls::pki_types::CertificateDer;
 use serde_json::{Value, json};
+use social::notifications::api::Urgency;
 use tasks::Shared;
 
 use crate::holds::Holds;

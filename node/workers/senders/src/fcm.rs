@@ -3,7 +3,6 @@
 use std::fmt;
 use std::time::Duration;
 
-use actors::notifications::api::Urgency;
 use bytes::Bytes;
 use entity::Time;
 use http_body_util::Full;
@@ -14,6 +13,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use social::notifications::api::Urgency;
 use tokio::sync::Mutex;
 
 use crate::holds::Holds;

@@ -38,9 +38,9 @@ mod vapid;
 mod web_push;
 pub mod workers;
 
-pub use actors::notifications::api::{Address, Urgency};
 pub use message::Message;
 pub use outcome::{NotSent, Sent};
 pub use senders::{Lookup, Ports, Senders};
 pub use settings::{SettingError, Settings};
+pub use social::notifications::api::{Address, Urgency};
 pub use tls::trusting;

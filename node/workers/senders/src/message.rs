@@ -1,10 +1,10 @@
 //! Message to a user.
 
-use actors::notifications::api::{Delivery, Message as Texts, Urgency};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use entity::Time;
 use entity::digest::sha256;
+use social::notifications::api::{Delivery, Message as Texts, Urgency};
 
 /// What a user is told. Each channel takes what it can show.
 #[derive(Clone, Debug, Eq, PartialEq)]

@@ -6,9 +6,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::notifications::api::{Address, Channel};
 use entity::Time;
 use futures::future::{BoxFuture, FutureExt};
+use social::notifications::api::{Address, Channel};
 use tasks::NodeContext;
 
 use crate::apns::Apns;

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::notifications::api::Urgency;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
 use hyper::{Request, Uri};
 use rustls::pki_types::CertificateDer;
 use serde_json::json;
+use social::notifications::api::Urgency;
 
 use crate::encryption::{BrowserKeys, TEXT_BYTES_MAX};
 use crate::guard::Guard;

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use actors::accounts::api::Profile;
-use actors::jobs::api::{Backoff, QueueSettings};
-use actors::notifications::api::{
-    Address, Channel, Delivery, DispatcherId, FindTemplates, Known, NoteDelivery, Outcome,
-    TemplateBookId, compose,
-};
+use base::accounts::api::Profile;
+use base::jobs::api::{Backoff, QueueSettings};
 use pool::{Failure, Job, JobHandle, Worker};
 use runtime::calls::{ask_recent, call};
 use runtime::client::Client;
 use serde::{Deserialize, Serialize};
+use social::notifications::api::{
+    Address, Channel, Delivery, DispatcherId, FindTemplates, Known, NoteDelivery, Outcome,
+    TemplateBookId, compose,
+};
 
 use crate::message::Message;
 use crate::outcome::{NotSent, Sent};

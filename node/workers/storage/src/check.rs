@@ -7,15 +7,15 @@ use std::io;
 use std::pin::pin;
 use std::time::Duration;
 
-use actors::accounts::api::UserId;
-use actors::jobs::api::{Enqueue, JobId, NewJob, Priority, QueueId, Unique};
-use actors::objects::api::{
-    AreKnown, BlobId, BlobKind, BlobStoreId, CheckReport, DAMAGED_MAX, DamagedBlob, KnownBlob,
-    NoteCheck, NoteSpace, ReadKinds, StorageId, StoreSpace, StoredBlob,
-};
+use base::accounts::api::UserId;
+use base::jobs::api::{Enqueue, JobId, NewJob, Priority, QueueId, Unique};
 use blobs::client::ObjectClient;
 use blobs::reader;
 use blobs::store::{BlobName, FoundBlob};
+use files::objects::api::{
+    AreKnown, BlobId, BlobKind, BlobStoreId, CheckReport, DAMAGED_MAX, DamagedBlob, KnownBlob,
+    NoteCheck, NoteSpace, ReadKinds, StorageId, StoreSpace, StoredBlob,
+};
 use futures::TryStreamExt;
 use pool::{Failure, Worker};
 use runtime::calls::call;

@@ -1,10 +1,10 @@
 //! Worker that removes bytes that nothing refers to.
 
-use actors::jobs::api::QueueId;
-use actors::objects::api::{COLLECT_QUEUE, CollectJob, GRACE, ListGarbage, RemovedBlobs};
+use base::jobs::api::QueueId;
 use blobs::client::ObjectClient;
 use blobs::store::BlobName;
 use entity::Time;
+use files::objects::api::{COLLECT_QUEUE, CollectJob, GRACE, ListGarbage, RemovedBlobs};
 use pool::{Failure, Job, Worker};
 
 use crate::tiering::forget_reads;

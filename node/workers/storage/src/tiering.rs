@@ -3,12 +3,12 @@
 use std::pin::pin;
 use std::time::Duration;
 
-use actors::accounts::api::UserId;
-use actors::jobs::api::QueueId;
-use actors::objects::api::{AreKnown, BlobId, FindReads, ForgetReads, KnownBlob, StorageId};
+use base::accounts::api::UserId;
+use base::jobs::api::QueueId;
 use blobs::client::ObjectClient;
 use blobs::cold::ColdAgreement;
 use blobs::store::FoundBlob;
+use files::objects::api::{AreKnown, BlobId, FindReads, ForgetReads, KnownBlob, StorageId};
 use futures::TryStreamExt;
 use pool::{Failure, Worker};
 use runtime::calls::{ask, call};

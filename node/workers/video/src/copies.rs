@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
-use actors::videos::api::VideoId;
 use blobs::ByteStream;
+use files::videos::api::VideoId;
 use futures::StreamExt;
 use tasks::Shared;
 use tokio::fs::File;
@@ -137,8 +137,8 @@ mod tests {
     use std::future::{Ready, ready};
     use std::io::Read;
 
-    use actors::media::api::FileId;
     use entity::Id;
+    use files::media::api::FileId;
     use futures::{FutureExt, stream};
 
     use super::*;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use actors::videos::api::{Plan, Rate, SEGMENT_SECONDS, TaskId, frames_of_chunk};
+use files::videos::api::{Plan, Rate, SEGMENT_SECONDS, TaskId, frames_of_chunk};
 use transcode::{EncodeOrder, Order, PicturesOrder, SoundOrder};
 
 /// What every process may take, however short the video is.

@@ -1,7 +1,7 @@
 //! Outcomes: what a process reports, checked against what it was told and what it has written. A file that takes the
 //! process over cannot say more than this lets through.
 
-use actors::videos::api::{
+use files::videos::api::{
     Made, Outcome, Previews, REASON_BYTES_MAX, Rate, Segment, SegmentedTrack, Source, SourceTrack,
 };
 use transcode::{MadePictures, MadeTrack, Order, PicturesOrder, Probed, ProbedTrack, Report};

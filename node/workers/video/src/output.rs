@@ -5,8 +5,8 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use actors::videos::api::Outcome;
 use bytes::Bytes;
+use files::videos::api::Outcome;
 use futures::Stream;
 use futures::stream::unfold;
 use transcode::{Frame, Order};

@@ -7,16 +7,16 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
-use actors::accounts::api::UserId;
-use actors::jobs::api::{Backoff, QueueSettings};
-use actors::media::api::Stored;
-use actors::videos::api::{
-    NoteTask, Outcome, ReadPlan, TaskId, TaskNoted, UnknownVideoError, VideoId, VideoJob, Work,
-    queue,
-};
+use base::accounts::api::UserId;
+use base::jobs::api::{Backoff, QueueSettings};
 use blobs::FileStorage;
 use blobs::file_storage::is_quota;
 use entity::{Id, Problem};
+use files::media::api::Stored;
+use files::videos::api::{
+    NoteTask, Outcome, ReadPlan, TaskId, TaskNoted, UnknownVideoError, VideoId, VideoJob, Work,
+    queue,
+};
 use futures::stream::poll_fn;
 use futures::{FutureExt, StreamExt};
 use pool::{Failure, Job, JobHandle, Worker};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use actors::realtime::api::{ChannelLogs, ChannelName, PresenceSets};
-use actors::realtime::{PresenceChanges, Publications};
+use base::realtime::api::{ChannelLogs, ChannelName, PresenceSets};
+use base::realtime::{PresenceChanges, Publications};
 use cluster::stream::StreamId;
 use entity::{Address, Caller, ChannelType, Key, Kind, Stream};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::realtime::api::{ChannelName, FindHistory, JoinOrLeave};
+use base::realtime::api::{ChannelName, FindHistory, JoinOrLeave};
 use cluster::request::Trace;
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use entity::channel::{Audience, SHOWN_MAX};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
-use actors::realtime::api::{ChannelPublication, ClientInfo, JoinOrLeave};
+use base::realtime::api::{ChannelPublication, ClientInfo, JoinOrLeave};
 use entity::{Data, Id, Offset};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use actors::purges::Purges;
-use actors::purges::api::{Purge as Ordered, PurgeLogId, PurgeLogs, Target};
 use axum::http::Uri;
 use cluster::stream::StreamId;
 use entity::{Address, Data, Key, Kind, Offset, Stream};
+use files::purges::Purges;
+use files::purges::api::{Purge as Ordered, PurgeLogId, PurgeLogs, Target};
 use http_cache::{Cache, Purge};
 use runtime::client::Client;
 use runtime::follow::Event;

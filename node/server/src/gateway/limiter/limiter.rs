@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use actors::limits::api::{CounterId, Mode, SetLimit};
 use axum::extract::{MatchedPath, Request};
 use axum::http::{HeaderMap, Method};
+use base::limits::api::{CounterId, Mode, SetLimit};
 use entity::route::Input;
 use entity::{Caller, Problem, Time};
 use prometheus::IntCounterVec;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use actors::limits::api::{Algorithm, Counts, Mode, Part, SetLimit, Source};
-use actors::limits::meter::Quota;
 use axum::http::HeaderValue;
+use base::limits::api::{Algorithm, Counts, Mode, Part, SetLimit, Source};
+use base::limits::meter::Quota;
 use prometheus::{IntCounter, IntCounterVec, Opts};
 
 use super::Scope;

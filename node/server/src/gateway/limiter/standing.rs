@@ -5,8 +5,8 @@ use std::fmt::Write;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::limits::meter::Verdict;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
+use base::limits::meter::Verdict;
 use entity::Time;
 use tasks::Shared;
 

@@ -5,9 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use actors::limits::Allowance;
-use actors::limits::api::{CounterId, Settle, Settled};
-use actors::limits::meter::{Quota, Verdict};
+use base::limits::Allowance;
+use base::limits::api::{CounterId, Settle, Settled};
+use base::limits::meter::{Quota, Verdict};
 use entity::Time;
 
 /// Most counters that a node knows: about 20 MB.
@@ -120,7 +120,7 @@ fn plan(
 
 #[cfg(test)]
 mod tests {
-    use actors::limits::api::Algorithm;
+    use base::limits::api::Algorithm;
     use entity::Id;
 
     use super::*;
@@ -150,7 +150,7 @@ mod tests {
         let id = CounterId(Id(7));
         assert!(table.take(id, &QUOTA, now, 1).is_allowed);
         assert!(table.reports(1, now, 9).is_empty());
-        let later = now + actors::limits::allowance::PERIOD;
+        let later = now + base::limits::allowance::PERIOD;
         let reports = table.reports(1, later, 9);
         assert_eq!(reports.iter().map(|(id, it)| (*id, it.spent)).collect::<Vec<_>>(), [(id, 1)]);
         assert!(table.is_settled());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use actors::limits::api::{
+use base::limits::api::{
     BookId, Counters, ListRules, Report, RuleBooks, RuleList, Settle, Settled, Tallies,
 };
 use cluster::request::Answer;
@@ -66,7 +66,7 @@ pub(super) async fn keep(limiter: Limiter) {
 }
 
 /// Tells a counter what was spent here, and learns what is left.
-async fn settle(limiter: &Limiter, id: actors::limits::api::CounterId, report: Settle) {
+async fn settle(limiter: &Limiter, id: base::limits::api::CounterId, report: Settle) {
     let asked = limiter.now();
     let answer = command::<Counters, _>(limiter, &id, &report).await;
     let now = limiter.now();

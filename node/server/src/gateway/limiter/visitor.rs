@@ -3,10 +3,10 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use actors::limits::api::{CounterId, Part, SetLimit};
-use actors::limits::network::Network;
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
+use base::limits::api::{CounterId, Part, SetLimit};
+use base::limits::network::Network;
 use entity::Id;
 use entity::digest::sha256;
 

@@ -1,10 +1,10 @@
 //! Upload and download in the `OpenAPI` document. Their bodies are streams, so no contract describes them.
 
-use actors::media::api::{AddFileError, FILE_BYTES_MAX, FindFileError, NAME_CHARS_MAX};
-use actors::objects::api::StoreError;
 use blobs::client::{CONTENT_INCOMPLETE, STORE_FAILED, STORE_NOT_SHARED};
 use entity::route::Access;
 use entity::{Method, Refusal};
+use files::media::api::{AddFileError, FILE_BYTES_MAX, FindFileError, NAME_CHARS_MAX};
+use files::objects::api::StoreError;
 use serde_json::{Value, json};
 
 use super::super::openapi::{DEFINITIONS, idempotency_key, security};

@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use actors::media::api::{AnySize, CustomSize};
 use bytes::{Bytes, BytesMut};
 use config::{Config, find_program};
 use entity::Problem;
+use files::media::api::{AnySize, CustomSize};
 use futures::TryStreamExt;
 use sizes::{ImageError, Output, pixels, resize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};

@@ -3,18 +3,18 @@
 use std::fmt::Write;
 use std::sync::Arc;
 
-use actors::accounts::api::UserId;
-use actors::media::api::{AnySize, FileId, Located, Size, cache_tag};
-use actors::media::find_file::FindFile;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
+use base::accounts::api::UserId;
 use blobs::FileStorage;
 use entity::digest::{hex, sha256};
 use entity::{Caller, Operation, Problem};
+use files::media::api::{AnySize, FileId, Located, Size, cache_tag};
+use files::media::find_file::FindFile;
 use futures::FutureExt;
 use sizes::Output;
 use tokio::time::Instant;

@@ -4,18 +4,18 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
-use actors::accounts::api::UserId;
-use actors::media::api::{
-    AddFile, CheckUpload, FILE_BYTES_MAX, FileId, FileView, LibraryId, Stored,
-};
 use axum::body::{Body, BodyDataStream};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
+use base::accounts::api::UserId;
 use blobs::FileName;
 use bytes::Bytes;
 use entity::route::Access;
 use entity::{Caller, Operating, Problem, Stop};
+use files::media::api::{
+    AddFile, CheckUpload, FILE_BYTES_MAX, FileId, FileView, LibraryId, Stored,
+};
 use futures::stream::{BoxStream, try_unfold};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use ring::digest::{Context, SHA256};

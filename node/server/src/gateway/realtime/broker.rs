@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::realtime::api::{
+use base::realtime::api::{
     AppendPublication, ChannelName, ChannelPublication, ClientInfo, CountPresence, NAME_BYTES_MAX,
     PUBLICATION_BYTES_MAX, PagePresence, PresenceStats, RemoveHistory, TAGS_MAX,
 };

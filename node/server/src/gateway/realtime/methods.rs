@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use actors::realtime::api::{ChannelPublication, PublicationTag};
+use base::realtime::api::{ChannelPublication, PublicationTag};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures::{StreamExt, stream};

@@ -1,6 +1,6 @@
 //! Channels in namespaces: they have no service behind them, and belong to the operator's own back ends.
 //!
-//! Settings, tokens and server API are Centrifugo's. State is in the entities of [`actors::realtime`].
+//! Settings, tokens and server API are Centrifugo's. State is in the entities of [`base::realtime`].
 //!
 //! - `settings`: the tables `[realtime]` and `[[namespaces]]`
 //! - `namespace`: options of a namespace, and permissions of clients

@@ -1,6 +1,6 @@
 //! Namespace: options of the channels whose names begin alike, and permissions of clients.
 
-use actors::realtime::api::HISTORY_ITEMS_MAX;
+use base::realtime::api::HISTORY_ITEMS_MAX;
 use serde::Deserialize;
 
 use super::settings::Seconds;

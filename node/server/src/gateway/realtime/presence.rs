@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::realtime::api::{
+use base::realtime::api::{
     CHANGES_MAX, ChannelName, ClientInfo, LeaseError, PresenceEntry, UpdatePresence,
 };
 use cluster::request::Trace;

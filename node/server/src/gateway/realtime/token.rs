@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use actors::realtime::api::{INFO_BYTES_MAX, USER_BYTES_MAX};
+use base::realtime::api::{INFO_BYTES_MAX, USER_BYTES_MAX};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use entity::Time;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use actors::realtime::api::ChannelPublication;
+use base::realtime::api::ChannelPublication;
 use entity::Caller;
 use futures::FutureExt;
 use futures::future::BoxFuture;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use actors::realtime::api::ClientInfo;
+use base::realtime::api::ClientInfo;
 use tokio::time::Instant;
 
 use super::command::{Features, Subscribe};

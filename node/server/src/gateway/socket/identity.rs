@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actors::realtime::api::ClientInfo;
+use base::realtime::api::ClientInfo;
 use entity::{Caller, Id};
 use futures::future::try_join_all;
 use tokio::sync::oneshot;

@@ -1,6 +1,6 @@
 //! The protocol as Protobuf: commands from bytes, replies to bytes. `data` of publications and requests are JSON.
 
-use actors::realtime::api;
+use base::realtime::api;
 use entity::{Offset, Problem};
 use prost::{Message, decode_length_delimiter};
 use serde_json::Map;

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use actors::realtime::api::{ClientInfo, PresenceStats};
+use base::realtime::api::{ClientInfo, PresenceStats};
 use entity::{Id, Problem, ProblemClass};
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};

@@ -1,10 +1,10 @@
 //! Headers of tus 1.0.
 
-use actors::objects::api::UploadId;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use entity::{Problem, ProblemClass};
+use files::objects::api::UploadId;
 
 /// The only version that is spoken.
 pub(super) const VERSION: HeaderValue = HeaderValue::from_static("1.0.0");

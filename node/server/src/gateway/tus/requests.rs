@@ -1,21 +1,21 @@
 //! Request handlers of the tus adapter.
 
-use actors::accounts::api::UserId;
-use actors::media::api::{
-    AddFile, BUCKET, CheckUpload, FILE_BYTES_MAX, FileId, LibraryId, ReadFile, Stored,
-};
-use actors::objects::api::{
-    AbortUpload, BeginUpload, CompleteUpload, Condition, FindObject, FindUpload, JoinUpload,
-    NewBody, ObjectHeaders, ObjectPlace, PutObject, StorageId, TakeOver, TextPair, UploadId,
-    UploadView,
-};
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
+use base::accounts::api::UserId;
 use blobs::ObjectClient;
 use entity::route::Access;
 use entity::{Caller, Command, Id, Problem, Query, Time};
+use files::media::api::{
+    AddFile, BUCKET, CheckUpload, FILE_BYTES_MAX, FileId, LibraryId, ReadFile, Stored,
+};
+use files::objects::api::{
+    AbortUpload, BeginUpload, CompleteUpload, Condition, FindObject, FindUpload, JoinUpload,
+    NewBody, ObjectHeaders, ObjectPlace, PutObject, StorageId, TakeOver, TextPair, UploadId,
+    UploadView,
+};
 use futures::FutureExt;
 use runtime::calls;
 
@@ -128,7 +128,7 @@ impl Uploader {
         StorageId(self.user)
     }
 
-    async fn library<C: Command<Kind = actors::media::api::Libraries>>(
+    async fn library<C: Command<Kind = files::media::api::Libraries>>(
         &self,
         command: &C,
     ) -> Result<C::Reply, Problem> {
@@ -136,7 +136,7 @@ impl Uploader {
         called.map_err(|it| it.problem())?.map_err(|it| entity::Refusal::problem(&it))
     }
 
-    async fn ask_library<Q: Query<Kind = actors::media::api::Libraries>>(
+    async fn ask_library<Q: Query<Kind = files::media::api::Libraries>>(
         &self,
         query: &Q,
     ) -> Result<Q::Reply, Problem> {

@@ -3,7 +3,6 @@
 use std::io;
 use std::time::Duration;
 
-use actors::objects::api::{AppendPart, Part, StorageId, UploadView};
 use axum::body::{Body, BodyDataStream};
 use axum::http::HeaderValue;
 use base64::Engine;
@@ -11,6 +10,7 @@ use base64::prelude::BASE64_STANDARD;
 use blobs::ObjectClient;
 use bytes::Bytes;
 use entity::Problem;
+use files::objects::api::{AppendPart, Part, StorageId, UploadView};
 use futures::{Stream, StreamExt, stream};
 use ring::digest::{Algorithm, Context, SHA1_FOR_LEGACY_USE_ONLY, SHA256};
 use tokio::time::timeout;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use actors::videos::api::{SegmentedTrack, TrackList};
+use files::videos::api::{SegmentedTrack, TrackList};
 
 use super::figures::{end_microseconds, peak_bits_per_second, seconds, zero};
 use super::labels::{Label, labels};

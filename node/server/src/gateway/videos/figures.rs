@@ -1,6 +1,6 @@
 //! Lengths and bit rates of tracks, from their real segments.
 
-use actors::videos::api::{Segment, SegmentedTrack, VIDEO_TIMESCALE_SHIFT_SECONDS};
+use files::videos::api::{Segment, SegmentedTrack, VIDEO_TIMESCALE_SHIFT_SECONDS};
 
 const MICROSECONDS: u64 = 1_000_000;
 

@@ -1,6 +1,6 @@
 //! Names and languages of tracks. They are texts of users: playlists and XML have no place for some of their characters.
 
-use actors::videos::api::SourceTrack;
+use files::videos::api::SourceTrack;
 
 /// What files say of tracks whose language nobody has set. Source: ISO 639-2.
 const UNDETERMINED: &str = "und";

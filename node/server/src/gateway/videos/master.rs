@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use actors::videos::api::{TrackList, VideoTrack};
+use files::videos::api::{TrackList, VideoTrack};
 
 use super::figures::{average_bits_per_second, peak_bits_per_second};
 use super::labels::{Label, labels};

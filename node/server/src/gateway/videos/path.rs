@@ -3,9 +3,9 @@
 use std::fmt::Display;
 use std::str::FromStr;
 
-use actors::videos::address::signed_text;
-use actors::videos::api::{Part, VideoId};
 use entity::Time;
+use files::videos::address::signed_text;
+use files::videos::api::{Part, VideoId};
 
 use super::super::signer::Signer;
 
@@ -123,7 +123,7 @@ fn number<T: FromStr + Display>(text: &str) -> Option<T> {
 mod tests {
     use std::time::Duration;
 
-    use actors::videos::address::{address, address_until};
+    use files::videos::address::{address, address_until};
 
     use super::*;
     use boot::secret::Secret;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use actors::videos::api::SegmentedTrack;
+use files::videos::api::SegmentedTrack;
 
 use super::figures::{microseconds, seconds};
 

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use actors::videos::api::Previews;
+use files::videos::api::Previews;
 
 /// The cues of a video of this length. The last picture lasts until its end.
 pub(super) fn cues(previews: &Previews, duration_ms: u64) -> String {

@@ -1,6 +1,6 @@
 //! Tracks for tests.
 
-use actors::videos::api::{
+use files::videos::api::{
     Rate, Rendition, Segment, SegmentedTrack, SoundTrack, SourceTrack, TrackList, VideoTrack,
 };
 

@@ -2,10 +2,6 @@
 
 use std::sync::Arc;
 
-use actors::media::api::cache_tag;
-use actors::videos::api::{
-    LocatePart, Part, ReadTracks, ReadVideo, TrackList, VideoId, VideoState, VideoView,
-};
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::request::Parts;
@@ -14,6 +10,10 @@ use axum::response::Response;
 use axum::routing::MethodFilter;
 use entity::reply::Content;
 use entity::{Caller, Operating, Problem, ProblemClass, Stop};
+use files::media::api::cache_tag;
+use files::videos::api::{
+    LocatePart, Part, ReadTracks, ReadVideo, TrackList, VideoId, VideoState, VideoView,
+};
 use futures::FutureExt;
 
 use super::super::Gateway;

@@ -1,10 +1,10 @@
 //! APNs against a service on this machine that answers as Apple's documentation says.
 
-use actors::notifications::api::Address;
 use hyper::Version;
 use rcgen::KeyPair;
 use senders::sink::{Received, Reply};
 use serde_json::{Value, json};
+use social::notifications::api::Address;
 
 use crate::rig::{Rig, file, outcome};
 

@@ -1,6 +1,5 @@
 //! FCM against a service on this machine that answers as Google's documentation says.
 
-use actors::notifications::api::Address;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use ring::signature::{KeyPair, RSA_PKCS1_2048_8192_SHA256, RsaKeyPair, UnparsedPublicKey};
@@ -8,6 +7,7 @@ use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject;
 use senders::sink::{Received, Reply};
 use serde_json::{Value, json};
+use social::notifications::api::Address;
 
 use crate::rig::{Rig, file, outcome};
 

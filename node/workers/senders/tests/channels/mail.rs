@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use actors::notifications::api::Address;
 use rcgen::generate_simple_self_signed;
 use senders::{Message, NotSent, Ports, Senders, Sent, Settings};
 use serde_json::{Value, json};
+use social::notifications::api::Address;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::net::TcpListener;
 use tokio::process::{Child, ChildStdout};

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use actors::notifications::api::{Address, Urgency};
 use entity::Time;
 use senders::sink::{Received, Reply, Sink};
 use senders::{Message, NotSent, Ports, Senders, Sent, Settings};
 use serde_json::Value;
+use social::notifications::api::{Address, Urgency};
 use tasks::{Drift, NodeContext, Shared};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;

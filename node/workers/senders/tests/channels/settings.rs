@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use actors::notifications::api::Address;
 use rcgen::KeyPair;
 use senders::{Senders, Settings};
+use social::notifications::api::Address;
 
 use crate::rig::{file, message, outcome, ports};
 

@@ -1,8 +1,8 @@
 //! Text messages through a webhook on this machine.
 
-use actors::notifications::api::Address;
 use senders::sink::{Received, Reply};
 use serde_json::json;
+use social::notifications::api::Address;
 
 use crate::rig::{Rig, file, outcome, read_by_others};
 

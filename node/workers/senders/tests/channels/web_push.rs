@@ -4,11 +4,11 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use actors::notifications::api::Address;
 use futures::FutureExt;
 use senders::sink::{Received, Reply, Sink};
 use senders::{NotSent, Ports, Senders};
 use serde_json::json;
+use social::notifications::api::Address;
 
 use crate::rig::{Rig, answer_of, file, message, outcome, ports, python, read_by_others, trusting};
 
