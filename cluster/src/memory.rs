@@ -167,7 +167,7 @@ impl MemoryShard {
         while self.log.front().is_some_and(|first| first.delay == 0) {
             let entry = self.log.pop_front().expect("just seen");
             let completion = self.apply(entry.seat, entry.content);
-            self.tell(entry.seat, completion);
+            self.complete(entry.seat, completion);
         }
     }
 
@@ -232,7 +232,7 @@ impl MemoryShard {
         }
     }
 
-    fn tell(&mut self, seat: u32, completion: Completion) {
+    fn complete(&mut self, seat: u32, completion: Completion) {
         let completions = &mut self.seats.entry(seat).or_default().completions;
         match self.telling {
             Telling::InOrder => completions.push_back(completion),

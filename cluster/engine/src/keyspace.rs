@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rows_are_told_apart() {
+    fn rows_are_distinguished() {
         let cases: [(&[u8], Keyspace); 12] = [
             (&[], Keyspace::State),
             (b"abc", Keyspace::State),
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_are_told_apart() {
+    fn ranges_are_distinguished() {
         let state = Span::One(Keyspace::State);
         let streams = Span::One(Keyspace::Streams);
         let cases: [(&[u8], &[u8], Span); 12] = [

@@ -58,7 +58,7 @@ fn memory_conforms() {
 }
 
 #[test]
-fn a_crash_keeps_as_much_as_it_is_told() {
+fn a_crash_keeps_the_requested_amount() {
     // A head is kept with the state, an item with the streams.
     let keys = [&[0, 1, 0, 3, 0, 0][..], &[0, 1, 0, 3, 0, 3]];
     for (state, streams, meta, expected) in [

@@ -36,11 +36,11 @@ pub(crate) async fn ask(
 }
 
 async fn exchange(connection: &Connection, question: Bytes) -> Result<Bytes, String> {
-    let told = |error: &dyn std::fmt::Display| error.to_string();
-    let (mut send, mut receive) = connection.open_bi().await.map_err(|it| told(&it))?;
-    send.write_all(&question).await.map_err(|it| told(&it))?;
-    send.finish().map_err(|it| told(&it))?;
-    receive.read_to_end(QUESTION_BYTES_MAX).await.map(Bytes::from).map_err(|it| told(&it))
+    let describe = |error: &dyn std::fmt::Display| error.to_string();
+    let (mut send, mut receive) = connection.open_bi().await.map_err(|it| describe(&it))?;
+    send.write_all(&question).await.map_err(|it| describe(&it))?;
+    send.finish().map_err(|it| describe(&it))?;
+    receive.read_to_end(QUESTION_BYTES_MAX).await.map(Bytes::from).map_err(|it| describe(&it))
 }
 
 /// Answers the one question that a node has connected for, in one of its lives.

@@ -252,10 +252,10 @@ async fn write_all(
     queue: &Queue,
     class: Class,
 ) -> Result<std::convert::Infallible, String> {
-    let told = |error: ConnectionError| error.to_string();
+    let describe = |error: ConnectionError| error.to_string();
     // A stream begins with what is said first on it.
     queue.wait().await;
-    let mut stream: SendStream = connection.open_uni().await.map_err(told)?;
+    let mut stream: SendStream = connection.open_uni().await.map_err(describe)?;
     let priority = match class {
         Class::Control => 2,
         Class::Usual => 1,

@@ -307,8 +307,8 @@ pub(crate) struct Refusals(Shared<Refused>);
 
 #[derive(Default)]
 struct Refused {
-    told: Option<Moment>,
-    untold: u64,
+    logged_at: Option<Moment>,
+    suppressed: u64,
 }
 
 /// Between two refusals that are told.
@@ -318,12 +318,12 @@ impl Refusals {
     pub(crate) fn refused(&self, address: SocketAddr, why: &str, context: &NodeContext) {
         let now = context.now();
         let others = self.0.with(|refused| {
-            if refused.told.is_some_and(|told| now - told < REFUSALS_PERIOD) {
-                refused.untold += 1;
+            if refused.logged_at.is_some_and(|logged_at| now - logged_at < REFUSALS_PERIOD) {
+                refused.suppressed += 1;
                 return None;
             }
-            refused.told = Some(now);
-            Some(std::mem::take(&mut refused.untold))
+            refused.logged_at = Some(now);
+            Some(std::mem::take(&mut refused.suppressed))
         });
         if let Some(others) = others {
             tracing::warn!(%address, why, others, "connection refused");

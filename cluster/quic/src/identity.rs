@@ -92,9 +92,9 @@ impl Authority {
         &self,
         node: NodeId,
         now: SystemTime,
-        lasting: Duration,
+        ttl: Duration,
     ) -> Result<Identity, IdentityError> {
-        self.issue_for_key(node, &KeyPair::generate_for(&PKCS_ED25519)?, now, lasting)
+        self.issue_for_key(node, &KeyPair::generate_for(&PKCS_ED25519)?, now, ttl)
     }
 
     /// As [`Authority::issue_for`], for a key that the node has already.
@@ -103,7 +103,7 @@ impl Authority {
         node: NodeId,
         key: &KeyPair,
         now: SystemTime,
-        lasting: Duration,
+        ttl: Duration,
     ) -> Result<Identity, IdentityError> {
         let names = vec![name(node, &self.label), any_name(&self.label)];
         let mut params = CertificateParams::new(names)?;
@@ -112,7 +112,7 @@ impl Authority {
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         params.not_before = (now - CLOCK_SKEW_MAX).into();
-        params.not_after = (now + lasting).into();
+        params.not_after = (now + ttl).into();
         let certificate = params.signed_by(key, &self.issuer)?.der().clone();
         Ok(Identity {
             node,
@@ -210,7 +210,7 @@ mod tests {
     use crate::tls::proved;
 
     #[test]
-    fn names_tell_nodes_of_one_cluster() {
+    fn names_identify_nodes_of_one_cluster() {
         let here = label("here");
         assert_eq!(node_of(&name(NodeId(7), &here), &here), Some(NodeId(7)));
         assert_eq!(node_of(&name(NodeId(7), &label("elsewhere")), &here), None);

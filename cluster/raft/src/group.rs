@@ -170,11 +170,11 @@ impl Group {
         }
     }
 
-    /// Proposes a sealed record. `tell` is called once, unless the member ends before.
+    /// Proposes a sealed record. `on_outcome` is called once, unless the member ends before.
     ///
     /// Proposals of one task take their place in the log in its order.
-    pub async fn propose(&self, record: Bytes, tell: impl FnOnce(Outcome) + Send + 'static) {
-        let callback = ProposalCallback(Box::new(move |result| tell(outcome(&result))));
+    pub async fn propose(&self, record: Bytes, on_outcome: impl FnOnce(Outcome) + Send + 'static) {
+        let callback = ProposalCallback(Box::new(move |result| on_outcome(outcome(&result))));
         // The sender is dropped with the core that ended: the waiting side sees that.
         let handed = self.0.raft.client_write_ff(Proposal::Record(record), Some(callback)).await;
         if let Err(error) = handed {

@@ -12,13 +12,13 @@ use crate::proposal::Member;
 
 /// A leader that has not heard from its quorum for so long is of no use. Twice the longest time until an
 /// election: another member that could be elected has had the time.
-const FORSAKEN_AFTER: Duration = Duration::from_secs(4);
+const QUORUM_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Between two looks.
 const PERIOD: Duration = Duration::from_millis(500);
 
 /// So many looks say so, one after the other: a node that was suspended has heard from no member either.
-const LOOKS: u32 = 4;
+const POLLS: u32 = 4;
 
 impl Group {
     /// Whether this member leads, as far as it knows. Nothing may be answered on its account: no quorum is
@@ -43,10 +43,10 @@ impl Group {
     /// Waits until this member leads and no quorum answers it. The members that still hear it elect no other
     /// leader, so it has to step down.
     pub async fn quorum_lost(&self) {
-        let mut looks = 0;
-        while looks < LOOKS {
+        let mut polls = 0;
+        while polls < POLLS {
             self.context().sleep(PERIOD).await;
-            looks = if self.is_unheard() { looks + 1 } else { 0 };
+            polls = if self.is_unheard() { polls + 1 } else { 0 };
         }
         probe::sometimes!(Forsaken);
     }
@@ -88,7 +88,7 @@ impl Group {
         let known = metrics.borrow_watched();
         let is_alone = known.membership_config.membership().voter_ids().count() <= 1;
         let heard = known.last_quorum_acked.map(openraft::metrics::SerdeInstant::into_inner);
-        !is_alone && heard.is_some_and(|at| self.context().now() - at.moment() > FORSAKEN_AFTER)
+        !is_alone && heard.is_some_and(|at| self.context().now() - at.moment() > QUORUM_TIMEOUT)
     }
 
     /// Who leads, as far as this member knows.

@@ -24,13 +24,13 @@ use tasks::Shared;
 pub struct RaftLedger {
     group: Group,
     records: mpsc::UnboundedSender<Record>,
-    told: Arc<Told>,
+    completed: Arc<CompletionQueue>,
     activation: u64,
 }
 
 /// What ended and was not asked for yet.
 #[derive(Default)]
-struct Told {
+struct CompletionQueue {
     completions: Shared<VecDeque<Completion>>,
     news: Notify,
     /// The ledger has been dropped.
@@ -43,8 +43,8 @@ const LATE: Duration = Duration::from_millis(15);
 /// Rows of a snapshot that are read at once, in bytes.
 const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
 
-impl Told {
-    fn tell(&self, completion: Completion) {
+impl CompletionQueue {
+    fn push(&self, completion: Completion) {
         self.completions.with(|it| it.push_back(completion));
         self.news.notify_one();
     }
@@ -53,16 +53,16 @@ impl Told {
 impl RaftLedger {
     /// The shard of `group`. Nothing is asked of the group before the claim.
     pub fn new(group: Group) -> Self {
-        let told = Arc::new(Told::default());
+        let completed = Arc::new(CompletionQueue::default());
         let (records, queue) = mpsc::unbounded_channel();
-        group.context().spawn(hand_over(group.clone(), queue, Arc::clone(&told)));
-        Self { group, records, told, activation: 0 }
+        group.context().spawn(hand_over(group.clone(), queue, Arc::clone(&completed)));
+        Self { group, records, completed, activation: 0 }
     }
 
     /// Waits until something may have ended.
     pub fn news(&self) -> impl Future<Output = ()> + Send + 'static {
-        let told = Arc::clone(&self.told);
-        async move { told.news.notified().await }
+        let completed = Arc::clone(&self.completed);
+        async move { completed.news.notified().await }
     }
 
     /// Reads rows on a thread that may wait for a disk.
@@ -71,19 +71,19 @@ impl RaftLedger {
         ticket: u64,
         read: impl FnOnce(&Group) -> Result<Fetched, EngineError> + Send + 'static,
     ) {
-        let (group, told) = (self.group.clone(), Arc::clone(&self.told));
+        let (group, completed) = (self.group.clone(), Arc::clone(&self.completed));
         self.group.offload().start(move || match read(&group) {
-            Ok(rows) => told.tell(Completion::Fetched { ticket, rows }),
+            Ok(rows) => completed.push(Completion::Fetched { ticket, rows }),
             Err(error) => {
                 tracing::error!(group = group.id(), %error, "reading rows failed");
-                told.tell(Completion::Unreadable);
+                completed.push(Completion::Unreadable);
             }
         });
     }
 
     fn start(&self, work: impl Future<Output = Completion> + Send + 'static) {
-        let told = Arc::clone(&self.told);
-        self.group.context().spawn(async move { told.tell(work.await) });
+        let completed = Arc::clone(&self.completed);
+        self.group.context().spawn(async move { completed.push(work.await) });
     }
 }
 
@@ -91,7 +91,11 @@ impl RaftLedger {
 type Handed = (Fence, Bytes);
 
 /// Proposes records in their order. Their number is bounded by the executor's records in flight.
-async fn hand_over(group: Group, mut queue: mpsc::UnboundedReceiver<Record>, told: Arc<Told>) {
+async fn hand_over(
+    group: Group,
+    mut queue: mpsc::UnboundedReceiver<Record>,
+    completed: Arc<CompletionQueue>,
+) {
     let (back, mut returned) = mpsc::unbounded_channel();
     loop {
         tokio::select! {
@@ -102,12 +106,12 @@ async fn hand_over(group: Group, mut queue: mpsc::UnboundedReceiver<Record>, tol
                 let mut again: Vec<Handed> = iter::once(first).chain(others).collect();
                 again.sort();
                 for handed in again {
-                    propose(&group, handed, &told, &back).await;
+                    propose(&group, handed, &completed, &back).await;
                 }
             }
             record = queue.recv() => {
                 let Some(record) = record else { return };
-                propose(&group, (record.fence, record.encode().into()), &told, &back).await;
+                propose(&group, (record.fence, record.encode().into()), &completed, &back).await;
             }
         }
     }
@@ -118,7 +122,7 @@ async fn hand_over(group: Group, mut queue: mpsc::UnboundedReceiver<Record>, tol
 async fn propose(
     group: &Group,
     (fence, bytes): Handed,
-    told: &Arc<Told>,
+    completed: &Arc<CompletionQueue>,
     back: &mpsc::UnboundedSender<Handed>,
 ) {
     if probe::buggify!(ProposalReturned) {
@@ -127,9 +131,9 @@ async fn propose(
     if probe::buggify!(ProposalLate) {
         group.context().sleep(LATE).await;
     }
-    let (told, back, again) = (Arc::clone(told), back.clone(), bytes.clone());
-    let guard = ProposalGuard { told: Arc::clone(&told), fence: Some(fence) };
-    let tell = move |outcome| {
+    let (completed, back, again) = (Arc::clone(completed), back.clone(), bytes.clone());
+    let guard = ProposalGuard { completed: Arc::clone(&completed), fence: Some(fence) };
+    let on_outcome = move |outcome| {
         let completion = match outcome {
             Outcome::Accepted { .. } => Completion::Committed { fence },
             // What is refused before it enters the log has no effect, nor has what the fence refuses
@@ -144,14 +148,14 @@ async fn propose(
             }
         };
         guard.keep();
-        told.tell(completion);
+        completed.push(completion);
     };
-    group.propose(bytes, tell).await;
+    group.propose(bytes, on_outcome).await;
 }
 
 /// Sees to it that a record whose proposal was dropped without a word is told to be unknown.
 struct ProposalGuard {
-    told: Arc<Told>,
+    completed: Arc<CompletionQueue>,
     fence: Option<Fence>,
 }
 
@@ -164,19 +168,19 @@ impl ProposalGuard {
 impl Drop for ProposalGuard {
     fn drop(&mut self) {
         if let Some(fence) = self.fence {
-            self.told.tell(Completion::Unknown { fence });
+            self.completed.push(Completion::Unknown { fence });
         }
     }
 }
 
 impl Ledger for RaftLedger {
     fn claim(&mut self) {
-        let (group, told) = (self.group.clone(), Arc::clone(&self.told));
+        let (group, completed) = (self.group.clone(), Arc::clone(&self.completed));
         self.start(async move {
             if probe::buggify!(ClaimLate) {
                 group.context().sleep(LATE).await;
             }
-            match group.claim(|| !told.is_over.load(Ordering::Relaxed)).await {
+            match group.claim(|| !completed.is_over.load(Ordering::Relaxed)).await {
                 Some((activation, time)) => Completion::Claimed { activation, time },
                 None => Completion::NotClaimed,
             }
@@ -188,18 +192,18 @@ impl Ledger for RaftLedger {
         assert!(bytes <= RECORD_BYTES_MAX, "a record of {bytes} bytes");
         let fence = record.fence;
         if self.records.send(record).is_err() {
-            self.told.tell(Completion::Unknown { fence });
+            self.completed.push(Completion::Unknown { fence });
         }
     }
 
     fn barrier(&mut self, ticket: u64) {
         let (group, activation) = (self.group.clone(), self.activation);
-        let told = Arc::clone(&self.told);
+        let completed = Arc::clone(&self.completed);
         self.start(async move {
             if probe::buggify!(BarrierLate) {
                 group.context().sleep(LATE).await;
             }
-            let is_wanted = || !told.is_over.load(Ordering::Relaxed);
+            let is_wanted = || !completed.is_over.load(Ordering::Relaxed);
             let holds = group.confirm(activation, is_wanted).await;
             Completion::Barrier { ticket, holds }
         });
@@ -229,7 +233,7 @@ impl Ledger for RaftLedger {
     }
 
     fn poll(&mut self) -> Option<Completion> {
-        let completion = self.told.completions.with(VecDeque::pop_front)?;
+        let completion = self.completed.completions.with(VecDeque::pop_front)?;
         if let Completion::Claimed { activation, .. } = completion {
             self.activation = activation;
         }
@@ -247,6 +251,6 @@ impl Ledger for RaftLedger {
 
 impl Drop for RaftLedger {
     fn drop(&mut self) {
-        self.told.is_over.store(true, Ordering::Relaxed);
+        self.completed.is_over.store(true, Ordering::Relaxed);
     }
 }

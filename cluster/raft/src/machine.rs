@@ -187,13 +187,13 @@ impl Machine {
     async fn apply_batch(&self, batch: Vec<EntryResponder<Types>>) -> io::Result<()> {
         let _open = self.open().await?;
         let (inner, mut head) = (&self.0, self.head());
-        let (mut steps, mut told) = (Vec::new(), Vec::with_capacity(batch.len()));
+        let (mut steps, mut verdicts) = (Vec::new(), Vec::with_capacity(batch.len()));
         for (entry, responder) in batch {
             let (index, leader) = (entry.log_id.index(), entry.log_id.leader_id);
             let reign = (leader.term, leader.node_id);
             let voters = voters(&entry);
             let (verdict, record) = head.take(entry)?;
-            told.push((verdict, responder));
+            verdicts.push((verdict, responder));
             steps.push(Step { index, reign, verdict, record, voters });
         }
         let writes = steps.iter().filter_map(|it| it.record.as_ref()).flat_map(|it| &it.writes);
@@ -209,7 +209,7 @@ impl Machine {
         written.map_err(io::Error::other)?;
         inner.head.with(|it| *it = head);
         (inner.watch)(&Changed { group, applied, steps: Some(&steps) });
-        tell(told);
+        send_verdicts(verdicts);
         Ok(())
     }
 }
@@ -221,8 +221,8 @@ fn voters(entry: &Entry) -> Vec<BTreeSet<Member>> {
     sets.map(|it| it.iter().copied().map(Member::of).collect()).collect()
 }
 
-fn tell(told: Vec<(Verdict, Option<ApplyResponder<Types>>)>) {
-    for (verdict, responder) in told {
+fn send_verdicts(verdicts: Vec<(Verdict, Option<ApplyResponder<Types>>)>) {
+    for (verdict, responder) in verdicts {
         if let Some(responder) = responder {
             responder.send(verdict);
         }

@@ -31,10 +31,10 @@ const APPENDS_IN_FLIGHT_MAX: usize = 3;
 
 /// Shortest time that an append is waited for: openraft's own limit is a heartbeat, which an fsync
 /// may take.
-const APPEND_PATIENCE_MIN: Duration = Duration::from_millis(500);
+const APPEND_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 
 /// How long a member may take to say what it knows of another one.
-const REPORT_PATIENCE: Duration = Duration::from_millis(250);
+const REPORT_TIMEOUT: Duration = Duration::from_millis(250);
 
 type Failure = Unreachable<Types>;
 
@@ -95,7 +95,7 @@ impl MemberClient {
     /// Asks what a member knows of another one that begins again: nothing, if it is of an earlier release.
     pub(crate) async fn ask_report(&self, member: u64, last: Option<LogId>) -> Option<Report> {
         let question = Question::Return { member, last };
-        let answer = self.answer(&question, REPORT_PATIENCE).await.ok()?;
+        let answer = self.answer(&question, REPORT_TIMEOUT).await.ok()?;
         if let Answer::Return(report) = answer {
             return Some(report);
         }
@@ -222,8 +222,8 @@ fn in_order(
     }
 }
 
-fn patience(option: &RPCOption) -> Duration {
-    option.soft_ttl().max(probe::knob!(AppendPatience, APPEND_PATIENCE_MIN))
+fn append_timeout(option: &RPCOption) -> Duration {
+    option.soft_ttl().max(probe::knob!(AppendPatience, APPEND_TIMEOUT_MIN))
 }
 
 impl RaftNetworkFactory<Types> for MemberClients {
@@ -242,7 +242,7 @@ impl RaftNetworkV2<Types> for MemberClient {
         append: AppendEntriesRequest<Types>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        Ok(self.append(append, patience(&option)).await?)
+        Ok(self.append(append, append_timeout(&option)).await?)
     }
 
     fn stream_append<S>(
@@ -253,7 +253,7 @@ impl RaftNetworkV2<Types> for MemberClient {
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
-        let (client, limit) = (self.clone(), patience(&option));
+        let (client, limit) = (self.clone(), append_timeout(&option));
         let appends = commits::gathered(input, self.peers.context().clone());
         let in_flight = probe::knob!(AppendsInFlight, APPENDS_IN_FLIGHT_MAX);
         let results = appends.map(move |append| {

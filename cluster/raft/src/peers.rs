@@ -72,7 +72,7 @@ pub struct Question {
     number: u64,
 }
 
-const TELL: u8 = 0;
+const NOTIFY: u8 = 0;
 const ASK: u8 = 1;
 const ANSWER: u8 = 2;
 /// A node that hears no other one calls. A call is not a sign of life: see the glossary.
@@ -100,8 +100,8 @@ impl Peers {
     }
 
     /// Sends without expecting an answer.
-    pub fn tell(&self, to: NodeId, lane: Lane, topic: Topic, body: &[u8]) {
-        self.send(to, lane, Head { kind: TELL, topic: topic as u8, number: 0 }, body);
+    pub fn notify(&self, to: NodeId, lane: Lane, topic: Topic, body: &[u8]) {
+        self.send(to, lane, Head { kind: NOTIFY, topic: topic as u8, number: 0 }, body);
     }
 
     /// Asks, and waits for the answer at most for `limit`, by this node's clock.
@@ -177,7 +177,7 @@ impl Peers {
         }
         let topic = [Topic::Raft, Topic::Node].into_iter().find(|it| *it as u8 == topic)?;
         let question = match kind {
-            TELL => None,
+            NOTIFY => None,
             ASK => Some(Question { from, lane, number }),
             _ => return None,
         };
@@ -273,7 +273,7 @@ mod tests {
         let last = Arc::new(Last::default());
         let transport = Arc::clone(&last) as Arc<dyn Transport>;
         let peers = Peers::new(NodeId(1), NodeContext::new(1, Drift::default()), transport);
-        peers.tell(NodeId(2), Lane::bulk(7), Topic::Raft, b"body");
+        peers.notify(NodeId(2), Lane::bulk(7), Topic::Raft, b"body");
         let seed = last.0.with(|it| it.clone());
         fuzz::target("peers").seeds([seed]).run(|bytes| {
             let message = Bytes::copy_from_slice(bytes);

@@ -12,7 +12,7 @@ use crate::proposal::Member;
 use crate::wire::{Answer, Question};
 
 /// How long a member has to answer: its log may be waiting for an fsync.
-const PATIENCE: Duration = Duration::from_millis(500);
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Group {
     /// Whether a member follows this leader in this moment, and what it has taken before is durable: it is asked to
@@ -23,7 +23,7 @@ impl Group {
         let nothing = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit };
         let (group, acks) = (self.id(), self.acks().clone());
         let client = MemberClients { group, peers: peers.clone(), acks }.client(member);
-        let answer = client.ask(&Question::Append(nothing), PATIENCE).await;
+        let answer = client.ask(&Question::Append(nothing), ANSWER_TIMEOUT).await;
         matches!(answer, Ok(Answer::Append(AppendEntriesResponse::Success)))
     }
 }

@@ -10,7 +10,7 @@
 //! | the leader: it lacks what it had    | it ends, and begins again as another member, if the others are a quorum  |
 //! | the leader                          | it votes once it has the log that the leader had then                    |
 //! | no leader, but enough others        | it votes for logs that are as long as the longest of them                |
-//! | too few                             | it votes after [`PATIENCE`]: nodes that are gone for ever stop no others |
+//! | too few                             | it votes after [`TIMEOUT`]: nodes that are gone for ever stop no others |
 
 use std::io;
 use std::time::Duration;
@@ -24,7 +24,7 @@ use crate::proposal::{LogId, Member, Members};
 
 /// How long a member waits for others before it votes without having heard enough of them. Longer than a node takes to
 /// start again.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Between two questions, while the member does not vote and while it does.
 const PERIOD: Duration = Duration::from_millis(100);
@@ -110,7 +110,7 @@ impl Group {
 
     /// Asks until a leader has answered, or enough others.
     async fn check(&self) -> io::Result<()> {
-        let deadline = self.context().now() + PATIENCE;
+        let deadline = self.context().now() + TIMEOUT;
         // What the first leader had that has answered.
         let mut goal = None;
         loop {

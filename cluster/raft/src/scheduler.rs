@@ -33,28 +33,28 @@ impl Instant for RaftInstant {
 impl Add<Duration> for RaftInstant {
     type Output = Self;
 
-    fn add(self, lasting: Duration) -> Self {
-        Self(self.0 + lasting)
+    fn add(self, duration: Duration) -> Self {
+        Self(self.0 + duration)
     }
 }
 
 impl AddAssign<Duration> for RaftInstant {
-    fn add_assign(&mut self, lasting: Duration) {
-        self.0 += lasting;
+    fn add_assign(&mut self, duration: Duration) {
+        self.0 += duration;
     }
 }
 
 impl Sub<Duration> for RaftInstant {
     type Output = Self;
 
-    fn sub(self, lasting: Duration) -> Self {
-        Self(self.0 - lasting)
+    fn sub(self, duration: Duration) -> Self {
+        Self(self.0 - duration)
     }
 }
 
 impl SubAssign<Duration> for RaftInstant {
-    fn sub_assign(&mut self, lasting: Duration) {
-        self.0 -= lasting;
+    fn sub_assign(&mut self, duration: Duration) {
+        self.0 -= duration;
     }
 }
 

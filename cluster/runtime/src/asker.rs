@@ -13,13 +13,13 @@ use tasks::Shared;
 const SLOW: Duration = Duration::from_secs(1);
 
 /// Told of the answers, in order, and of the time of the shard.
-type Tell = Box<dyn FnOnce(Vec<Answer>, Time) + Send>;
+type Callback = Box<dyn FnOnce(Vec<Answer>, Time) + Send>;
 
 /// Where the answer to one request goes. If it is dropped without one, the outcome of the request is unknown.
 pub struct ReplyHandle {
     together: Arc<Shared<Together>>,
     at: usize,
-    has_told: bool,
+    has_replied: bool,
 }
 
 /// Requests that came together.
@@ -27,49 +27,51 @@ struct Together {
     answers: Vec<Answer>,
     unanswered: usize,
     time: Time,
-    tell: Option<Tell>,
+    callback: Option<Callback>,
 }
 
 impl ReplyHandle {
-    /// One for each of so many requests. Calls `tell` once, when all have an answer.
+    /// One for each of so many requests. Calls `callback` once, when all have an answer.
     pub fn all(
         count: usize,
-        tell: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
+        callback: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
     ) -> impl Iterator<Item = Self> {
         if count == 0 {
-            tell(Vec::new(), Time::default());
+            callback(Vec::new(), Time::default());
             return None.into_iter().flatten();
         }
         let answers = vec![Answer::Failure(Failure::Unknown); count];
-        let (time, tell) = (Time::default(), Some(Box::new(tell) as Tell));
-        let together = Arc::new(Shared::new(Together { answers, unanswered: count, time, tell }));
-        let reply_handle = move |at| Self { together: Arc::clone(&together), at, has_told: false };
+        let (time, callback) = (Time::default(), Some(Box::new(callback) as Callback));
+        let together =
+            Arc::new(Shared::new(Together { answers, unanswered: count, time, callback }));
+        let reply_handle =
+            move |at| Self { together: Arc::clone(&together), at, has_replied: false };
         Some((0..count).map(reply_handle)).into_iter().flatten()
     }
 
     /// Tells what became of the request.
-    pub fn tell(mut self, answer: Answer, time: Time) {
+    pub fn send(mut self, answer: Answer, time: Time) {
         self.settle(answer, time);
     }
 
     fn settle(&mut self, answer: Answer, time: Time) {
-        self.has_told = true;
+        self.has_replied = true;
         let last = self.together.with(|it| {
             it.answers[self.at] = answer;
             it.time = it.time.max(time);
             it.unanswered -= 1;
-            let tell = it.tell.take_if(|_| it.unanswered == 0)?;
-            Some((tell, std::mem::take(&mut it.answers), it.time))
+            let callback = it.callback.take_if(|_| it.unanswered == 0)?;
+            Some((callback, std::mem::take(&mut it.answers), it.time))
         });
-        if let Some((tell, answers, time)) = last {
-            tell(answers, time);
+        if let Some((callback, answers, time)) = last {
+            callback(answers, time);
         }
     }
 }
 
 impl Drop for ReplyHandle {
     fn drop(&mut self) {
-        if !self.has_told {
+        if !self.has_replied {
             self.settle(Answer::Failure(Failure::Unknown), Time::default());
         }
     }
@@ -96,21 +98,21 @@ mod tests {
 
     #[test]
     fn a_batch_of_requests_is_answered_once() {
-        let told = Arc::new(Shared::new(Vec::new()));
-        let tell = |told: &Arc<Shared<Vec<_>>>| {
-            let told = Arc::clone(told);
-            move |answers, time| told.with(|it| it.push((answers, time)))
+        let received = Arc::new(Shared::new(Vec::new()));
+        let callback = |received: &Arc<Shared<Vec<_>>>| {
+            let received = Arc::clone(received);
+            move |answers, time| received.with(|it| it.push((answers, time)))
         };
-        let mut reply_handles = ReplyHandle::all(3, tell(&told));
+        let mut reply_handles = ReplyHandle::all(3, callback(&received));
         let (first, second) = (reply_handles.next().unwrap(), reply_handles.next().unwrap());
         let [moved, full, unknown] =
             [Failure::Moved, Failure::Overloaded, Failure::Unknown].map(Answer::Failure);
-        second.tell(full.clone(), Time(7));
-        first.tell(moved.clone(), Time(5));
-        assert!(told.with(|it| it.is_empty()));
+        second.send(full.clone(), Time(7));
+        first.send(moved.clone(), Time(5));
+        assert!(received.with(|it| it.is_empty()));
         drop(reply_handles.next());
-        assert_eq!(told.with(std::mem::take), [(vec![moved, full, unknown], Time(7))]);
-        assert!(ReplyHandle::all(0, tell(&told)).next().is_none());
-        assert_eq!(told.with(std::mem::take), [(vec![], Time::default())]);
+        assert_eq!(received.with(std::mem::take), [(vec![moved, full, unknown], Time(7))]);
+        assert!(ReplyHandle::all(0, callback(&received)).next().is_none());
+        assert_eq!(received.with(std::mem::take), [(vec![], Time::default())]);
     }
 }

@@ -122,13 +122,13 @@ impl Client {
             let named = self.with(caller.clone(), Verb::Command(id), request.clone());
             let answer = self.send(shard, named, deadline).await;
             drop(asked);
-            let told = router.time(shard);
-            if answer != Answer::Failure(Failure::Expired) || birth <= told + SKEW_MAX {
+            let shard_time = router.time(shard);
+            if answer != Answer::Failure(Failure::Expired) || birth <= shard_time + SKEW_MAX {
                 return answer;
             }
             // The clock here is ahead, and no shard executes a command of its own future: it goes again, by
             // the time that the shard has told.
-            birth = told;
+            birth = shard_time;
         }
     }
 
@@ -148,8 +148,8 @@ impl Client {
             Ok(Shared::new(Sender::new(incarnation)))
         };
         let context = self.inner.router.peers().context();
-        let patience = context.true_time(deadline - context.now());
-        let named = timeout(patience, self.inner.sender.get_or_try_init(take)).await;
+        let time_limit = context.true_time(deadline - context.now());
+        let named = timeout(time_limit, self.inner.sender.get_or_try_init(take)).await;
         named.unwrap_or_else(|_late| Err("the meta group did not answer in time".to_owned()))
     }
 
@@ -163,9 +163,9 @@ impl Client {
         &self,
         caller: Caller,
         requests: Vec<operation::Request>,
-        patience: Duration,
+        time_limit: Duration,
     ) -> Vec<Answer> {
-        let deadline = self.inner.router.peers().context().now() + patience;
+        let deadline = self.inner.router.peers().context().now() + time_limit;
         self.ask_unless(caller, requests, deadline, |_, _, _| None).await
     }
 

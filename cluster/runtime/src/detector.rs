@@ -93,9 +93,9 @@ impl FailureDetector {
     }
 
     /// The nodes that nothing has been heard of for so long.
-    pub(crate) fn silent(&self, lasting: Duration, now: Moment) -> BTreeSet<NodeId> {
+    pub(crate) fn silent(&self, duration: Duration, now: Moment) -> BTreeSet<NodeId> {
         let is_silent = |(node, sign): (&NodeId, &Sign)| {
-            (sign.is_down && now - sign.at > lasting).then_some(*node)
+            (sign.is_down && now - sign.at > duration).then_some(*node)
         };
         self.heard.with(|heard| heard.nodes.iter().filter_map(is_silent).collect())
     }
@@ -121,7 +121,7 @@ pub(crate) async fn watch(shards: Router, health: Arc<NodeHealth>) {
         let roster = shards.roster();
         let others: Vec<_> = roster.nodes.keys().copied().filter(|it| *it != me).collect();
         for node in &others {
-            shards.peers().tell(*node, Lane::CONTROL, Topic::Node, &sign);
+            shards.peers().notify(*node, Lane::CONTROL, Topic::Node, &sign);
         }
         if probe::buggify!(ElectionCalled) {
             for group in shards.all_hosted().into_values().filter_map(|it| it.group) {

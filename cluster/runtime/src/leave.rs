@@ -63,7 +63,7 @@ pub(crate) async fn leave(shards: &Router, leave: &Leave) {
     }
     let farewell = Message::Ending(leaders(shards)).encode();
     for node in others(shards) {
-        shards.peers().tell(node, Lane::CONTROL, Topic::Node, &farewell);
+        shards.peers().notify(node, Lane::CONTROL, Topic::Node, &farewell);
     }
     context.sleep(FAREWELL).await;
 }

@@ -42,7 +42,7 @@ pub(crate) async fn keep(
 ) -> Member {
     let context = group.context();
     let part = u32::try_from(context.seed() % 1_024).expect("small");
-    let patience = probe::knob!(PreferAfter, PREFER_AFTER) + PREFER_WITHIN * part / 1_024;
+    let delay = probe::knob!(PreferAfter, PREFER_AFTER) + PREFER_WITHIN * part / 1_024;
     let mut there = None;
     loop {
         context.sleep(probe::knob!(MembersPeriod, PERIOD)).await;
@@ -58,7 +58,7 @@ pub(crate) async fn keep(
         match step(shards, shard, group, &status).await {
             Ok(true) => match first_member(shards, shard, group, &status).await {
                 Some(heir)
-                    if context.now() - *there.get_or_insert(context.now()) >= patience
+                    if context.now() - *there.get_or_insert(context.now()) >= delay
                         || probe::buggify!(HandedOver) =>
                 {
                     return heir;

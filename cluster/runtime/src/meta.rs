@@ -14,7 +14,7 @@ use entity::{Address, Caller, Command, Data, Id, Key, Kind, Release};
 use crate::router::Router;
 
 /// How long the meta group is asked before the caller gets an error.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Takes an incarnation for a sender: a number that is never given out again.
 pub(crate) async fn take_incarnation(router: &Router) -> Result<u64, String> {
@@ -69,7 +69,7 @@ where
     let (caller, verb) = (Caller::Operator, Verb::Command(name));
     let trace = Trace::default();
     let request = Request { to, caller, verb, tag: C::TAG, body, trace };
-    let deadline = router.peers().context().now() + PATIENCE;
+    let deadline = router.peers().context().now() + TIMEOUT;
     let mut answers = router.ask(META, vec![request], deadline).await;
     let failed = |error: &dyn Display| MetaError::Failed(error.to_string());
     match answers.pop() {

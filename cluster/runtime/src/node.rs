@@ -32,7 +32,7 @@ use crate::host::{Host, Parts};
 use crate::leave::Leave;
 use crate::mailboxes::{Delivery, Mailboxes};
 use crate::report::NodeReport;
-use crate::router::{PATIENCE, Router};
+use crate::router::{ATTEMPT_TIMEOUT, Router};
 use crate::shard::Item;
 use crate::supervisor::{Child, Supervisor};
 use crate::traffic::Counters;
@@ -104,9 +104,9 @@ impl Node {
         let first = first_roster(&*setup.engine)?;
         let (publish, roster) = watch::channel(Arc::new(first));
         let engine = Arc::clone(&setup.engine);
-        let (told, known) = (setup.watch, AtomicU64::new(0));
+        let (notify, known) = (setup.watch, AtomicU64::new(0));
         let watch = move |changed: &Changed<'_>| {
-            told(changed);
+            notify(changed);
             // A copy of the meta group that begins a new life reads again what the node knows already.
             if changed.group == META.0
                 && known.fetch_max(changed.applied, Ordering::Relaxed) < changed.applied
@@ -186,8 +186,8 @@ impl Node {
     }
 
     async fn put(&self, to: &str, message: Bytes) -> Delivery {
-        let patience = self.context.true_time(PATIENCE);
-        timeout(patience, self.mailboxes.put(to, message)).await.unwrap_or(Delivery::Unknown)
+        let time_limit = self.context.true_time(ATTEMPT_TIMEOUT);
+        timeout(time_limit, self.mailboxes.put(to, message)).await.unwrap_or(Delivery::Unknown)
     }
 
     /// How every node of the cluster is doing, as far as this one knows them; none of one that counts as
@@ -197,8 +197,8 @@ impl Node {
         let nodes: Vec<_> = router.roster().nodes.keys().copied().collect();
         let asked = nodes.into_iter().map(|node| async move {
             if node == me {
-                let patience = self.context.true_time(PATIENCE);
-                return (node, timeout(patience, self.host.report()).await.ok());
+                let time_limit = self.context.true_time(ATTEMPT_TIMEOUT);
+                return (node, timeout(time_limit, self.host.report()).await.ok());
             }
             (node, router.ask_report(node).await)
         });
@@ -232,7 +232,7 @@ impl Node {
     pub fn receive(&self, from: NodeId, message: Bytes) {
         let peers = self.router().peers();
         if peers.hear(&message) {
-            peers.tell(from, Lane::CONTROL, Topic::Node, &Message::Probe.encode());
+            peers.notify(from, Lane::CONTROL, Topic::Node, &Message::Probe.encode());
             return;
         }
         detector::heard(self.router(), self.host.health(), from);
@@ -267,7 +267,7 @@ impl Node {
         match (Message::decode(&body), question) {
             (Ok(Message::Requests(shard, requests)), Some(question)) => {
                 let (context, peers) = (self.context.clone(), router.peers().clone());
-                let tell = move |reply: Reply| {
+                let respond = move |reply: Reply| {
                     // Of a node that has ended nothing is heard any more.
                     if !peers.context().is_over() {
                         peers.answer(question, &reply.encode());
@@ -276,10 +276,10 @@ impl Node {
                 if probe::buggify!(AnswerLate) {
                     self.context.spawn(async move {
                         context.sleep(LATE).await;
-                        router.answer(shard, requests, tell);
+                        router.answer(shard, requests, respond);
                     });
                 } else {
-                    router.answer(shard, requests, tell);
+                    router.answer(shard, requests, respond);
                 }
             }
             (Ok(Message::Members(shard)), Some(question)) => {

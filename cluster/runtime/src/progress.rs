@@ -35,7 +35,7 @@ struct Asked {
     /// The last time that brought an answer.
     answered: Option<Moment>,
     /// How often it has been asked in vain since: time passes for who sleeps, too.
-    in_vain: u32,
+    unanswered: u32,
 }
 
 #[derive(Debug)]
@@ -58,26 +58,26 @@ impl Progress {
     }
 
     /// The nodes that have answered nothing for so long, whatever is heard of them.
-    pub(crate) fn unresponsive(&self, lasting: Duration) -> BTreeSet<NodeId> {
+    pub(crate) fn unresponsive(&self, duration: Duration) -> BTreeSet<NodeId> {
         let is_unresponsive =
-            |(node, it): (&NodeId, &Asked)| (PERIOD * it.in_vain > lasting).then_some(*node);
+            |(node, it): (&NodeId, &Asked)| (PERIOD * it.unanswered > duration).then_some(*node);
         self.asked.with(|asked| asked.iter().filter_map(is_unresponsive).collect())
     }
 
     /// Whether a node has answered nothing for a while.
     pub(crate) fn is_unresponsive(&self, node: NodeId) -> bool {
-        let in_vain = self.asked.with(|it| it.get(&node).map_or(0, |it| it.in_vain));
-        PERIOD * in_vain > NEAR_MAX
+        let unanswered = self.asked.with(|it| it.get(&node).map_or(0, |it| it.unanswered));
+        PERIOD * unanswered > NEAR_MAX
     }
 
     /// A node has been asked at some moment, and has answered or not.
-    fn told(&self, node: NodeId, asked: Moment, has_answered: bool) {
+    fn record(&self, node: NodeId, asked: Moment, has_answered: bool) {
         self.asked.with(|all| {
             let it = all.entry(node).or_default();
             *it = if has_answered {
-                Asked { answered: Some(asked), in_vain: 0 }
+                Asked { answered: Some(asked), unanswered: 0 }
             } else {
-                Asked { in_vain: it.in_vain.saturating_add(1), ..*it }
+                Asked { unanswered: it.unanswered.saturating_add(1), ..*it }
             };
         });
     }
@@ -136,9 +136,9 @@ async fn ask(router: &Router, health: &NodeHealth, clock: &dyn Clock, node: Node
     let (probe, asked) = (Message::Probe.encode(), context.now());
     let answer = router.peers().ask(node, Lane::CONTROL, PERIOD, Topic::Node, &probe).await;
     let answer = answer.map(|it| Reply::decode(&it));
-    health.progress.told(node, asked, answer.is_ok());
+    health.progress.record(node, asked, answer.is_ok());
     let Ok(Ok(Reply::Here(_, theirs))) = answer else { return };
-    health.skew.told(node, Reading::new(theirs, clock.now(), asked, context.now()));
+    health.skew.record(node, Reading::new(theirs, clock.now(), asked, context.now()));
 }
 
 #[cfg(test)]
@@ -152,15 +152,15 @@ mod tests {
         let (context, progress, node) =
             (NodeContext::new(1, Drift::default()), Progress::default(), NodeId(2));
         let second = Duration::from_secs(1);
-        progress.told(node, context.now(), true);
+        progress.record(node, context.now(), true);
         context.sleep(Duration::from_hours(1)).await;
         assert_eq!(progress.unresponsive(second), BTreeSet::new(), "nobody has asked");
         for count in 0..4 {
             assert_eq!(progress.unresponsive(second).contains(&node), count > 2);
-            progress.told(node, context.now(), false);
+            progress.record(node, context.now(), false);
         }
         assert!(!progress.is_reachable(node, context.now()));
-        progress.told(node, context.now(), true);
+        progress.record(node, context.now(), true);
         assert_eq!(
             (progress.unresponsive(second), progress.is_reachable(node, context.now())),
             (BTreeSet::new(), true)

@@ -69,8 +69,8 @@ fn wanted(parts: &Parts, shard: ShardId) -> Option<Member> {
     let (roster, me) = (parts.router.roster(), parts.router.peers().me());
     if shard == META {
         let known = roster.nodes.contains_key(&me).then(|| roster.follower(me));
-        let told = parts.meta.with(|it| *it);
-        return Some(known.filter(|it| it.life > told.life).unwrap_or(told));
+        let assigned = parts.meta.with(|it| *it);
+        return Some(known.filter(|it| it.life > assigned.life).unwrap_or(assigned));
     }
     roster.hosted(me).get(&shard).copied()
 }

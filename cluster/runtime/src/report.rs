@@ -114,9 +114,9 @@ async fn copy(
     let still = progress.still(shard, now);
     let is_reachable =
         |it: &&Member| it.node == status.member.node || progress.is_reachable(NodeId(it.node), now);
-    let (sender, told) = oneshot::channel();
+    let (sender, receiver) = oneshot::channel();
     let executing = match &hosted.inbox {
-        Some(inbox) if inbox.send(Item::Status(sender)).is_ok() => told.await.ok(),
+        Some(inbox) if inbox.send(Item::Status(sender)).is_ok() => receiver.await.ok(),
         Some(_) | None => None,
     };
     CopyReport {

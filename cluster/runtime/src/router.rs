@@ -28,7 +28,7 @@ use crate::shard::{Inbox, Item};
 use crate::wire::{Members, Message, Reply};
 
 /// How long another node is waited for before the next one is asked.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
+pub(crate) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How many nodes are asked, one after the other, who is in a group: what one says of the leader is of
 /// use for the next one only.
@@ -147,8 +147,8 @@ impl Router {
         let (context, mut attempt) = (self.0.peers.context(), 0);
         let mut open = Open::new(requests);
         loop {
-            let patience = probe::knob!(AttemptPatience, PATIENCE);
-            let limit = patience.min(deadline - context.now());
+            let time_limit = probe::knob!(AttemptPatience, ATTEMPT_TIMEOUT);
+            let limit = time_limit.min(deadline - context.now());
             let answers = self.attempt(shard, open.unsettled(), attempt, limit).await;
             open.answered(answers.ok());
             if open.is_settled() {
@@ -222,12 +222,12 @@ impl Router {
         requests: Vec<Request>,
         limit: Duration,
     ) -> Result<Vec<Answer>, NoAnswer> {
-        let (sender, told) = oneshot::channel();
+        let (sender, reply) = oneshot::channel();
         // The caller may have given up.
-        let tell = |answers, time| sender.send((answers, time)).unwrap_or_default();
-        self.ask_inbox(shard, inbox, requests, tell);
-        let told = tokio::time::timeout(self.0.peers.context().true_time(limit), told).await;
-        let (answers, time) = told.map_err(|_late| NoAnswer)?.map_err(|_dropped| NoAnswer)?;
+        let respond = |answers, time| sender.send((answers, time)).unwrap_or_default();
+        self.ask_inbox(shard, inbox, requests, respond);
+        let reply = tokio::time::timeout(self.0.peers.context().true_time(limit), reply).await;
+        let (answers, time) = reply.map_err(|_late| NoAnswer)?.map_err(|_dropped| NoAnswer)?;
         self.0.leaders.learn_time(shard, time);
         Ok(answers)
     }
@@ -267,14 +267,14 @@ impl Router {
         &self,
         shard: ShardId,
         requests: Vec<Request>,
-        tell: impl FnOnce(Reply) + Send + 'static,
+        respond: impl FnOnce(Reply) + Send + 'static,
     ) {
         let Some(inbox) = self.inbox(shard) else {
             let group = self.hosted(shard).and_then(|it| it.group);
-            return tell(Reply::NotHere(group.and_then(|it| it.leader_node())));
+            return respond(Reply::NotHere(group.and_then(|it| it.leader_node())));
         };
-        let tell = |answers, time| tell(Reply::Answers(answers, time));
-        self.ask_inbox(shard, &inbox, requests, tell);
+        let respond = |answers, time| respond(Reply::Answers(answers, time));
+        self.ask_inbox(shard, &inbox, requests, respond);
     }
 
     /// Asks a shard that is led here.
@@ -283,7 +283,7 @@ impl Router {
         shard: ShardId,
         inbox: &Inbox,
         requests: Vec<Request>,
-        tell: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
+        respond: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
     ) {
         let context = self.0.peers.context().clone();
         let (began, trace) =
@@ -293,7 +293,7 @@ impl Router {
             for answer in &answers {
                 asker::log(shard, trace, answer, took);
             }
-            tell(answers, time);
+            respond(answers, time);
         });
         for (request, reply_handle) in requests.into_iter().zip(reply_handles) {
             // Who waits for it is told if it is refused.
@@ -311,7 +311,7 @@ impl Router {
             let reply = match self.target(shard, first.wrapping_add(attempt)) {
                 Target::Here(_) => Ok(self.members_here(shard).await),
                 Target::There(node) => {
-                    self.ask_leader(shard, node, Message::Members(shard), PATIENCE).await
+                    self.ask_leader(shard, node, Message::Members(shard), ATTEMPT_TIMEOUT).await
                 }
                 Target::Nowhere => return None,
             };
@@ -336,11 +336,11 @@ impl Router {
         let reply = match self.target(shard, self.guess()) {
             Target::Here(_) => {
                 let answer = self.watch_here(shard, me, watch);
-                let answer = tokio::time::timeout(context.true_time(PATIENCE), answer);
+                let answer = tokio::time::timeout(context.true_time(ATTEMPT_TIMEOUT), answer);
                 answer.await.map_err(|_late| NoAnswer)?
             }
             Target::There(node) => {
-                self.ask_leader(shard, node, Message::Watch(shard, watch), PATIENCE).await?
+                self.ask_leader(shard, node, Message::Watch(shard, watch), ATTEMPT_TIMEOUT).await?
             }
             Target::Nowhere => return Err(NoAnswer),
         };
@@ -386,8 +386,8 @@ impl Router {
             return None;
         }
         let body = Message::Report.encode();
-        let told = self.0.peers.ask(node, LANE, PATIENCE, Topic::Node, &body).await.ok()?;
-        if let Ok(Reply::Report(report)) = Reply::decode(&told) { Some(report) } else { None }
+        let reply = self.0.peers.ask(node, LANE, ATTEMPT_TIMEOUT, Topic::Node, &body).await.ok()?;
+        if let Ok(Reply::Report(report)) = Reply::decode(&reply) { Some(report) } else { None }
     }
 
     /// Sends something to a mailbox of another node.
@@ -396,8 +396,8 @@ impl Router {
             return Delivery::Unknown;
         }
         let body = Message::Mail(to.to_owned(), body).encode();
-        let told = self.0.peers.ask(node, LANE, PATIENCE, Topic::Node, &body).await;
-        match told.map(|it| Reply::decode(&it)) {
+        let reply = self.0.peers.ask(node, LANE, ATTEMPT_TIMEOUT, Topic::Node, &body).await;
+        match reply.map(|it| Reply::decode(&it)) {
             Ok(Ok(Reply::Delivery(delivery))) => delivery,
             Ok(_) | Err(NoAnswer) => Delivery::Unknown,
         }
@@ -407,7 +407,7 @@ impl Router {
     pub(crate) fn send_frame(&self, to: NodeId, shard: ShardId, frame: Frame) {
         let body = Message::Frame(shard, frame).encode();
         for _ in 0..=u8::from(probe::buggify!(FrameTwice)) {
-            self.0.peers.tell(to, LANE, Topic::Node, &body);
+            self.0.peers.notify(to, LANE, Topic::Node, &body);
         }
     }
 
@@ -446,7 +446,7 @@ impl Router {
             }
             Target::There(node) => {
                 let body = message().encode();
-                self.0.peers.tell(node, LANE, Topic::Node, &body);
+                self.0.peers.notify(node, LANE, Topic::Node, &body);
             }
             Target::Nowhere => {}
         }
@@ -460,7 +460,7 @@ impl Router {
         let Some(inbox) = hosted.inbox else {
             let leader = hosted.group.and_then(|it| it.leader_node()).filter(|it| *it != from);
             let body = Message::Elsewhere(shard, leader).encode();
-            return self.0.peers.tell(from, LANE, Topic::Node, &body);
+            return self.0.peers.notify(from, LANE, Topic::Node, &body);
         };
         if inbox.send(Item::Input(input)).is_err() {
             tracing::debug!(shard = shard.0, "shard queue full");

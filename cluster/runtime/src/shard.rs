@@ -108,7 +108,7 @@ impl Inbox {
 /// Something was not taken in: nothing of it has happened.
 fn refused(item: Item, failure: Failure) -> Failure {
     if let Item::Request(_, reply_handle) = item {
-        reply_handle.tell(Answer::Failure(failure.clone()), Time::default());
+        reply_handle.send(Answer::Failure(failure.clone()), Time::default());
     }
     failure
 }
@@ -279,7 +279,7 @@ impl Living {
         tracing::trace!(ticket, ?answer);
         if let Some(reply_handle) = self.waiting.reply_handles.remove(&ticket) {
             if !probe::buggify!(AnswerLost) {
-                reply_handle.tell(answer, self.executor.time());
+                reply_handle.send(answer, self.executor.time());
             }
         } else if let Some(watcher) = self.waiting.watchers.remove(&ticket) {
             self.confirm(watcher, answer);

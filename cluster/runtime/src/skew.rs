@@ -71,7 +71,7 @@ impl Skew {
     }
 
     /// A node has told its time.
-    pub(crate) fn told(&self, node: NodeId, reading: Reading) {
+    pub(crate) fn record(&self, node: NodeId, reading: Reading) {
         self.clocks.with(|it| it.insert(node, reading));
     }
 
@@ -116,7 +116,7 @@ mod tests {
     fn judged(skew: &Skew, context: &NodeContext, ahead: &[i64]) -> bool {
         for (node, ahead) in (2..).map(NodeId).zip(ahead) {
             let theirs = Time(NOW.0.saturating_add_signed(1_000 * ahead));
-            skew.told(node, Reading::new(theirs, NOW, context.now(), context.now()));
+            skew.record(node, Reading::new(theirs, NOW, context.now(), context.now()));
         }
         skew.judge(context.now());
         skew.is_wrong()
@@ -165,7 +165,7 @@ mod tests {
         context.sleep(Duration::from_millis(400)).await;
         for node in [2, 3] {
             let theirs = Time(NOW.0 + 450_000);
-            skew.told(NodeId(node), Reading::new(theirs, NOW, asked, context.now()));
+            skew.record(NodeId(node), Reading::new(theirs, NOW, asked, context.now()));
         }
         assert_eq!(
             (skew.judge(context.now()), skew.is_wrong()),
@@ -173,7 +173,7 @@ mod tests {
             "650 ms, give or take 200"
         );
         assert_eq!(skew.ahead_micros(context.now()), Some(-650_000));
-        skew.told(NodeId(2), Reading::new(Time(0), Time(u64::MAX), asked, context.now()));
+        skew.record(NodeId(2), Reading::new(Time(0), Time(u64::MAX), asked, context.now()));
         assert_eq!(skew.ahead_micros(context.now()), Some(0));
         assert_eq!(Skew::default().ahead_micros(context.now()), None);
     }

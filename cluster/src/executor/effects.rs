@@ -32,7 +32,7 @@ impl Executor {
     ) {
         let address = run.to;
         let durability = self.durability(address.kind);
-        if self.tells_changes && (changed.is_some() || !effects.rows.is_empty()) {
+        if self.reports_changes && (changed.is_some() || !effects.rows.is_empty()) {
             let mark = Mark::of(address);
             match durability {
                 Durability::Durable => self.batch.changed.push(mark),

@@ -55,7 +55,7 @@ pub(super) struct EventLog {
 /// Retention of events: how long, and how many bytes of them.
 #[derive(Clone, Copy, Debug)]
 struct Retention {
-    lasting: Duration,
+    ttl: Duration,
     bytes_max: u64,
 }
 
@@ -103,7 +103,7 @@ impl EventLog {
         let Some((_, oldest)) = self.segments.front().filter(|_| self.segments.len() > 1) else {
             return false;
         };
-        self.bytes > kept.bytes_max || now.since(oldest.at) > kept.lasting
+        self.bytes > kept.bytes_max || now.since(oldest.at) > kept.ttl
     }
 
     /// What a record writes of the log besides the events: the segment that has grown, and removals.
@@ -181,7 +181,7 @@ impl Executor {
     fn retention(&self) -> Retention {
         let settings = &self.setup.registry.settings;
         Retention {
-            lasting: Duration::from_hours(settings.get::<EventsKeptHours>()),
+            ttl: Duration::from_hours(settings.get::<EventsKeptHours>()),
             bytes_max: settings.get::<EventsKeptMib>() << 20,
         }
     }
@@ -220,7 +220,7 @@ mod tests {
     use super::*;
     use crate::storage::Class;
 
-    const KEPT: Retention = Retention { lasting: Duration::from_mins(1), bytes_max: 1 << 20 };
+    const KEPT: Retention = Retention { ttl: Duration::from_mins(1), bytes_max: 1 << 20 };
 
     fn log(events: u64, seconds: u64) -> EventLog {
         let mut log = EventLog::default();

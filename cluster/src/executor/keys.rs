@@ -78,9 +78,9 @@ pub(super) fn look_up(
     let mut swept_own = 0;
     if let Some(row) = get(reader, &storage::reply_outside(slot, account, key))? {
         let reply = Reply::decode(&row).expect("written by `keep`");
-        let lasting =
+        let ttl =
             if probe::mutant!(KeysShortlived) { Duration::from_secs(1) } else { OUTSIDE_LASTING };
-        if now.since(reply.at) < lasting {
+        if now.since(reply.at) < ttl {
             probe::sometimes!(KeyAnswered);
             return Ok(LookedUp::Known(if reply.fingerprint == fingerprint {
                 Answer::Outcome(reply.outcome)

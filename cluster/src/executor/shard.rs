@@ -83,7 +83,7 @@ pub enum Input {
     /// They are no longer.
     Unfollow(StreamId),
     /// Whether it is told which entities change, from now on.
-    TellChanges(bool),
+    ReportChanges(bool),
 }
 
 /// What goes out.
@@ -181,7 +181,7 @@ pub struct Executor {
     pub(super) counters: Counters,
     /// Bounded by the node's subscriptions.
     pub(super) followed: BTreeSet<StreamId>,
-    pub(super) tells_changes: bool,
+    pub(super) reports_changes: bool,
     pub(super) admission: Admission,
     pub(super) outputs: VecDeque<Output>,
     last_ticket: u64,
@@ -234,7 +234,7 @@ impl Executor {
             panics: BTreeMap::new(),
             counters: Counters::default(),
             followed: BTreeSet::new(),
-            tells_changes: false,
+            reports_changes: false,
             admission: Admission::All,
             outputs: VecDeque::new(),
             last_ticket: 0,
@@ -270,7 +270,7 @@ impl Executor {
             Input::Unfollow(stream) => {
                 self.followed.remove(&stream);
             }
-            Input::TellChanges(tells) => self.tells_changes = tells,
+            Input::ReportChanges(is_on) => self.reports_changes = is_on,
         }
     }
 

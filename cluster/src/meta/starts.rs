@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn a_folder_is_told_from_its_copies() {
+    fn a_folder_is_distinguished_from_its_copies() {
         let known = Start { number: 3, mark: 30 };
         let cases = [
             ("it has not started since", vec![10, 20, 30], true),

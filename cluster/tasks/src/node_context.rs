@@ -64,23 +64,23 @@ const BEGINNING: Duration = Duration::from_secs(1_000_000);
 const MILLION: i128 = 1_000_000;
 
 impl Drift {
-    /// What the node measures while `lasting` passes in truth.
-    fn measured(self, lasting: Duration) -> Duration {
-        self.scaled(lasting, MILLION + i128::from(self.0), MILLION, 0)
+    /// What the node measures while `duration` passes in truth.
+    fn measured(self, duration: Duration) -> Duration {
+        self.scaled(duration, MILLION + i128::from(self.0), MILLION, 0)
     }
 
-    /// How long the node sleeps in truth when it means to sleep for `lasting`. Never so little that it
+    /// How long the node sleeps in truth when it means to sleep for `duration`. Never so little that it
     /// measures less when it wakes: it would go to sleep again at once, and again.
-    fn true_time(self, lasting: Duration) -> Duration {
+    fn true_time(self, duration: Duration) -> Duration {
         let rate = MILLION + i128::from(self.0);
-        self.scaled(lasting, MILLION, rate, rate - 1)
+        self.scaled(duration, MILLION, rate, rate - 1)
     }
 
-    fn scaled(self, lasting: Duration, by: i128, of: i128, carry: i128) -> Duration {
+    fn scaled(self, duration: Duration, by: i128, of: i128, carry: i128) -> Duration {
         if self.0 == 0 {
-            return lasting;
+            return duration;
         }
-        let nanos = i128::try_from(lasting.as_nanos()).unwrap_or(i128::MAX / (2 * MILLION));
+        let nanos = i128::try_from(duration.as_nanos()).unwrap_or(i128::MAX / (2 * MILLION));
         Duration::from_nanos(u64::try_from((nanos * by + carry) / of).unwrap_or(u64::MAX))
     }
 }
@@ -217,19 +217,19 @@ impl NodeContext {
         tokio::time::sleep_until(self.instant(moment))
     }
 
-    /// Sleeps for `lasting` by this node's clock.
-    pub fn sleep(&self, lasting: Duration) -> Sleep {
-        tokio::time::sleep(self.true_time(lasting))
+    /// Sleeps for `duration` by this node's clock.
+    pub fn sleep(&self, duration: Duration) -> Sleep {
+        tokio::time::sleep(self.true_time(duration))
     }
 
-    /// What `lasting` by this node's clock is in truth.
-    pub fn true_time(&self, lasting: Duration) -> Duration {
-        self.0.drift.true_time(lasting)
+    /// What `duration` by this node's clock is in truth.
+    pub fn true_time(&self, duration: Duration) -> Duration {
+        self.0.drift.true_time(duration)
     }
 
-    /// How long `lasting` in truth is by this node's clock.
-    pub fn measured(&self, lasting: Duration) -> Duration {
-        self.0.drift.measured(lasting)
+    /// How long `duration` in truth is by this node's clock.
+    pub fn measured(&self, duration: Duration) -> Duration {
+        self.0.drift.measured(duration)
     }
 
     /// When `moment` by this node's clock is in truth.
@@ -301,28 +301,28 @@ impl fmt::Debug for NodeContext {
 impl std::ops::Add<Duration> for Moment {
     type Output = Self;
 
-    fn add(self, lasting: Duration) -> Self {
-        Self(self.0.saturating_add(lasting))
+    fn add(self, duration: Duration) -> Self {
+        Self(self.0.saturating_add(duration))
     }
 }
 
 impl std::ops::AddAssign<Duration> for Moment {
-    fn add_assign(&mut self, lasting: Duration) {
-        *self = *self + lasting;
+    fn add_assign(&mut self, duration: Duration) {
+        *self = *self + duration;
     }
 }
 
 impl std::ops::Sub<Duration> for Moment {
     type Output = Self;
 
-    fn sub(self, lasting: Duration) -> Self {
-        Self(self.0.saturating_sub(lasting))
+    fn sub(self, duration: Duration) -> Self {
+        Self(self.0.saturating_sub(duration))
     }
 }
 
 impl std::ops::SubAssign<Duration> for Moment {
-    fn sub_assign(&mut self, lasting: Duration) {
-        *self = *self - lasting;
+    fn sub_assign(&mut self, duration: Duration) {
+        *self = *self - duration;
     }
 }
 
@@ -354,9 +354,9 @@ mod tests {
     fn sleeps_never_end_early() {
         for drift in [-20_000, -7, 1, 3, 19_999] {
             for nanos in 1_000_000..1_000_100 {
-                let lasting = Duration::from_nanos(nanos);
-                let measured = Drift(drift).measured(Drift(drift).true_time(lasting));
-                assert!(measured >= lasting, "{drift}: {measured:?} of {lasting:?}");
+                let duration = Duration::from_nanos(nanos);
+                let measured = Drift(drift).measured(Drift(drift).true_time(duration));
+                assert!(measured >= duration, "{drift}: {measured:?} of {duration:?}");
             }
         }
     }

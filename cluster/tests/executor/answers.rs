@@ -36,7 +36,7 @@ fn nothing_that_was_lost_is_ever_answered() {
 }
 
 #[test]
-fn an_unknown_outcome_is_told_as_such_and_a_retry_finds_out() {
+fn an_unknown_outcome_is_reported_and_a_retry_resolves_it() {
     for (fate, expected) in [(Fate::CommitUnknown, 6), (Fate::DropUnknown, 6)] {
         let mut world = World::new(1);
         world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
@@ -51,7 +51,7 @@ fn an_unknown_outcome_is_told_as_such_and_a_retry_finds_out() {
 }
 
 #[test]
-fn records_in_flight_may_be_told_in_any_order() {
+fn records_in_flight_may_complete_in_any_order() {
     let mut world = World::with(1, Knobs { batch_commands_max: 1, ..usual() });
     world.shards[0].memory.telling = Telling::Reversed;
     world.shards[0].memory.script([Fate::Delay(2)]);
@@ -118,8 +118,8 @@ fn a_small_record_waits_for_company_where_there_was_some() {
 #[test]
 fn an_activation_that_lost_the_shard_while_it_was_loading_never_serves() {
     let mut world = World::with(1, Knobs { load_rows: 1, ..usual() });
-    let tell = Tell { others: vec![name("b")], n: 2, wants_refusal: false };
-    world.call(&name("a"), &tell).unwrap().unwrap();
+    let forward = Forward { others: vec![name("b")], n: 2, wants_refusal: false };
+    world.call(&name("a"), &forward).unwrap().unwrap();
     world.shards[0].memory.delay_fetches(3);
     world.crash(0);
     for _ in 0..10 {

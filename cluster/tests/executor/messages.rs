@@ -29,8 +29,8 @@ fn messages_are_handled_once_and_in_order() {
     let mut world = World::new(4);
     let others: Vec<_> = (0..40).map(|n| name(&format!("{n}"))).collect();
     for n in [2, 4] {
-        let tell = Tell { others: others.clone(), n, wants_refusal: false };
-        world.call(&name("a"), &tell).unwrap().unwrap();
+        let forward = Forward { others: others.clone(), n, wants_refusal: false };
+        world.call(&name("a"), &forward).unwrap().unwrap();
     }
     for other in &others {
         assert_eq!(world.ask(other, &LogOf).unwrap().unwrap().0, [(1, 2), (2, 4)], "{other}");
@@ -43,10 +43,10 @@ fn messages_are_handled_once_and_in_order() {
 fn a_repeated_or_lost_envelope_changes_nothing() {
     let mut world = World::new(2);
     let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
-    let tell = Tell { others: vec![name(&far)], n: 2, wants_refusal: false };
+    let forward = Forward { others: vec![name(&far)], n: 2, wants_refusal: false };
     world.is_cut = true;
     for _ in 0..3 {
-        world.call(&name(&near), &tell).unwrap().unwrap();
+        world.call(&name(&near), &forward).unwrap().unwrap();
     }
     let sent: Vec<_> = world.wire.drain(..).collect();
     assert_eq!(sent.len(), 3);
@@ -71,9 +71,9 @@ fn a_repeated_or_lost_envelope_changes_nothing() {
 fn misrouted_messages_are_resent_once_without_delay() {
     let mut world = World::new(2);
     let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
-    let tell = Tell { others: vec![name(&far)], n: 2, wants_refusal: false };
+    let forward = Forward { others: vec![name(&far)], n: 2, wants_refusal: false };
     world.is_cut = true;
-    world.call(&name(&near), &tell).unwrap().unwrap();
+    world.call(&name(&near), &forward).unwrap().unwrap();
     assert_eq!(world.lost(), 1);
     let redirect = |world: &mut World, shard: usize| {
         let other = ShardId(u32::from(shard == 0));
@@ -101,10 +101,10 @@ fn messages_survive_crashes_on_both_ends() {
     let mut world = World::new(2);
     let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
     let targets = vec![name(&far), name(&near), name(&far)];
-    let tell = Tell { others: targets, n: 2, wants_refusal: false };
+    let forward = Forward { others: targets, n: 2, wants_refusal: false };
     for round in 1..=20 {
         world.is_cut = true;
-        world.start(&name(&near), &tell);
+        world.start(&name(&near), &forward);
         world.step();
         world.step();
         world.crash(round % 2);
@@ -122,12 +122,12 @@ fn messages_survive_crashes_on_both_ends() {
 fn a_refused_message_becomes_a_dead_letter_or_comes_back() {
     let mut world = World::new(2);
     let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
-    let tell = |wants_refusal| Tell { others: vec![name(&far)], n: 101, wants_refusal };
-    world.call(&name(&near), &tell(true)).unwrap().unwrap();
+    let forward = |wants_refusal| Forward { others: vec![name(&far)], n: 101, wants_refusal };
+    world.call(&name(&near), &forward(true)).unwrap().unwrap();
     assert_eq!(look(&mut world, &near).refusals, 1);
     assert_eq!(letters(&mut world, 1), []);
 
-    world.call(&name(&near), &tell(false)).unwrap().unwrap();
+    world.call(&name(&near), &forward(false)).unwrap().unwrap();
     let dead = letters(&mut world, 1);
     assert_eq!((dead.len(), &*dead[0].code, &*dead[0].command), (1, "odd", "Add"));
     assert_eq!((&*dead[0].to, &*dead[0].body), (&*format!("test.tally {far}"), "{\"n\":101}"));
@@ -142,8 +142,8 @@ fn a_dead_letter_can_be_sent_again_or_thrown_away() {
     for _ in 0..3 {
         world.call(&name("b"), &Misbehave::Panic).unwrap_err();
     }
-    let tell = Tell { others: vec![name("b"), name("b")], n: 2, wants_refusal: false };
-    world.call(&name("a"), &tell).unwrap().unwrap();
+    let forward = Forward { others: vec![name("b"), name("b")], n: 2, wants_refusal: false };
+    world.call(&name("a"), &forward).unwrap().unwrap();
     let dead = letters(&mut world, 0);
     assert_eq!(dead.iter().map(|it| &*it.code).collect::<Vec<_>>(), ["entity_quarantined"; 2]);
     let release = Release { kind: Tallies::NAME.into(), key: "b".into() };
@@ -198,8 +198,8 @@ fn full_outboxes_slow_callers_down_and_never_wait_for_each_other() {
     world.is_cut = true;
     let mut sent = [0, 0];
     for (shard, from, to) in [(0, &near, &far), (1, &far, &near)] {
-        let tell = Tell { others: vec![name(to)], n: 2, wants_refusal: false };
-        while world.call(&name(from), &tell) != Err(Failure::Overloaded) {
+        let forward = Forward { others: vec![name(to)], n: 2, wants_refusal: false };
+        while world.call(&name(from), &forward) != Err(Failure::Overloaded) {
             sent[shard] += 1;
         }
     }
@@ -230,8 +230,8 @@ fn two_shards_full_of_answers_to_each_other_go_on() {
     {
         // The answers are several times as large as what they answer: all together they are above
         // the hard limit, and stand behind questions that each have more of them.
-        let tell = Tell { others: vec![name(from); 20], n: 2, wants_refusal: true };
-        let pass = Pass { to: name(to), tell };
+        let forward = Forward { others: vec![name(from); 20], n: 2, wants_refusal: true };
+        let pass = Pass { to: name(to), forward };
         while world.call(&name(from), &pass) != Err(Failure::Overloaded) {
             sent[shard] += 1;
         }

@@ -95,7 +95,7 @@ fn too_many_positions_are_refused() {
 }
 
 #[test]
-fn positions_tell_what_was_published_before() {
+fn positions_show_what_was_published_before() {
     let mut world = World::new(1);
     world.shards[0].executor.input(Input::Follow(log_of("a")));
     world.shards[0].memory.script([Fate::Delay(3)]);
@@ -113,12 +113,12 @@ fn positions_tell_what_was_published_before() {
 }
 
 #[test]
-fn changes_are_told_when_they_have_committed() {
+fn changes_are_reported_after_commit() {
     let mut world = World::new(1);
     let mark = Mark::of(&log_of("a").entity);
     world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
     assert_eq!(world.changed, [], "nobody wants to know");
-    world.shards[0].executor.input(Input::TellChanges(true));
+    world.shards[0].executor.input(Input::ReportChanges(true));
     world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
     assert_eq!(world.changed, [mark]);
     look(&mut world, "a");
@@ -129,9 +129,9 @@ fn changes_are_told_when_they_have_committed() {
 }
 
 #[test]
-fn changes_of_ephemeral_entities_are_told_at_once() {
+fn changes_of_ephemeral_entities_are_reported_at_once() {
     let mut world = World::new(1);
-    world.shards[0].executor.input(Input::TellChanges(true));
+    world.shards[0].executor.input(Input::ReportChanges(true));
     world.call(&name("a"), &Remember { n: 7 }).unwrap().unwrap();
     assert_eq!(world.changed.len(), 1);
 }

@@ -33,10 +33,10 @@ struct Tables {
 }
 
 /// Works until the engine is closed, or merging fails.
-pub(crate) fn run(shared: &Arc<Shared>, told: &Receiver<Infallible>) {
+pub(crate) fn run(shared: &Arc<Shared>, closed: &Receiver<Infallible>) {
     let mut tables = <[Tables; 3]>::default();
     let mut rest = Duration::ZERO;
-    while told.recv_timeout(rest) == Err(RecvTimeoutError::Timeout) {
+    while closed.recv_timeout(rest) == Err(RecvTimeoutError::Timeout) {
         rest = REST;
         shared.store.merging.hurry(shared.store.runs() >= RUNS_HURRIED);
         for (tables, keyspace) in tables.iter_mut().zip(shared.store.all()) {

@@ -86,7 +86,7 @@ impl FjallEngine {
         });
         self.shared.store.pace.hurry(true);
         self.shared.store.merging.hurry(true);
-        self.shared.tell(Job::Stop);
+        self.shared.send_job(Job::Stop);
         // What panicked has ended too.
         drop((keeper.join(), others.map(JoinHandle::join)));
         true
@@ -98,8 +98,8 @@ fn watch(
     shared: &Arc<Shared>,
     run: fn(&Arc<Shared>, &Receiver<Infallible>),
 ) -> Result<Watcher, EngineError> {
-    let (shared, (lasts, told)) = (Arc::clone(shared), channel());
-    Ok(Watcher { thread: start(name, move || run(&shared, &told))?, lasts })
+    let (shared, (lasts, closed)) = (Arc::clone(shared), channel());
+    Ok(Watcher { thread: start(name, move || run(&shared, &closed))?, lasts })
 }
 
 fn start(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, EngineError> {
@@ -182,7 +182,7 @@ impl Engine for FjallEngine {
         let old = shared.show(|groups| groups.remove(&group));
         drop(tables);
         if let Some(generation) = old.and_then(|live| live.generation()) {
-            shared.tell(Job::Sweep(generation));
+            shared.send_job(Job::Sweep(generation));
         }
         Ok(())
     }
@@ -275,21 +275,21 @@ mod tests {
     }
 
     /// How many entries later a row goes that passes.
-    fn lasting(row: u64) -> u64 {
+    fn lifetime(row: u64) -> u64 {
         if row.is_multiple_of(7) { 90 } else { 3 }
     }
 
     /// What an entry does: a row comes, and those go whose time it is.
     fn passes(engine: &FjallEngine, entry: u64) {
         let key = |row: u64| Bytes::from([&[255, 255, 0, 0, 21][..], &row.to_be_bytes()].concat());
-        let gone = (1..entry).filter(|row| row + lasting(*row) == entry);
+        let gone = (1..entry).filter(|row| row + lifetime(*row) == entry);
         let mut changes: Vec<_> = gone.map(|row| Change { key: key(row), value: None }).collect();
         changes.push(Change { key: key(entry), value: Some(Bytes::from_static(b"row")) });
         engine.apply(vec![(1, Applied { changes, applied: entry, ..Applied::default() })]).unwrap();
     }
 
     fn left(last: u64) -> usize {
-        (1..=last).filter(|row| row + lasting(*row) > last).count()
+        (1..=last).filter(|row| row + lifetime(*row) > last).count()
     }
 
     #[test]

@@ -87,7 +87,7 @@ impl Install for FjallInstall {
         let old = shared.show(|groups| groups.insert(self.group, live));
         drop(tables);
         if let Some(generation) = old.and_then(|live| live.generation()) {
-            shared.tell(Job::Sweep(generation));
+            shared.send_job(Job::Sweep(generation));
         }
         Ok(())
     }
@@ -96,7 +96,7 @@ impl Install for FjallInstall {
 impl Drop for FjallInstall {
     fn drop(&mut self) {
         if !self.is_visible {
-            self.shared.tell(Job::Sweep(self.generation));
+            self.shared.send_job(Job::Sweep(self.generation));
         }
     }
 }

@@ -134,7 +134,7 @@ fn share(
         flushed_at: AtomicU64::new(options.first_bytes()),
     });
     for generation in marks.leftovers(&found) {
-        shared.tell(Job::Sweep(generation));
+        shared.send_job(Job::Sweep(generation));
     }
     (shared, jobs)
 }

@@ -99,7 +99,7 @@ impl Shared {
             if bytes >= self.flushed_at.load(Ordering::Relaxed)
                 && !self.is_flushing.swap(true, Ordering::Relaxed)
             {
-                self.tell(Job::Flush);
+                self.send_job(Job::Flush);
             }
             if self.eighths(bytes) < WAITING_MAX {
                 return Ok(());
@@ -170,7 +170,7 @@ impl Shared {
         self.next_generation.fetch_add(1, Ordering::Relaxed)
     }
 
-    pub(crate) fn tell(&self, job: Job) {
+    pub(crate) fn send_job(&self, job: Job) {
         // A keeper that is gone belongs to an engine that is gone: the next open does its work.
         self.keeper.send(job).unwrap_or_default();
     }

@@ -15,13 +15,13 @@ use fjall::AbstractTree;
 use crate::shared::Shared;
 
 /// Between two looks at what has been written.
-const LOOK: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Least that is synced at once, in bytes.
 const PIECE_BYTES: u64 = 512 * 1024;
 
 /// After so many looks at which it has not grown a table is whole.
-const LOOKS_MAX: u32 = 50;
+const IDLE_POLLS_MAX: u32 = 50;
 
 /// The tables of a keyspace that are being written.
 struct Growing {
@@ -36,16 +36,16 @@ struct Table {
     length: u64,
     synced: u64,
     /// Looks since it has grown.
-    looks: u32,
+    idle_polls: u32,
 }
 
 /// Works until the engine is closed.
-pub(crate) fn run(shared: &Arc<Shared>, told: &Receiver<Infallible>) {
+pub(crate) fn run(shared: &Arc<Shared>, closed: &Receiver<Infallible>) {
     let keyspaces = shared.store.all().map(|it| (it, it.path().join("tables")));
     let mut growing = keyspaces.each_ref().map(|(it, _)| Growing::from(it.tree.next_table_id()));
-    while told.recv_timeout(LOOK) == Err(RecvTimeoutError::Timeout) {
+    while closed.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
         for (growing, (keyspace, folder)) in growing.iter_mut().zip(&keyspaces) {
-            growing.look(folder, keyspace.tree.next_table_id());
+            growing.poll(folder, keyspace.tree.next_table_id());
         }
     }
 }
@@ -58,21 +58,21 @@ impl Growing {
 
     /// Syncs what has been written since the last look, if that is enough. `next` is the number of the next table.
     /// Yields how many bytes it was.
-    fn look(&mut self, folder: &Path, next: u64) -> u64 {
+    fn poll(&mut self, folder: &Path, next: u64) -> u64 {
         // One that is not there has come to nothing, or is being made right now: then it is synced at once.
         let new = (self.next..next).filter_map(|it| File::open(folder.join(it.to_string())).ok());
-        self.tables.extend(new.map(|file| Table { file, length: 0, synced: 0, looks: 0 }));
+        self.tables.extend(new.map(|file| Table { file, length: 0, synced: 0, idle_polls: 0 }));
         self.next = next;
-        let synced = self.tables.iter_mut().map(Table::look).sum();
-        self.tables.retain(|it| it.looks < LOOKS_MAX);
+        let synced = self.tables.iter_mut().map(Table::poll).sum();
+        self.tables.retain(|it| it.idle_polls < IDLE_POLLS_MAX);
         synced
     }
 }
 
 impl Table {
-    fn look(&mut self) -> u64 {
+    fn poll(&mut self) -> u64 {
         let length = self.file.metadata().map_or(self.length, |it| it.len());
-        self.looks = if length > self.length { 0 } else { self.looks + 1 };
+        self.idle_polls = if length > self.length { 0 } else { self.idle_polls + 1 };
         self.length = length;
         let piece = length.saturating_sub(self.synced);
         if piece < PIECE_BYTES {
@@ -99,18 +99,18 @@ mod tests {
         fs::create_dir_all(&folder).unwrap();
         fs::write(folder.join("6"), vec![1; 1 << 20]).unwrap();
         let mut growing = Growing::from(7);
-        assert_eq!(growing.look(&folder, 7), 0, "it was whole before");
+        assert_eq!(growing.poll(&folder, 7), 0, "it was whole before");
         let mut table = File::create(folder.join("8")).unwrap();
         let mut write =
             |bytes: u64| table.write_all(&vec![1; usize::try_from(bytes).unwrap()]).unwrap();
         write(PIECE_BYTES - 1);
-        assert_eq!(growing.look(&folder, 9), 0);
+        assert_eq!(growing.poll(&folder, 9), 0);
         write(1);
-        assert_eq!(growing.look(&folder, 9), PIECE_BYTES);
+        assert_eq!(growing.poll(&folder, 9), PIECE_BYTES);
         write(3 * PIECE_BYTES);
-        assert_eq!(growing.look(&folder, 9), 3 * PIECE_BYTES);
-        for _ in 0..LOOKS_MAX {
-            assert_eq!((growing.tables.len(), growing.look(&folder, 9)), (1, 0));
+        assert_eq!(growing.poll(&folder, 9), 3 * PIECE_BYTES);
+        for _ in 0..IDLE_POLLS_MAX {
+            assert_eq!((growing.tables.len(), growing.poll(&folder, 9)), (1, 0));
         }
         assert!(growing.tables.is_empty(), "its file can be removed");
         fs::remove_dir_all(folder).unwrap();

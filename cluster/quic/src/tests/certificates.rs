@@ -24,7 +24,7 @@ async fn stay_apart(one: &Node, three: &Node) {
 }
 
 /// What the log says of node 3: of the connection that it made, and of the one that was made to it.
-fn check_told(world: &World, refused: &str, not_connected: &str) {
+fn check_logged(world: &World, refused: &str, not_connected: &str) {
     let refused = ["connection refused", "address=10.0.0.3:4100", refused];
     assert!(world.trace.count(&refused) > 0, "{refused:?}");
     let not_connected = ["not connected peer=3 address=\"10.0.0.3:4100\"", not_connected];
@@ -39,7 +39,7 @@ fn certificates_begin_and_end() {
         simulate(seed, async |world| {
             let (one, three) = (world.start(1), world.start_as(3, identity, place(3)));
             stay_apart(&one, &three).await;
-            check_told(
+            check_logged(
                 world,
                 why,
                 "the peer's certificate is expired or not valid yet: compare the clocks",
@@ -64,7 +64,7 @@ fn other_clusters_are_refused() {
         simulate(seed, async |world| {
             let (one, three) = (world.start(1), world.start_as(3, identity, place(3)));
             stay_apart(&one, &three).await;
-            check_told(
+            check_logged(
                 world,
                 "invalid peer certificate",
                 "the peer has another secret, or belongs to another cluster",
@@ -83,10 +83,10 @@ fn certificates_are_bound_to_their_node() {
             sleep(Duration::from_millis(100)).await;
         }
         assert_eq!(three.heard.count(), 0);
-        let told = [
+        let logged = [
             "not connected peer=3 address=\"10.0.0.3:4100\"",
             "another node answers at this address",
         ];
-        assert!(world.trace.count(&told) > 0);
+        assert!(world.trace.count(&logged) > 0);
     });
 }

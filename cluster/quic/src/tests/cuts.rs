@@ -57,12 +57,12 @@ fn short(seed: u64, cut: Cut) {
     simulate(seed, async |world| {
         let (one, two) = world.start_two().await;
         cut.make(world, &one, &two);
-        let lasting = Duration::from_millis(world.draw(10..2_000));
-        let words = one.talk(2, lasting).await;
+        let duration = Duration::from_millis(world.draw(10..2_000));
+        let words = one.talk(2, duration).await;
         world.network.heal();
         let all = || words.iter().all(|word| two.heard.has(*word));
         // The pauses between two attempts to get through double.
-        world.until(lasting + ROUND, "all that was held up arrives", all).await;
+        world.until(duration + ROUND, "all that was held up arrives", all).await;
         assert_eq!(world.trace.count(&["not connected"]), 0);
         two.heard.check();
     });

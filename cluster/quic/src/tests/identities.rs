@@ -28,7 +28,7 @@ pub(super) fn identity(node: u32) -> Identity {
 
 /// As [`identity`], from then on, for so long. The key follows from the number: the certificate of a node
 /// is of the same length in every run.
-pub(super) fn identity_at(node: u32, from: SystemTime, lasting: Duration) -> Identity {
+pub(super) fn identity_at(node: u32, from: SystemTime, ttl: Duration) -> Identity {
     let key = key_of(sha256(&node.to_le_bytes())).expect("32 bytes");
-    authority().issue_for_key(NodeId(node), &key, from, lasting).expect("a certificate")
+    authority().issue_for_key(NodeId(node), &key, from, ttl).expect("a certificate")
 }

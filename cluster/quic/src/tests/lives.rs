@@ -83,8 +83,8 @@ fn a_peer_with_a_new_address_reconnects() {
             let (one, two) = world.start_two().await;
             one.socket.move_to(([10, 0, 7, 1], 999).into());
             one.reaches(&two, 2 * IDLE_MAX).await;
-            let told = ["peer connected peer=1", "10.0.7.1:999"];
-            assert_eq!(world.trace.count(&told), 1, "it proves itself where it is");
+            let logged = ["peer connected peer=1", "10.0.7.1:999"];
+            assert_eq!(world.trace.count(&logged), 1, "it proves itself where it is");
             two.heard.check();
         });
     }
@@ -109,9 +109,9 @@ fn a_close_reason_reaches_the_peer() {
         simulate(seed, async |world| {
             let (one, two) = world.start_two().await;
             two.quic.close().await;
-            let told = ["not connected peer=2", "closed by peer: the node goes down"];
-            let is_told = || world.trace.count(&told) > 0;
-            assert!(is_told(), "it was told before the way was closed");
+            let logged = ["not connected peer=2", "closed by peer: the node goes down"];
+            let is_logged = || world.trace.count(&logged) > 0;
+            assert!(is_logged(), "it was told before the way was closed");
             two.kill();
             let again = world.start(2);
             one.reaches(&again, 2 * ROUND).await;
@@ -125,16 +125,16 @@ fn two_with_one_identity_take_turns() {
         simulate(seed, async |world| {
             let (one, two) = world.start_two().await;
             let other = world.start_as(2, identity(2), place(9));
-            let lasting = Duration::from_secs(20);
-            tokio::join!(two.talk(1, lasting), other.talk(1, lasting));
-            let told =
+            let duration = Duration::from_secs(20);
+            tokio::join!(two.talk(1, duration), other.talk(1, duration));
+            let logged =
                 ["two processes claim to be the same node", "10.0.0.2:4100", "10.0.0.9:4100"];
             let turns = world.trace.count(&["peer connected peer=2"]);
-            assert!(world.trace.count(&told) > 0, "nobody is told");
+            assert!(world.trace.count(&logged) > 0, "nobody is told");
             let cut = ["not connected peer=1", "the same node has connected again"];
             assert!(world.trace.count(&cut) > 0, "the earlier is cut");
             // Each turn is a pause of one of them, at least half of the longest in the end.
-            let turns_max = 2 * lasting.as_millis() / (PAUSE_MAX / 2).as_millis() + 12;
+            let turns_max = 2 * duration.as_millis() / (PAUSE_MAX / 2).as_millis() + 12;
             assert!(turns > 4 && turns as u128 <= turns_max, "{turns} turns, {turns_max} at most");
             one.heard.check_each();
         });

@@ -24,7 +24,7 @@ use super::identities::identity;
 use super::stranger::Stranger;
 
 /// How long anything may take.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn socket(port: u16) -> UdpSocket {
     UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).unwrap()
@@ -81,7 +81,7 @@ impl Node {
 
     /// The next message.
     async fn hear(&mut self) -> (u32, String) {
-        let heard = timeout(PATIENCE, self.arrived.recv()).await;
+        let heard = timeout(TIMEOUT, self.arrived.recv()).await;
         let (from, message) = heard.expect("nothing arrives").expect("it is there");
         (from.0, String::from_utf8_lossy(&message).into_owned())
     }
@@ -144,7 +144,7 @@ async fn long_messages_do_not_hold_up_short_ones() {
     one.quic.send(NodeId(2), Lane::CONTROL, Bytes::from_static(b"alive"));
     let mut long = 0;
     loop {
-        let (_, message) = timeout(PATIENCE, two.arrived.recv()).await.unwrap().unwrap();
+        let (_, message) = timeout(TIMEOUT, two.arrived.recv()).await.unwrap().unwrap();
         if message == "alive" {
             break;
         }
@@ -153,7 +153,7 @@ async fn long_messages_do_not_hold_up_short_ones() {
     assert!(long < 8, "it came last");
     one.quic.send(NodeId(2), Lane::usual(0), vec![0; MESSAGE_BYTES_MAX + 1].into());
     for _ in long..8 {
-        assert!(timeout(PATIENCE, two.arrived.recv()).await.is_ok());
+        assert!(timeout(TIMEOUT, two.arrived.recv()).await.is_ok());
     }
     two.hears_nothing().await;
 }
@@ -230,11 +230,11 @@ async fn newcomers_ask_and_say_nothing_else() {
     let address = one.quic.address().unwrap().to_string();
     for question in ["", "who are you?", &"x".repeat(60_000)] {
         let asked = Bytes::copy_from_slice(question.as_bytes());
-        let (node, answer) = newcomer.quic.ask(&address, asked, PATIENCE).await.unwrap();
+        let (node, answer) = newcomer.quic.ask(&address, asked, TIMEOUT).await.unwrap();
         assert_eq!((node, answer), (NodeId(1), format!("to 0: {question}").into()));
     }
     let long = Bytes::from(vec![0; 70_000]);
-    newcomer.quic.ask(&address, long, PATIENCE).await.unwrap_err();
+    newcomer.quic.ask(&address, long, TIMEOUT).await.unwrap_err();
     let nobody = newcomer.quic.ask("127.0.0.1:1", Bytes::new(), Duration::from_secs(1)).await;
     assert!(nobody.is_err(), "{nobody:?}");
     newcomer.say(1, "a message");
@@ -242,12 +242,12 @@ async fn newcomers_ask_and_say_nothing_else() {
 }
 
 #[tokio::test]
-async fn a_process_that_comes_back_is_told_whether_another_one_is_there() {
+async fn a_restarted_process_learns_whether_another_one_is_running() {
     let (places, mut one, two) = two();
     two.reaches(1, &mut one).await;
     let address = one.quic.address().unwrap().to_string();
     let asks = async |node: &Node| {
-        let (_, answer) = node.quic.ask(&address, Bytes::new(), PATIENCE).await.unwrap();
+        let (_, answer) = node.quic.ask(&address, Bytes::new(), TIMEOUT).await.unwrap();
         String::from_utf8_lossy(&answer).into_owned()
     };
     assert_eq!(asks(&two).await, "to 2: ", "it is the one that has connected");
@@ -265,14 +265,14 @@ async fn a_question_does_not_end_what_is_under_way() {
     let (_places, one, mut two) = two();
     one.reaches(2, &mut two).await;
     let address = two.quic.address().unwrap().to_string();
-    one.quic.ask(&address, Bytes::new(), PATIENCE).await.unwrap();
+    one.quic.ask(&address, Bytes::new(), TIMEOUT).await.unwrap();
     one.say(2, "still there");
     assert_eq!(two.hear().await, (1, "still there".to_owned()));
 }
 
 /// Why a node has ended a connection.
 async fn ended(connection: &Connection) -> Option<u64> {
-    let why = timeout(PATIENCE, connection.closed()).await.expect("it is not ended");
+    let why = timeout(TIMEOUT, connection.closed()).await.expect("it is not ended");
     let ConnectionError::ApplicationClosed(close) = why else { return None };
     Some(close.error_code.into_inner())
 }
@@ -296,7 +296,7 @@ async fn peers_without_a_certificate_are_refused() {
 }
 
 #[tokio::test]
-async fn other_releases_are_told_so() {
+async fn other_releases_learn_why_they_are_refused() {
     let (_places, one, _two) = two();
     let connection = Stranger::real(Some(&identity(3))).meet(1, one.address(), (7, 9)).await;
     assert_eq!(ended(&connection).await, Some(CloseReason::Version as u64));

@@ -10,7 +10,7 @@ use super::storm::storm;
 const SEEDS: std::ops::Range<u64> = 100..104;
 
 /// What the other process runs.
-const TELLER: &str = "tests::repeat::tells_what_happens";
+const CHILD_TEST: &str = "tests::repeat::prints_the_trace";
 
 /// What is left out: whether a packet under unknown keys looks like one, until it is opened, is a matter of bits that
 /// TLS draws from the system.
@@ -19,7 +19,7 @@ const REFUSED: &str = "connection refused";
 /// What happens in another process: with another environment, so that its memory lies elsewhere.
 fn elsewhere(padding: usize) -> Vec<String> {
     let mut command = Command::new(current_exe().expect("a test has a file"));
-    command.args(["--exact", TELLER, "--ignored", "--nocapture"]);
+    command.args(["--exact", CHILD_TEST, "--ignored", "--nocapture"]);
     command.current_dir(temp_dir()).env("ROOST_PADDING", "x".repeat(padding));
     let output = command.output().expect("it runs");
     assert!(output.status.success(), "{output:?}");
@@ -38,7 +38,7 @@ fn a_seed_is_all_that_counts() {
 
 #[test]
 #[ignore = "run by another test, in a process of its own"]
-fn tells_what_happens() {
+fn prints_the_trace() {
     let mut out = std::io::stdout().lock();
     for seed in SEEDS {
         for line in storm(seed).lines() {

@@ -65,8 +65,8 @@ fn a_hello_byte_by_byte_takes_too_long() {
                 sleep(pause.saturating_sub(WORD_PERIOD)).await;
             }
             check_cut(&connection, began).await;
-            let told = ["connection refused", "10.0.0.7:4100", "timeout in the handshake"];
-            assert_eq!(world.trace.count(&told), 1);
+            let logged = ["connection refused", "10.0.0.7:4100", "timeout in the handshake"];
+            assert_eq!(world.trace.count(&logged), 1);
         });
     }
 }

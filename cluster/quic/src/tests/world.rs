@@ -29,7 +29,7 @@ compile_error!(
 );
 
 /// Between two looks at whether something has come about.
-const LOOK: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Longer than it takes to connect where nothing is lost.
 pub(super) const ROUND: Duration = Duration::from_secs(1);
@@ -67,7 +67,7 @@ pub(super) fn simulate(seed: u64, scenario: impl AsyncFnOnce(&World)) -> Trace {
     runtime.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
     runtime.build().expect("a runtime").block_on(async {
         let trace = Trace::new();
-        let _told = LastWords(seed, trace.clone());
+        let _log_on_failure = LastWords(seed, trace.clone());
         let _logged = trace.listen();
         let world = World::new(seed, trace.clone());
         scenario(&world).await;
@@ -175,7 +175,7 @@ impl World {
         let began = Instant::now();
         while !holds() {
             assert!(began.elapsed() < limit, "not within {limit:?}: {what}");
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         began.elapsed()
     }
@@ -232,9 +232,9 @@ impl Node {
     }
 
     /// Talks for so long. Yields what it has said.
-    pub(super) async fn talk(&self, to: u32, lasting: Duration) -> Vec<Word> {
+    pub(super) async fn talk(&self, to: u32, duration: Duration) -> Vec<Word> {
         let (began, mut words) = (Instant::now(), Vec::new());
-        while began.elapsed() < lasting {
+        while began.elapsed() < duration {
             words.push(self.say(to, Class::Usual));
             sleep(WORD_PERIOD).await;
         }

@@ -59,7 +59,7 @@ impl Subscribers {
         if !is_known {
             inputs.extend(self.leave(node));
             if self.seats.is_empty() {
-                inputs.push(Input::TellChanges(true));
+                inputs.push(Input::ReportChanges(true));
             }
             self.seats.insert(node, Seat::new(watch.session, now));
         }
@@ -98,7 +98,7 @@ impl Subscribers {
         let mut inputs: Vec<_> =
             followed.iter().filter_map(|stream| self.unfollow(node, stream)).collect();
         if self.seats.is_empty() {
-            inputs.push(Input::TellChanges(false));
+            inputs.push(Input::ReportChanges(false));
         }
         inputs
     }
@@ -214,11 +214,11 @@ mod tests {
         Publication { of: stream(key), offset: Offset(offset), item: Bytes::from_static(b"item") }
     }
 
-    fn told(inputs: Option<Vec<Input>>) -> Vec<String> {
+    fn described(inputs: Option<Vec<Input>>) -> Vec<String> {
         let text = |input: &Input| match input {
             Input::Follow(it) => format!("+{}", String::from_utf8_lossy(&it.entity.key)),
             Input::Unfollow(it) => format!("-{}", String::from_utf8_lossy(&it.entity.key)),
-            Input::TellChanges(tells) => format!("changes {tells}"),
+            Input::ReportChanges(is_on) => format!("changes {is_on}"),
             Input::Request { .. }
             | Input::Envelope(_)
             | Input::Acknowledged { .. }
@@ -233,21 +233,21 @@ mod tests {
     const B: NodeId = NodeId(2);
 
     #[tokio::test(start_paused = true)]
-    async fn the_executor_is_told_of_first_and_last() {
+    async fn the_executor_is_notified_of_first_and_last_subscriber() {
         let context = NodeContext::new(1, Drift::default());
         let (mut audience, now) = (Subscribers::default(), context.now());
         assert!(audience.watch(A, &watch(7, 2, &[], &[]), now).is_none(), "not known");
         let first = audience.watch(A, &watch(7, 1, &["x", "y"], &[]), now);
-        assert_eq!(told(first), ["changes true", "+x", "+y"]);
+        assert_eq!(described(first), ["changes true", "+x", "+y"]);
         assert!(audience.watch(A, &watch(7, 1, &["x"], &[]), now).is_none(), "again");
-        assert_eq!(told(audience.watch(A, &watch(7, 2, &["x"], &[]), now)), [""; 0]);
-        assert_eq!(told(audience.watch(B, &watch(3, 1, &["x"], &[]), now)), [""; 0]);
-        assert_eq!(told(audience.watch(A, &watch(7, 4, &[], &["x", "y"]), now)), ["-y"]);
+        assert_eq!(described(audience.watch(A, &watch(7, 2, &["x"], &[]), now)), [""; 0]);
+        assert_eq!(described(audience.watch(B, &watch(3, 1, &["x"], &[]), now)), [""; 0]);
+        assert_eq!(described(audience.watch(A, &watch(7, 4, &[], &["x", "y"]), now)), ["-y"]);
         assert!(audience.watch(A, &watch(7, 3, &["x"], &[]), now).is_none(), "it comes late");
-        assert_eq!(told(audience.watch(B, &watch(4, 1, &["z"], &[]), now)), ["-x", "+z"]);
+        assert_eq!(described(audience.watch(B, &watch(4, 1, &["z"], &[]), now)), ["-x", "+z"]);
         context.sleep(SILENCE_MAX * 2).await;
         let last = audience.watch(A, &watch(8, 1, &[], &[]), context.now());
-        assert_eq!(told(last), ["-z", "changes false", "changes true"]);
+        assert_eq!(described(last), ["-z", "changes false", "changes true"]);
         assert_eq!(audience.followed, 0);
     }
 

@@ -29,7 +29,7 @@ const RETRY: Duration = Duration::from_millis(50);
 const READS_MAX: usize = 16;
 
 /// How long such a read is tried before the next round.
-const READ_PATIENCE: Duration = Duration::from_secs(2);
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Most items that wait for one reader. One that lets more gather is left behind.
 pub const READER_ITEMS_MAX: usize = 1_024;
@@ -131,7 +131,7 @@ impl Follower {
         let (caller, verb, tag) = (Caller::Operator, Verb::Query, ReadStream::TAG);
         let trace = Trace::default();
         let request = Request { to, caller, verb, tag, body, trace };
-        let deadline = self.0.router.peers().context().now() + READ_PATIENCE;
+        let deadline = self.0.router.peers().context().now() + READ_TIMEOUT;
         match self.0.router.ask(shard, vec![request], deadline).await.pop() {
             Some(Answer::Outcome(Outcome::Reply(bytes))) => {
                 StreamPage::decode(&bytes).map_err(|_layout| Failure::Unreadable)

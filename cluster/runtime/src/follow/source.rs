@@ -167,9 +167,9 @@ impl FollowedShard {
         if let Some((sent, asked)) = self.promised
             && self.received >= sent
         {
-            let lasting = probe::knob!(TrustedFor, TRUST);
+            let ttl = probe::knob!(TrustedFor, TRUST);
             let factor = if probe::mutant!(TrustedLong) { 60 } else { 1 };
-            self.trusted = Some(asked + factor * lasting);
+            self.trusted = Some(asked + factor * ttl);
             self.promised = None;
             (self.whole, self.is_silent) = (asked, false);
         }
@@ -265,7 +265,7 @@ impl Followed {
         }
         if self.position.is_none() {
             self.position = Some(last);
-            self.tell(&Event::Begin(last));
+            self.broadcast(&Event::Begin(last));
         }
     }
 
@@ -273,7 +273,7 @@ impl Followed {
         self.last = self.last.max(offset);
         if self.position.is_some_and(|it| it.0 + 1 == offset.0) {
             self.position = Some(offset);
-            self.tell(&Event::Item(offset, item));
+            self.broadcast(&Event::Item(offset, item));
         }
     }
 
@@ -284,11 +284,11 @@ impl Followed {
                 continue;
             }
             if offset.0 > position.0 + 1 {
-                self.tell(&Event::Gap(offset));
+                self.broadcast(&Event::Gap(offset));
             }
             position = offset;
             probe::sometimes!(ReaderResumed);
-            self.tell(&Event::Item(offset, item.into()));
+            self.broadcast(&Event::Item(offset, item.into()));
         }
         self.position = Some(position);
         // Something newer may have been pushed since the page was read.
@@ -296,11 +296,11 @@ impl Followed {
     }
 
     /// A reader that does not keep up is left behind: it sees the end, and reads from where it was.
-    fn tell(&mut self, event: &Event) {
+    fn broadcast(&mut self, event: &Event) {
         self.readers.retain(|it| {
-            let is_told = it.try_send(event.clone()).is_ok();
-            probe::sometimes!(ReaderLeftBehind, !is_told && !it.is_closed());
-            is_told
+            let is_sent = it.try_send(event.clone()).is_ok();
+            probe::sometimes!(ReaderLeftBehind, !is_sent && !it.is_closed());
+            is_sent
         });
     }
 }

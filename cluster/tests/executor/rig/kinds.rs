@@ -13,7 +13,7 @@ contract! {
         commands {
             1: Add -> u64 | AddError,
             2: Misbehave -> String,
-            3: Tell -> (),
+            3: Forward -> (),
             4: Later -> (),
             5: Note -> (),
             6: Refused -> (),
@@ -168,7 +168,7 @@ impl Table for Texts {
 
 /// Adds `n` to others by message.
 #[data]
-pub(crate) struct Tell {
+pub(crate) struct Forward {
     /// Whom.
     pub(crate) others: Vec<Name>,
     /// How much.
@@ -177,13 +177,13 @@ pub(crate) struct Tell {
     pub(crate) wants_refusal: bool,
 }
 
-impl Handle<Tell> for Tally {
-    fn handle(&mut self, tell: Tell, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let add = Add { n: tell.n };
-        if tell.wants_refusal {
-            tell.others.iter().for_each(|other| cx.send_or(other, &add, &Refused));
+impl Handle<Forward> for Tally {
+    fn handle(&mut self, forward: Forward, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let add = Add { n: forward.n };
+        if forward.wants_refusal {
+            forward.others.iter().for_each(|other| cx.send_or(other, &add, &Refused));
         } else {
-            cx.send_many(tell.others, &add);
+            cx.send_many(forward.others, &add);
         }
         Ok(())
     }
@@ -234,12 +234,12 @@ pub(crate) struct Pass {
     /// Whom.
     pub(crate) to: Name,
     /// What to tell, and whom.
-    pub(crate) tell: Tell,
+    pub(crate) forward: Forward,
 }
 
 impl Handle<Pass> for Tally {
     fn handle(&mut self, pass: Pass, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        cx.send(&pass.to, &pass.tell);
+        cx.send(&pass.to, &pass.forward);
         Ok(())
     }
 }

@@ -128,8 +128,8 @@ impl World {
     }
 
     /// Lets time pass.
-    pub(crate) fn pass(&mut self, lasting: Duration) {
-        self.now = self.now + lasting;
+    pub(crate) fn pass(&mut self, duration: Duration) {
+        self.now = self.now + duration;
         self.settle();
     }
 

@@ -109,9 +109,10 @@ impl Rig {
     /// Submits, writes and syncs.
     pub(crate) fn write(&mut self, writes: Vec<(GroupId, Write)>) -> io::Result<()> {
         let done = Arc::new(AtomicBool::new(false));
-        let told = Arc::clone(&done);
-        let tell = move |result: io::Result<()>| told.store(result.is_ok(), Ordering::Relaxed);
-        self.appender.submit(writes, Box::new(tell))?;
+        let reported = Arc::clone(&done);
+        let on_done =
+            move |result: io::Result<()>| reported.store(result.is_ok(), Ordering::Relaxed);
+        self.appender.submit(writes, Box::new(on_done))?;
         self.writer.write()?;
         assert!(!done.load(Ordering::Relaxed), "nothing is durable before the fsync");
         self.writer.sync()?;

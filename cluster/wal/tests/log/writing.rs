@@ -69,15 +69,16 @@ fn after_a_failed_fsync_no_write_is_acknowledged() {
     let mut rig = Rig::open(&memory(&folder), &SMALL).unwrap();
     rig.write(vec![(0, append(0, "a"))]).unwrap();
     folder.fail_syncs(1);
-    let told = Arc::new(Mutex::new(Vec::new()));
+    let reported = Arc::new(Mutex::new(Vec::new()));
     for index in 1..3 {
-        let told = Arc::clone(&told);
-        let tell = move |done: io::Result<()>| told.lock().unwrap().push((index, done.is_ok()));
-        rig.appender.submit(vec![(0, append(index, "b"))], Box::new(tell)).unwrap();
+        let reported = Arc::clone(&reported);
+        let on_done =
+            move |done: io::Result<()>| reported.lock().unwrap().push((index, done.is_ok()));
+        rig.appender.submit(vec![(0, append(index, "b"))], Box::new(on_done)).unwrap();
     }
     rig.writer.write().unwrap();
     rig.writer.sync().unwrap_err();
-    assert_eq!(*told.lock().unwrap(), [(1, false), (2, false)]);
+    assert_eq!(*reported.lock().unwrap(), [(1, false), (2, false)]);
     assert!(rig.appender.submit(vec![(0, append(3, "c"))], Box::new(drop)).is_err());
 }
 
@@ -134,11 +135,13 @@ fn one_fsync_serves_many_and_answers_in_order() {
             scope.spawn(move || {
                 for index in 0..500 {
                     let done = Arc::clone(done);
-                    let tell = move |result: io::Result<()>| {
+                    let on_done = move |result: io::Result<()>| {
                         result.unwrap();
                         done.lock().unwrap().entry(group).or_default().push(index);
                     };
-                    appender.submit(vec![(group, append(index, "entry"))], Box::new(tell)).unwrap();
+                    appender
+                        .submit(vec![(group, append(index, "entry"))], Box::new(on_done))
+                        .unwrap();
                     submitted.fetch_add(1, Ordering::Relaxed);
                 }
             });
