@@ -19,10 +19,10 @@ pub trait Bench {
     fn settle(&mut self);
 }
 
-/// One promise and how it is tried.
+/// A named conformance case.
 pub type Case = (&'static str, fn(&mut dyn Bench));
 
-/// All promises.
+/// All conformance cases.
 pub const CASES: &[Case] = &[
     ("a claim begins a higher activation", claims_rise),
     ("records commit in sequence and can be read", records_commit),

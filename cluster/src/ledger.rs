@@ -8,8 +8,8 @@ use crate::record::{Fence, Record};
 
 /// The durable history and state of one shard, as one node sees it.
 ///
-/// There are two: replicated by Raft, and in memory. Neither blocks: what takes time
-/// is started here and ends as a [`Completion`]. [`crate::conformance`] tells what each must do.
+/// There are two: replicated by Raft, and in memory. Neither blocks: what takes time is started
+/// here and ends as a [`Completion`]. [`crate::conformance`] specifies both.
 pub trait Ledger {
     /// Asks to take the shard over. Ends as [`Completion::Claimed`] or [`Completion::NotClaimed`].
     fn claim(&mut self);
@@ -43,7 +43,7 @@ pub type Snapshot<'a> = Box<dyn Iterator<Item = (Bytes, Bytes)> + 'a>;
 
 /// The end of what a [`Ledger`] was asked for.
 ///
-/// What ends may belong to an activation that is over already: fences and tickets tell.
+/// A completion may belong to an activation that is already over: fences and tickets identify it.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Completion {
     /// The shard is taken over: every record of earlier activations has been applied here, and none

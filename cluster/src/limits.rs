@@ -18,7 +18,7 @@ pub const BATCH_BYTES: usize = 128 * 1024;
 /// costs on three nodes is many times what a small command costs.
 pub const BATCH_COMMANDS_EAGER: usize = 64;
 
-/// A record of so many bytes does not wait, however few its commands.
+/// Size at which a record is proposed at once, however few its commands, in bytes.
 pub const BATCH_BYTES_EAGER: usize = 32 * 1024;
 
 /// A record with fewer than [`BATCH_COMMANDS_EAGER`] commands leaves no sooner behind one of
@@ -58,8 +58,8 @@ pub const INSIDE_KEPT: Duration = Duration::from_mins(3);
 /// Most commands of one sender to one shard that are not acknowledged.
 pub const SENDER_WINDOW: u64 = 16_384;
 
-/// Acknowledged replies and envelopes are removed by the next record, or by one of their own when so
-/// many have gathered.
+/// Acknowledged replies and envelopes are removed by the next record, or by one of their own when
+/// this many have gathered.
 pub const REMOVALS_GATHERED_MAX: usize = 512;
 
 /// Bytes in the outbox above which a shard refuses commands from outside.

@@ -20,9 +20,9 @@ pub enum Fate {
     Commit,
     /// It commits after so many calls of [`MemoryShard::advance`]; so does whatever follows it.
     Delay(u32),
-    /// It commits, but its sender is told that this is unknown.
+    /// It commits, but is reported as unknown.
     CommitUnknown,
-    /// It does not commit, and its sender is told that this is unknown.
+    /// It does not commit, and is reported as unknown.
     DropUnknown,
     /// Another activation claims the shard just before.
     Rival,
@@ -38,10 +38,10 @@ pub enum Reads {
     Cold,
 }
 
-/// In which order several completions of one seat are told.
+/// Order in which the completions of one seat are delivered.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum Telling {
-    /// As they come.
+    /// Oldest first.
     #[default]
     InOrder,
     /// The latest first.
@@ -63,7 +63,7 @@ pub struct MemoryShard {
     fetch_delay: u32,
     /// How reads behave.
     pub reads: Reads,
-    /// How completions are told.
+    /// Order of completions.
     pub telling: Telling,
     /// Every record applied, newest last, when [`MemoryShard::keep_history`] was called.
     history: Option<Vec<Record>>,
@@ -128,7 +128,7 @@ impl MemoryShard {
         self.apply_due();
     }
 
-    /// Lets a moment pass for what is delayed. Yields whether something still is.
+    /// Lets a moment pass for what is delayed. Returns whether something still is.
     pub fn advance(&mut self) -> bool {
         if let Some(first) = self.log.front_mut() {
             first.delay = first.delay.saturating_sub(1);

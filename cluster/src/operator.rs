@@ -31,7 +31,7 @@ pub const DEAD_LETTERS_PAGE: usize = 100;
 /// Most quarantined entities in one answer.
 pub const QUARANTINED_PAGE: usize = 100;
 
-/// Where operators find this.
+/// The operator's routes for these operations.
 pub fn routes() -> Vec<Route> {
     let shard = Of::Path("shard");
     let letters = "/v1/operator/shards/{shard}/dead-letters";

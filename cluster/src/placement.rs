@@ -1,8 +1,9 @@
 //! Replica placement: weighted rendezvous hashing, spread over zones.
 //!
 //! Every node has a score for every shard; the highest scores win. A node that comes takes shards only
-//! for itself, and one that goes leaves only its own. Who leads is bounded: with few shards the scores
-//! alone would have one node lead most of them. To lead another shard costs no copying.
+//! for itself, and one that goes leaves only its own. Leaderships per node are bounded: with few
+//! shards the scores alone would have one node lead most of them. To lead another shard costs no
+//! copying.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

@@ -56,9 +56,9 @@ struct WriteV1 {
 /// Why bytes are not a record.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum RecordError {
-    /// The header says so.
+    /// The header is invalid.
     Header(HeaderError),
-    /// The layout behind it says so.
+    /// The data after the header is invalid.
     Data(DataError),
 }
 

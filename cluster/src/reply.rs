@@ -19,13 +19,13 @@ use entity::registry::Outcome;
 
 const VERSION: u8 = 1;
 
-/// What stands before each reply.
+/// Bytes before each reply.
 const HEAD_BYTES: usize = 29;
 
-/// What came of a command of ours, kept for repeats.
+/// Outcome of an internal command, kept for repeats.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Reply {
-    /// Who named the command.
+    /// The sender that named the command.
     pub sender: u64,
     /// Its number.
     pub number: u64,

@@ -12,17 +12,17 @@ use crate::limits::OUTSIDE_KEYS_MAX;
 /// A command or a query on its way to an entity.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Request {
-    /// To whom.
+    /// The addressed entity.
     pub to: Address,
-    /// Who asks.
+    /// The caller.
     pub caller: Caller,
-    /// What.
+    /// Command or query.
     pub verb: Verb,
     /// Tag of the command or query.
     pub tag: u16,
     /// The command or query, encoded.
     pub body: Bytes,
-    /// What it is a part of, for the logs of all nodes.
+    /// The trace that it belongs to, for the logs of all nodes.
     pub trace: Trace,
 }
 
@@ -46,9 +46,9 @@ impl fmt::Debug for Trace {
 /// Whether a request may change something.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Verb {
-    /// It may. A repeat under the same name has no second effect.
+    /// It may change state. A repeat under the same name has no second effect.
     Command(RequestId),
-    /// It may not; it needs no name.
+    /// It changes nothing, and needs no name.
     Query,
 }
 
@@ -61,7 +61,7 @@ pub enum RequestId {
         account: Id,
         /// The key, at most [`KEY_BYTES_MAX`](crate::limits::KEY_BYTES_MAX) bytes.
         key: String,
-        /// Of the whole request: another one under the same key is refused.
+        /// Fingerprint of the whole request: a different request under the same key is refused.
         fingerprint: [u8; 32],
     },
     /// roost made it. Kept until acknowledged, and at most
@@ -158,7 +158,7 @@ impl Failure {
         ProblemClass { status, code }
     }
 
-    /// What a caller outside is told.
+    /// The problem that an outside caller receives.
     pub fn problem(&self) -> Problem {
         self.class().because(self.to_string())
     }

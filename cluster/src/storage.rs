@@ -26,7 +26,7 @@ use crate::stream::StreamId;
 pub enum Class {
     /// Reply under an `Idempotency-Key`: account, key.
     ReplyOutside = 1,
-    /// The same by age: time, account, key.
+    /// Index of those replies by age: time, account, key.
     ReplyAge = 2,
     /// How many an account has: account.
     ReplyCount = 3,
@@ -163,7 +163,7 @@ pub fn reply_age(slot: Slot, at: Time, account: Id, key: &str) -> Bytes {
     class_key(slot.0, Class::ReplyAge, &(at, (account, key.to_owned())))
 }
 
-/// When, by whom and under which key, by the key of a [`Class::ReplyAge`].
+/// Decodes time, account and key from the key of a [`Class::ReplyAge`].
 pub fn reply_age_of(key: &[u8]) -> Option<(Time, (Id, String))> {
     Key::from_bytes(key.get(5..)?)
 }

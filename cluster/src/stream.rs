@@ -22,7 +22,7 @@ pub struct StreamId {
 /// An item of a stream that has committed.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Publication {
-    /// Of which stream.
+    /// The stream.
     pub of: StreamId,
     /// Position in the stream.
     pub offset: Offset,

@@ -11,7 +11,7 @@ pub struct NodeId(pub u32);
 /// Messages of one lane arrive in the order of sending, as far as they arrive.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Lane {
-    /// What must not wait for what.
+    /// Priority class: messages of one class do not wait for those of another.
     pub class: Class,
     /// Which lane of the class.
     pub number: u32,
@@ -52,7 +52,7 @@ impl Lane {
 /// The way to the other nodes. Production: QUIC. Simulation: delay, loss, cuts.
 pub trait Transport: Send + Sync {
     /// Sends a message of at most [`MESSAGE_BYTES_MAX`] bytes. It may be late, or be lost without notice.
-    /// It does not arrive twice: a caller that was told that nothing has happened asks again.
+    /// It does not arrive twice: a caller that learns that nothing has happened retries.
     fn send(&self, to: NodeId, lane: Lane, message: Bytes);
 }
 

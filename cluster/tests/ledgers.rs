@@ -35,7 +35,8 @@ struct Unfenced(MemoryShard);
 
 impl Bench for Unfenced {
     fn node(&mut self, _: u32) -> Box<dyn Ledger + '_> {
-        // Both nodes share one seat: an old activation is not told from a new one.
+        // Both nodes share one seat: the ledger cannot distinguish an old activation from a new
+        // one.
         Box::new(self.0.seat(0))
     }
 

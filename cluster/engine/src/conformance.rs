@@ -23,10 +23,10 @@ pub trait Bench {
     fn crash(&mut self);
 }
 
-/// One promise and how it is tried.
+/// A named conformance case.
 pub type Case = (&'static str, fn(&mut dyn Bench));
 
-/// All promises.
+/// All conformance cases.
 pub const CASES: &[Case] = &[
     ("a group that is not there has nothing", nothing),
     ("rows and mark change together", rows_and_mark),

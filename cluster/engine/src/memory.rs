@@ -104,7 +104,7 @@ impl MemoryDisk {
         disk.reopen(self)
     }
 
-    /// Makes the rows of a group untrustworthy. Yields whether it is there.
+    /// Makes the rows of a group untrustworthy. Returns whether it is there.
     pub fn damage(&self, group: GroupId, what: &str) -> bool {
         let mut disk = self.lock();
         let Some(group) = disk.groups.get_mut(&group) else { return false };

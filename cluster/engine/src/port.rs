@@ -121,7 +121,7 @@ pub trait Engine: Send + Sync {
     /// `Damaged`. `Failed`.
     fn scan(&self, group: GroupId, range: &Range) -> Result<Vec<Row>, EngineError>;
 
-    /// Makes durable what was applied when the call began. Yields the applied index that is durable
+    /// Makes durable what was applied when the call began. Returns the applied index that is durable
     /// of each sound group: the log may be purged up to there. Takes as long as the disk does.
     ///
     /// # Errors

@@ -1,4 +1,4 @@
-//! The engine in memory keeps what every engine promises, and fails when it is told to.
+//! The in-memory engine passes the conformance suite, and fails on request.
 
 use bytes::Bytes;
 use engine::conformance::{self, Bench};

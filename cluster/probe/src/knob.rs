@@ -32,7 +32,7 @@ named! {
         ApplyBytes,
         /// Bytes of a part of a snapshot.
         PartBytes,
-        /// How often a part of a snapshot is sent.
+        /// Attempts to send one part of a snapshot.
         PartAttempts,
         /// Bytes of entries in one read.
         ReadBytes,
@@ -54,45 +54,45 @@ named! {
         ShardSleep,
         /// Questions of other members that wait.
         Questions,
-        /// Between two looks at the rows, in microseconds.
+        /// Poll interval for the health of the engine, in microseconds.
         RowsPeriod,
-        /// Between two questions whether a member has left, in microseconds.
+        /// Poll interval for whether a member has left, in microseconds.
         LeavePeriod,
         /// Pause before a shard begins another life, in microseconds.
         LifePause,
-        /// Between two looks at the members of a group, in microseconds.
+        /// Poll interval for the members of a group, in microseconds.
         MembersPeriod,
         /// Entries that a learner may lack when it becomes a voter.
         LagMax,
         /// How quickly the node that is to lead must answer, in microseconds.
         HeirPatience,
-        /// How long the heir has to have been there, in microseconds.
+        /// Time that the preferred leader must have been up, in microseconds.
         PreferAfter,
         /// How long what is in flight has to commit before leadership is handed over, in microseconds.
         Drain,
-        /// Between two looks at the placement of shards, in microseconds.
+        /// Poll interval for the placement of shards, in microseconds.
         PlacementPeriod,
-        /// Between two signs of life, in microseconds.
+        /// Interval between a node's signs of life, in microseconds.
         SignPeriod,
         /// Silence after which a node counts as down, in microseconds.
         SilenceMax,
         /// How long it is the turn of one member to call elections, in microseconds.
         Stagger,
-        /// Between two elections that a member calls, in microseconds.
+        /// Pause between elections that a member calls, in microseconds.
         CallPause,
-        /// Between two looks at the log, in microseconds.
+        /// Poll interval for log compaction, in microseconds.
         CompactionPeriod,
-        /// How long a leader is believed in, in microseconds.
+        /// TTL of a cached leader, in microseconds.
         BelievedFor,
-        /// How long one attempt of a request may take, in microseconds.
+        /// Timeout for one attempt of a request, in microseconds.
         AttemptPatience,
         /// Longest pause between two attempts, in microseconds.
         AttemptPause,
         /// How long requests wait for a shard to be opened, in microseconds.
         OpeningPatience,
-        /// Between two questions whether everything has come, in microseconds.
+        /// Poll interval of followers for missed changes, in microseconds.
         FollowPeriod,
-        /// Before a question without an answer is repeated, in microseconds.
+        /// Pause before an unanswered question is retried, in microseconds.
         FollowRetry,
         /// Streams that are read at once because something was missed.
         FollowReads,
@@ -106,7 +106,7 @@ named! {
         FrameBytes,
         /// Silence after which a node does not follow any more, in microseconds.
         FollowerSilence,
-        /// How long a shard is trusted to have said everything, in microseconds.
+        /// How long a shard's change notifications are trusted to be complete, in microseconds.
         TrustedFor,
         /// Bytes of kept answers.
         CacheBytes,

@@ -12,7 +12,7 @@ macro_rules! mutant {
     };
 }
 
-/// Nothing is broken.
+/// Always false: mutants exist only in simulations.
 #[cfg(not(feature = "simulated"))]
 #[macro_export]
 macro_rules! mutant {
@@ -61,7 +61,7 @@ macro_rules! buggify {
     };
 }
 
-/// It never does.
+/// Always false: points fire only in simulations.
 #[cfg(not(feature = "simulated"))]
 #[macro_export]
 macro_rules! buggify {
@@ -79,7 +79,7 @@ macro_rules! knob {
     };
 }
 
-/// What it is.
+/// Always the default: only simulations set knobs.
 #[cfg(not(feature = "simulated"))]
 #[macro_export]
 macro_rules! knob {
@@ -88,7 +88,7 @@ macro_rules! knob {
     };
 }
 
-/// Says how full something is that has a bound. Above it the simulation has found a defect.
+/// Reports the fill level of a bounded resource. Exceeding the bound fails the simulation.
 #[cfg(feature = "simulated")]
 #[macro_export]
 macro_rules! bound {

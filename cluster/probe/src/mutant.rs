@@ -24,15 +24,15 @@ named! {
         ChecksumUnchecked,
         /// What is broken in the middle of the log is cut with all that follows it.
         DamageCut,
-        /// A copy that has lost something goes on as who it was.
+        /// A replica that has lost data keeps its member id.
         LifeKept,
         /// A copy that has lost the end of its log votes at once, and is sent it again.
         LossForgiven,
         /// The effects of a command that is refused stay.
         RefusalKept,
-        /// A refusal is told before what it saw has committed.
+        /// A refusal is sent before the state that it saw has committed.
         RefusalEarly,
-        /// What is in memory is told without asking whether the shard is still led here.
+        /// Queries are answered from memory without confirming leadership.
         BarrierSkipped,
         /// A quorum that has answered something older than a read confirms it.
         OldAnswerConfirms,
@@ -44,11 +44,11 @@ named! {
         RepliesForgotten,
         /// Replies are forgotten after a second.
         RepliesShortlived,
-        /// Of the commands of a sender only the highest number is known.
+        /// Only the highest command number of a sender is remembered.
         HighestCounts,
         /// Replies under an `Idempotency-Key` are forgotten after a second.
         KeysShortlived,
-        /// Envelopes are not stored with what they tell of.
+        /// Envelopes are not stored with the effects that caused them.
         EnvelopesUnstored,
         /// An envelope is handled although one before it is missing.
         GapAccepted,
@@ -92,10 +92,10 @@ named! {
         RecoverySkipped,
         /// A client that returns to a channel gets what it has missed, and some of it again.
         RecoveryDoubled,
-        /// A member that is not confirmed as leader says who the members are.
+        /// An unconfirmed leader reports the members of its group.
         MembersUnconfirmed,
-        /// A member that is newer than the roster leaves because the roster does not name it, and begins again
-        /// as whom the roster names.
+        /// A member that is newer than the roster leaves because the roster does not name it, and restarts
+        /// under the roster's member id.
         RosterBelieved,
         /// A copy stays where a shard has left.
         CopyLeftBehind,
@@ -105,7 +105,7 @@ named! {
         CrashUncounted,
         /// A feed takes a new follow for one whose author has published nothing before.
         GapForgotten,
-        /// A feed forgets whom its user begins to follow while they are hidden.
+        /// A feed forgets accounts that its user begins to follow while they are hidden.
         HiddenFollowLost,
         /// A follow that comes at the same moment as a block outlives it.
         BlockForgotten,

@@ -3,7 +3,8 @@
 use crate::named::named;
 
 named! {
-    /// A place where something seldom may happen more often. Whatever it does, the program has to be right.
+    /// A fault injection point: makes a rare event more frequent. The program must stay correct whenever it
+    /// fires.
     pub enum Point {
         /// A record is closed although it could take more.
         RecordEndsEarly,
@@ -77,11 +78,11 @@ named! {
         AnswerLate,
         /// An inbox takes nothing.
         InboxRefuses,
-        /// A node forgets who leads a shard.
+        /// A node forgets the leader of a shard.
         LeaderForgotten,
         /// A node is asked that does not lead.
         WrongNodeAsked,
-        /// Who the members of a group are is not said.
+        /// The members of a group are not reported.
         MembersUnsaid,
         /// A look at the members of a group is left out.
         MembershipSkipped,
@@ -107,7 +108,7 @@ named! {
         Distrusted,
         /// The past of a channel is read late.
         PastLate,
-        /// A client is told to follow a channel again.
+        /// A client is asked to subscribe to a channel again.
         FollowedAgain,
         /// A connection is ended as if too much were waiting for it.
         SocketCut,
@@ -115,8 +116,7 @@ named! {
 }
 
 impl Point {
-    /// In one of how many cases it fires, at the most: what is asked a thousand times a second is not to
-    /// stop everything.
+    /// The point fires in at most one of this many cases, so that a hot path does not stall everything.
     pub fn seldom(self) -> u32 {
         match self {
             Self::LifeEnds => 256,

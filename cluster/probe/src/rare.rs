@@ -73,7 +73,7 @@ named! {
         CopiesCompared,
         /// A leader stood still.
         LeaderPaused,
-        /// A client was told that the outcome of its command is unknown.
+        /// A client was answered that the outcome of its command is unknown.
         UnknownTold,
         /// A life of a shard ended while commands were under way.
         LifeEndedUnderLoad,
@@ -97,7 +97,7 @@ named! {
         EnvelopeEarly,
         /// A message became a dead letter.
         LetterDied,
-        /// A sender was told that its message was refused.
+        /// A sender was notified that its message was refused.
         RefusalReturned,
         /// A shard had too much to do and refused a command.
         QueueFull,
@@ -125,7 +125,7 @@ named! {
         FrameEarly,
         /// A session of a follower was broken.
         SessionLost,
-        /// Readers were told that nothing was heard of a shard for long.
+        /// Readers were notified that a shard has long been silent.
         SilenceTold,
         /// A shard on its way to a node that was lost was sent somewhere else.
         MoveLost,
@@ -133,15 +133,15 @@ named! {
         MembersChangedInPart,
         /// A client was sent away by a node that no other one answered.
         AloneTold,
-        /// A kept answer was told.
+        /// An answer came from the cache.
         KeptAnswerTold,
         /// A caller waited for an answer that another one had asked for.
         AnswerAwaited,
-        /// A kept answer was not told, because its shard was not heard of.
+        /// A cached answer was not used, because its shard was silent.
         KeptAnswerDistrusted,
         /// A client reconnected and missed nothing.
         SocketRecovered,
-        /// A client reconnected and was told of a gap.
+        /// A client reconnected and was notified of a gap.
         SocketGapTold,
         /// A connection was ended because its client did not read.
         SlowSocketCut,

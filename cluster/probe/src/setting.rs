@@ -9,14 +9,14 @@ use crate::mutant::Mutant;
 use crate::point::Point;
 use crate::rare::Rare;
 
-/// What a simulation wants.
+/// The configuration of probes in a simulation.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Setting {
-    /// All chance follows from it.
+    /// Seed of all random choices.
     pub seed: u64,
-    /// What is broken on purpose.
+    /// The deliberate defect, if any.
     pub mutant: Option<Mutant>,
-    /// Points that fire, each in one of so many cases.
+    /// Enabled points, each with N: it fires in one of N cases.
     pub points: BTreeMap<Point, u32>,
     /// Knobs that are not as usual.
     pub knobs: BTreeMap<Knob, u64>,
@@ -25,9 +25,9 @@ pub struct Setting {
 /// What was seen of the program.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Seen {
-    /// How often each rare state was reached, if it was.
+    /// Hit count of each rare state that was reached.
     pub rare: BTreeMap<Rare, u64>,
-    /// How often each point fired, if it did.
+    /// Hit count of each point that fired.
     pub fired: BTreeMap<Point, u64>,
     /// The first thing that was fuller than it may be.
     pub overfull: Option<String>,
@@ -41,7 +41,7 @@ const KNOBS: usize = Knob::ALL.len();
 const POINTS: usize = Point::ALL.len();
 const RARES: usize = Rare::ALL.len();
 
-/// As usual.
+/// Sentinel for a knob that keeps its default.
 const USUAL: u64 = u64::MAX;
 
 thread_local! {
@@ -172,7 +172,7 @@ pub fn value<T: Value>(knob: Knob, usual: T) -> T {
     if set == USUAL { usual } else { T::of(set) }
 }
 
-/// Something has a bound, and is as full as this.
+/// Records the fill level of a bounded resource.
 pub fn filled(what: &str, filled: impl Count, max: impl Count) {
     let (filled, max) = (filled.count(), max.count());
     if filled > max {
@@ -185,7 +185,7 @@ pub fn filled(what: &str, filled: impl Count, max: impl Count) {
     }
 }
 
-/// How many of something there are.
+/// A count, as `u64` or `usize`.
 pub trait Count {
     /// The number.
     fn count(self) -> u64;

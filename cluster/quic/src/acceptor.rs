@@ -37,7 +37,7 @@ pub(crate) async fn accept(inner: Arc<Inner>) {
     }
 }
 
-/// A connection that has not said who it is.
+/// A connection whose peer has not identified itself yet.
 struct PendingHandshake(Arc<Inner>);
 
 impl PendingHandshake {
@@ -76,7 +76,7 @@ async fn meet(inner: Arc<Inner>, incoming: Incoming, stranger: PendingHandshake)
     }
 }
 
-/// Yields who is there, and what it has said.
+/// Returns the peer's identity and its hello.
 async fn introduce(
     inner: &Inner,
     incoming: Incoming,

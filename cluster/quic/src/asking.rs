@@ -73,7 +73,8 @@ async fn reply(
     send.finish().ok()
 }
 
-/// Where a node is in another life than this one. One that was killed does not answer, or in its next life.
+/// Address of another process that runs as this node. A killed process does not answer, or answers in its
+/// next life.
 async fn double(inner: &Inner, node: NodeId, life: u64) -> Option<SocketAddr> {
     if node == UNASSIGNED {
         return None;

@@ -21,21 +21,21 @@ use crate::queue::Queue;
 /// Signs do not wait for messages.
 const SIGN_PRIORITY: i32 = 3;
 
-/// What waits for a peer, by class.
+/// The send queues of a peer, by class.
 #[derive(Default)]
 pub(crate) struct Outbox {
     queues: [Queue; Class::ALL.len()],
-    /// In which life the peer has connected last.
+    /// The life in which the peer last connected.
     life: AtomicU64,
-    /// That is another one than before.
+    /// Signals that the peer has restarted.
     anew: Notify,
 }
 
 /// Why a connection is not used any more.
 enum ConnectionEnd {
-    /// It leads to a former life of the peer, which is there in another one.
+    /// The connection leads to a former life of the peer, which has restarted.
     PeerRestarted,
-    /// In words.
+    /// The connection was lost, with the reason.
     Lost(String),
 }
 
@@ -51,7 +51,7 @@ impl Outbox {
     }
 }
 
-/// Connects whenever there is something to say, for as long as the node lives.
+/// Connects whenever there are messages to send, for as long as the node lives.
 pub(crate) async fn keep(inner: Arc<Inner>, peer: NodeId, outbox: Arc<Outbox>) {
     let mut attempt = 0;
     loop {
@@ -71,7 +71,7 @@ pub(crate) async fn keep(inner: Arc<Inner>, peer: NodeId, outbox: Arc<Outbox>) {
                 tracing::info!(peer = peer.0, address = %connection.remote_address(), "connected");
                 let began = inner.context.now();
                 let over = serve(&inner.context, &connection, life, &outbox).await;
-                // One that has ended at once was no better than none.
+                // A connection that ended at once does not reset the back-off.
                 if inner.context.now() - began >= PAUSE_MAX {
                     attempt = 0;
                 }
@@ -128,7 +128,8 @@ async fn connect(
     dial(inner, address, &name(peer, &inner.label), Purpose::Messages).await
 }
 
-/// Connects to the node of this name at an address, and says hello. Yields in which life it is, too.
+/// Connects to the node of this name at an address, and sends the hello. Also returns the peer's
+/// life.
 pub(crate) async fn dial(
     inner: &Inner,
     address: &str,
@@ -175,7 +176,7 @@ fn plain(error: &ConnectionError) -> String {
     format!("{what} ({reason})")
 }
 
-/// What the other side has said when it ended the connection.
+/// The reason that the peer gave for closing the connection.
 fn refusal(connection: &Connection) -> Option<String> {
     connection.close_reason().map(|reason| reason.to_string())
 }
@@ -253,7 +254,7 @@ async fn write_all(
     class: Class,
 ) -> Result<std::convert::Infallible, String> {
     let describe = |error: ConnectionError| error.to_string();
-    // A stream begins with what is said first on it.
+    // A stream opens with its first message.
     queue.wait().await;
     let mut stream: SendStream = connection.open_uni().await.map_err(describe)?;
     let priority = match class {
@@ -272,7 +273,8 @@ async fn write_all(
 
 fn pause(attempt: u32, chance: u64) -> Duration {
     let pause = (PAUSE_MIN * 2_u32.saturating_pow(attempt.min(16) - 1)).min(PAUSE_MAX);
-    // Half of it by chance, so that those who were cut off together do not come back together.
+    // Half of the pause is jitter, so that peers that were cut off together do not reconnect
+    // together.
     pause / 2 + (pause / 2) * u32::try_from(chance % 1_024).expect("small") / 1_024
 }
 

@@ -26,41 +26,41 @@ use crate::identity::Identity;
 use crate::limits::{DATAGRAM_BYTES_MAX, SOCKET_BYTES};
 use crate::tls::{TlsError, configs};
 
-/// What the way to other nodes is made of.
+/// Parts and settings of an endpoint.
 pub struct Setup {
-    /// What tasks have in common.
+    /// Context of the node's tasks.
     pub context: NodeContext,
-    /// Who this node is.
+    /// Identity of this node.
     pub identity: Identity,
-    /// Where others find it.
+    /// The socket that peers connect to.
     pub socket: Socket,
-    /// Where others are, as `host:port`, if that is known.
+    /// Looks up the addresses of peers, as `host:port`.
     pub addresses: Addresses,
-    /// Told of every message, and whose it is. It must not wait.
+    /// Called with every message and its sender. Must not block.
     pub deliver: Deliver,
     /// Answers questions to this address.
     pub answer: Answer,
 }
 
-/// What datagrams come and go through: [`system_socket`], or a simulated one.
+/// A datagram socket: [`system_socket`], or a simulated one.
 pub type Socket = Arc<dyn AsyncUdpSocket>;
 
 /// Answers a question that came to this address, of any node or program with the secret.
 pub type Answer = Arc<dyn Fn(Requester, Bytes) -> BoxFuture<'static, Bytes> + Send + Sync>;
 
-/// Who asks.
+/// Sender of a one-off request.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Requester {
-    /// As its certificate says.
+    /// Node id from its certificate.
     pub node: NodeId,
-    /// Where another process is that says the same, and answers.
+    /// Address of another live process that claims the same node id.
     pub double: Option<SocketAddr>,
 }
 
-/// Where nodes are.
+/// Looks up the address of a node.
 pub type Addresses = Arc<dyn Fn(NodeId) -> Option<String> + Send + Sync>;
 
-/// Told of messages.
+/// Callback for incoming messages.
 pub type Deliver = Arc<dyn Fn(NodeId, Bytes) + Send + Sync>;
 
 /// A socket of the system, in which [`SOCKET_BYTES`] may wait if the system lets them. Call it inside a
@@ -68,10 +68,10 @@ pub type Deliver = Arc<dyn Fn(NodeId, Bytes) + Send + Sync>;
 ///
 /// # Errors
 ///
-/// As the system has it.
+/// The operating system's error.
 pub fn system_socket(socket: UdpSocket) -> io::Result<Socket> {
     sockopt::set_socket_recv_buffer_size(&socket, SOCKET_BYTES)?;
-    // Linux counts twice what it was asked for, and says no when it is too much by giving less.
+    // Linux reports twice the requested size, and silently caps a request that is too large.
     let bytes = sockopt::socket_recv_buffer_size(&socket)?;
     if bytes < SOCKET_BYTES {
         tracing::warn!(
@@ -82,7 +82,7 @@ pub fn system_socket(socket: UdpSocket) -> io::Result<Socket> {
     TokioRuntime.wrap_udp_socket(socket)
 }
 
-/// The way to the other nodes. Clones are the same.
+/// The way to the other nodes. Clones share state.
 #[derive(Clone)]
 pub struct Quic(pub(crate) Arc<Inner>);
 
@@ -96,9 +96,9 @@ pub(crate) struct Inner {
     pub(crate) addresses: Addresses,
     pub(crate) deliver: Deliver,
     pub(crate) answer: Answer,
-    /// Drawn by chance: another one tells others that this node has begun anew.
+    /// Random at each start: a new value shows peers that this node has restarted.
     pub(crate) life: u64,
-    /// Connections that have not said who they are.
+    /// Connections whose peers have not identified themselves yet.
     pub(crate) strangers: AtomicUsize,
     pub(crate) arrivals: Arrivals,
     pub(crate) refusals: Refusals,
@@ -108,7 +108,7 @@ pub(crate) struct Inner {
 /// Why there is no way to other nodes.
 #[derive(Debug)]
 pub enum StartError {
-    /// As the system has it.
+    /// An error of the operating system.
     Io(io::Error),
     /// The identity cannot be used.
     Tls(TlsError),
@@ -153,11 +153,11 @@ impl Quic {
         Ok(Self(inner))
     }
 
-    /// Where others find this node.
+    /// The local address of the endpoint.
     ///
     /// # Errors
     ///
-    /// As the system has it.
+    /// The operating system's error.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.0.endpoint.local_addr()
     }
@@ -174,11 +174,11 @@ impl Quic {
         Ok(())
     }
 
-    /// Asks the node at an address, `host:port`, for so long at most. Yields which one that is, and the answer.
+    /// Sends a request to the node at `host:port`, with a timeout. Returns that node's id and its answer.
     ///
     /// # Errors
     ///
-    /// Why there is none. The question may have been answered all the same.
+    /// The reason why no answer came. The request may have been handled all the same.
     pub async fn ask(
         &self,
         address: &str,
@@ -188,7 +188,7 @@ impl Quic {
         ask(&self.0, address, question, limit).await
     }
 
-    /// Tells all peers that the node goes down, and closes the endpoint.
+    /// Notifies all peers that the node is shutting down, and closes the endpoint.
     pub async fn close(&self) {
         self.0.endpoint.close(CloseReason::GoingDown.code(), CloseReason::GoingDown.reason());
         self.0.endpoint.wait_idle().await;
@@ -245,7 +245,7 @@ struct Arrival {
 
 impl Arrivals {
     /// A node has connected: an older connection of it is over. Two processes that take turns under one
-    /// name are two nodes with one identity. Yields whether it has not been known in this life.
+    /// name are two nodes with one identity. Returns whether it has not been known in this life.
     fn arrived(&self, node: NodeId, life: u64, connection: &Connection) -> bool {
         let arrival = Arrival { life, connection: connection.clone() };
         let before = self.0.with(|arrivals| arrivals.insert(node, arrival));
@@ -273,7 +273,7 @@ impl Arrivals {
         })
     }
 
-    /// Where a node is that is connected.
+    /// Address of a connected node.
     fn address(&self, node: NodeId) -> Option<String> {
         self.0.with(|arrivals| {
             let connection = &arrivals.get(&node)?.connection;
@@ -294,14 +294,14 @@ impl Inner {
         }
     }
 
-    /// Where a node is. A node that has just joined knows no addresses yet, and has to answer what it is told: a peer
-    /// that has connected and been authenticated is found where it came from.
+    /// Address of a node. A node that has just joined knows no addresses yet, and still has to answer: an
+    /// authenticated peer is reached at the address that it connected from.
     pub(crate) fn address(&self, node: NodeId) -> Option<String> {
         (self.addresses)(node).or_else(|| self.arrivals.address(node))
     }
 }
 
-/// Who was refused. Told once in a while, however many there are.
+/// Log of refused connections, limited to one line per period.
 #[derive(Default)]
 pub(crate) struct Refusals(Shared<Refused>);
 
@@ -311,7 +311,7 @@ struct Refused {
     suppressed: u64,
 }
 
-/// Between two refusals that are told.
+/// Shortest interval between log lines about refusals.
 const REFUSALS_PERIOD: Duration = Duration::from_secs(1);
 
 impl Refusals {

@@ -16,14 +16,14 @@ const HELLO_BYTES: usize = 19;
 /// Version, life.
 const WELCOME_BYTES: usize = 10;
 
-/// What the dialing side says.
+/// First message of the dialing side.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct Hello {
     /// Oldest and newest version that it speaks.
     pub(crate) versions: (u16, u16),
-    /// Drawn by chance when the node started.
+    /// Random for each start of the node.
     pub(crate) life: u64,
-    /// What for.
+    /// Purpose of the connection.
     pub(crate) purpose: Purpose,
 }
 
@@ -56,7 +56,7 @@ pub(crate) enum CloseReason {
     Version = 2,
     /// The certificate names no node of this cluster.
     Stranger = 3,
-    /// What was said makes no sense.
+    /// The message is malformed.
     Malformed = 4,
     /// Another connection of the same node has taken its place.
     Replaced = 5,
@@ -65,7 +65,7 @@ pub(crate) enum CloseReason {
 /// Why there is no conversation.
 #[derive(Debug)]
 pub(crate) enum HelloError {
-    /// The other side does not say what it should.
+    /// The peer sent an unexpected message.
     Malformed,
     /// There is no version that both speak.
     Version {
@@ -153,7 +153,7 @@ pub(crate) async fn say(
     Ok(welcome.life)
 }
 
-/// Hears what the other side says first, and says in which life this one is.
+/// Reads the peer's hello, and answers with this node's life.
 pub(crate) async fn hear(
     life: u64,
     send: &mut SendStream,
@@ -168,7 +168,7 @@ pub(crate) async fn hear(
 }
 
 impl HelloError {
-    /// What the other side is told.
+    /// The reason that is sent to the peer.
     pub(crate) fn close_reason(&self) -> CloseReason {
         match self {
             Self::Version { .. } => CloseReason::Version,

@@ -17,13 +17,13 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
 use crate::limits::{CERTIFICATE_LASTING, CLOCK_SKEW_MAX};
 
-/// Who asks before it has a number: questions are all that it may send.
+/// Id of a node that has no number yet: it may only send one-off requests.
 pub const UNASSIGNED: NodeId = NodeId(0);
 
 /// Fewest bytes of a secret.
 pub const SECRET_BYTES_MIN: usize = 16;
 
-/// Who vouches for the nodes of a cluster.
+/// Certificate authority for the nodes of a cluster.
 pub struct Authority {
     label: String,
     reset: [u8; DIGEST_BYTES],
@@ -78,16 +78,16 @@ impl Authority {
     ///
     /// # Errors
     ///
-    /// When the system has no chance to give.
+    /// When the system's random number generator fails.
     pub fn issue(&self, node: NodeId, now: SystemTime) -> Result<Identity, IdentityError> {
         self.issue_for(node, now, CERTIFICATE_LASTING)
     }
 
-    /// As [`Authority::issue`], for so long.
+    /// Like [`Authority::issue`], but the certificate is valid for `ttl`.
     ///
     /// # Errors
     ///
-    /// As there.
+    /// See [`Authority::issue`].
     pub fn issue_for(
         &self,
         node: NodeId,
@@ -97,7 +97,7 @@ impl Authority {
         self.issue_for_key(node, &KeyPair::generate_for(&PKCS_ED25519)?, now, ttl)
     }
 
-    /// As [`Authority::issue_for`], for a key that the node has already.
+    /// Like [`Authority::issue_for`], for a key that the node has already.
     pub(crate) fn issue_for_key(
         &self,
         node: NodeId,
@@ -125,7 +125,7 @@ impl Authority {
     }
 }
 
-/// A key that follows from name and secret, and tells nothing of them.
+/// Derives a key from the cluster's name and secret; the key reveals neither.
 fn authority_key(cluster: &str, secret: &[u8]) -> Result<KeyPair, IdentityError> {
     key_of(sha256(&[b"roost authority\0", cluster.as_bytes(), &[0], secret].concat()))
 }

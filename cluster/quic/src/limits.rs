@@ -9,23 +9,23 @@ pub const QUEUE_BYTES_MAX: usize = 64 << 20;
 /// Bytes that are written at once.
 pub const BATCH_BYTES: usize = 64 << 10;
 
-/// Messages up to so many bytes are copied behind each other before they are written: quinn searches all pieces
+/// Messages up to this size, in bytes, are concatenated before they are written: quinn searches all pieces
 /// that it keeps for each one that it sends.
 pub const COPIED_BYTES_MAX: usize = 4 << 10;
 
 /// Most messages that are written at once.
 pub const BATCH_MESSAGES_MAX: usize = 256;
 
-/// How long a peer may take to connect and to say who it is.
+/// Timeout for a peer to connect and identify itself.
 pub const HELLO_MAX: Duration = Duration::from_secs(5);
 
-/// How long a peer may take to take a batch in.
+/// Timeout for a peer to accept a batch.
 pub const WRITE_MAX: Duration = Duration::from_secs(10);
 
-/// A connection on which nothing comes for so long is over, and so is one on which nothing arrives.
+/// Idle timeout: a connection ends when nothing gets through for this long, in either direction.
 pub const IDLE_MAX: Duration = Duration::from_secs(5);
 
-/// Between two signs that a connection is still there.
+/// Keep-alive interval of a connection.
 pub const KEEP_ALIVE: Duration = Duration::from_secs(1);
 
 /// Pause before the second attempt to connect. Each further one doubles it, until a connection has lasted
@@ -35,16 +35,16 @@ pub const PAUSE_MIN: Duration = Duration::from_millis(50);
 /// Longest pause between two attempts.
 pub const PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// Most connections that have not said who they are. More are refused.
+/// Most connections whose peers have not identified themselves. More are refused.
 pub const STRANGERS_MAX: usize = 64;
 
-/// From so many such connections on, a new peer has to show first that its address is its own.
+/// Number of such connections from which on a new peer must first validate its address.
 pub const STRANGERS_TRUSTED: usize = 16;
 
 /// Bytes that a peer may send on one stream before they are read.
 pub const STREAM_WINDOW_BYTES: u32 = 16 << 20;
 
-/// How long a certificate of a node is good for.
+/// Validity of a node's certificate.
 pub const CERTIFICATE_LASTING: Duration = Duration::from_hours(30 * 24);
 
 /// How far the clocks of two nodes may be apart for a new certificate to be good at once.
@@ -56,8 +56,8 @@ pub const QUESTION_BYTES_MAX: usize = 64 << 10;
 /// How long a question to an address may take on the answering side.
 pub const QUESTION_MAX: Duration = Duration::from_secs(30);
 
-/// How long the process of a node may take to show that it is there, when another one says that it is this
-/// node. The asking node waits for it.
+/// Timeout for a node's process to prove that it is alive when another process claims its id. The asking
+/// node waits for it.
 pub const DOUBLE_MAX: Duration = Duration::from_millis(300);
 
 /// Longest datagram, in bytes, where the network takes it: it is found out how long it may be. quinn hands up to

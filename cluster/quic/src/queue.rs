@@ -41,7 +41,7 @@ impl Queue {
         }
     }
 
-    /// Waits until there is something.
+    /// Waits until the queue has a message.
     pub(crate) async fn wait(&self) {
         while self.waiting.with(|it| it.messages.is_empty()) {
             self.news.notified().await;
@@ -79,7 +79,7 @@ impl Queue {
         self.waiting.with(|waiting| waiting.bytes)
     }
 
-    /// Drops all that waits, as the peer is not there to get it. Yields how many messages were dropped since
+    /// Drops all that waits, as the peer is not there to get it. Returns how many messages were dropped since
     /// the last time, those that found no room among them.
     pub(crate) fn clear(&self) -> u64 {
         self.waiting.with(|waiting| {

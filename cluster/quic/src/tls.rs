@@ -24,7 +24,7 @@ use crate::limits::{
     WINDOW_BYTES_FIRST,
 };
 
-/// What is spoken inside.
+/// The ALPN protocol name.
 const PROTOCOL: &[u8] = b"roost/1";
 
 /// Streams of one connection that a peer may open: one of each class, and a few of a later release.
@@ -83,7 +83,7 @@ fn client(
         .with_root_certificates(roots)
         .with_client_auth_cert(vec![identity.certificate.clone()], identity.key.clone_key())?;
     config.alpn_protocols = vec![PROTOCOL.to_vec()];
-    // Nothing is said before the other side has proved itself anew.
+    // No session resumption: the peer authenticates again before any data is sent.
     config.resumption = rustls::client::Resumption::disabled();
     Ok(config.try_into()?)
 }

@@ -16,7 +16,8 @@ use tokio::sync::futures::Notified;
 
 use crate::proposal::{LogId, Members, Vote};
 
-/// What the members of a group have acknowledged to this one, as their leader. Clones are the same.
+/// Acknowledgements that this leader has received from the members of its group. Clones share
+/// state.
 #[derive(Clone, Default)]
 pub(crate) struct Acks(Arc<Inner>);
 
@@ -55,7 +56,7 @@ pub(crate) struct Stamp {
     pub(crate) matched: Option<LogId>,
 }
 
-/// A member that has accepted nothing for so long may be down: three heartbeats.
+/// A member that has accepted nothing for this long may be down: three heartbeats.
 const RECENT: Duration = Duration::from_millis(900);
 
 impl Acks {
@@ -93,7 +94,7 @@ impl Acks {
         self.0.news.notify_waiters();
     }
 
-    /// Up to where a member has said that it has the log.
+    /// The last entry that a member has acknowledged.
     pub(crate) fn matched(&self, member: u64) -> Option<LogId> {
         self.0.state.with(|state| state.members.get(&member).and_then(|it| it.matched))
     }
@@ -103,8 +104,8 @@ impl Acks {
         self.0.state.with(|state| state.members.remove(&member));
     }
 
-    /// Whether a quorum has accepted appends that were sent after a read began, and under the same vote: then nobody
-    /// else had been elected before it.
+    /// Whether a quorum has accepted appends that were sent after a read began, and under the same vote: then
+    /// no other leader had been elected before it.
     pub(crate) fn confirm(&self, read: Stamp, me: u64, members: &Members) -> bool {
         self.0.state.with(|state| {
             let is_newer =

@@ -184,7 +184,7 @@ fn put_ids<'a>(to: &mut Vec<u8>, count: usize, ids: impl Iterator<Item = &'a u64
     ids.for_each(|id| to.put_u64_le(*id));
 }
 
-/// They rise: a set has one form.
+/// Ids must ascend, so that a set has one encoding.
 fn get_ids(from: &mut Bytes) -> Result<BTreeSet<u64>> {
     let mut ids = BTreeSet::new();
     for _ in 0..count(from)? {
@@ -226,13 +226,13 @@ pub(crate) fn get_flag(from: &mut Bytes) -> Result<bool> {
     }
 }
 
-/// A length and so many bytes.
+/// Writes `bytes`, prefixed with their length.
 pub(crate) fn put_bytes(to: &mut Vec<u8>, bytes: &[u8]) {
     to.put_u32_le(u32::try_from(bytes.len()).expect("bounded by the limits of records and rows"));
     to.put_slice(bytes);
 }
 
-/// The same, of what `put` appends.
+/// Writes what `put` appends, prefixed with its length.
 pub(crate) fn put_sized(to: &mut Vec<u8>, put: impl FnOnce(&mut Vec<u8>)) {
     let start = to.len() + size_of::<u32>();
     to.put_u32_le(0);

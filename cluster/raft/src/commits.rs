@@ -1,9 +1,9 @@
 //! Batching of commit notifications: followers learn of commits together with the next entries.
 //!
-//! openraft tells every follower of every commit at once, with an append that holds nothing else. No
-//! request waits for that: a leader answers from its own replica, and a new leader learns what has committed by an
-//! entry of its own. So commit notifications are delayed a little and sent with the next entries. Under load
-//! that saves half of all requests between members.
+//! openraft notifies every follower of every commit at once, with an append that holds nothing else. No
+//! request waits for that: a leader answers from its own replica, and a new leader learns what has committed
+//! by an entry of its own. So commit notifications are delayed a little and sent with the next entries. Under
+//! load that saves half of all requests between members.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -15,13 +15,13 @@ use openraft::raft::AppendEntriesRequest;
 use crate::proposal::{LogId, Types};
 use tasks::NodeContext;
 
-/// How long a follower may not know of a commit although nothing is lost or late. Far longer than from one
-/// entry to the next under load, and not noticed by who looks at followers.
+/// Longest delay of a commit notification when nothing is lost or late. Far longer than the gap between
+/// entries under load, and too short to notice on followers.
 const DELAY: Duration = Duration::from_millis(20);
 
 type Append = AppendEntriesRequest<Types>;
 
-/// The same appends, without those that say only what the next one says as well.
+/// Filters out appends whose only content is repeated by the next append.
 pub(crate) fn gathered<S>(appends: S, context: NodeContext) -> impl Stream<Item = Append> + Unpin
 where
     S: Stream<Item = Append> + Unpin,
@@ -58,7 +58,8 @@ impl<S: Stream<Item = Append> + Unpin> Gathering<S> {
         Some(append)
     }
 
-    /// Whether an append says only what has committed. The first one of all asks what the follower has.
+    /// Whether an append carries only a commit notification. The very first append probes the
+    /// follower's log.
     fn is_news_only(&self, append: &Append) -> bool {
         append.entries.is_empty() && self.sent.is_some() && append.prev_log_id == self.sent
     }

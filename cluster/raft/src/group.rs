@@ -30,7 +30,7 @@ use crate::timing::Timing;
 use crate::wire::{Answer, Question};
 use tasks::{Moment, NodeContext, Offload};
 
-/// What a member is made of.
+/// Parts and settings of a member.
 pub struct Setup {
     /// Which group.
     pub group: GroupId,
@@ -42,11 +42,11 @@ pub struct Setup {
     pub storage: Storage,
     /// The rows of the node.
     pub engine: Arc<dyn Engine>,
-    /// Where work goes that waits for the disk.
+    /// Runs blocking disk work.
     pub offload: Offload,
     /// Time and sizes.
     pub timing: Timing,
-    /// Told of every change.
+    /// Called on every change.
     pub watch: Watch,
 }
 
@@ -57,11 +57,11 @@ pub enum GroupError {
     Damaged(String),
     /// The log of the node has failed.
     Log(io::Error),
-    /// openraft says so: what is stored does not fit together, or the timing is impossible.
+    /// An error of openraft: the stored state is inconsistent, or the timing is invalid.
     Raft(String),
 }
 
-/// What became of a proposal.
+/// Outcome of a proposal.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Outcome {
     /// It has taken effect at this index of the log, here too.
@@ -71,18 +71,18 @@ pub enum Outcome {
     },
     /// The fence refused it: it has none.
     Refused,
-    /// It has none: another member leads.
+    /// No effect: another member leads.
     Elsewhere,
-    /// It has none: the leader has lost touch with its quorum, and may find it again.
+    /// No effect: the leader has lost contact with its quorum, and may regain it.
     NotNow,
-    /// It may or may not have one.
+    /// It may or may not take effect.
     Unknown,
 }
 
-/// Between two attempts of a leader that has no contact with its quorum. It still reigns.
+/// Pause between attempts of a leader that has no contact with its quorum. It is still the leader.
 pub(crate) const LEASE_PAUSE: Duration = Duration::from_millis(10);
 
-/// A member of a group. Clones are the same.
+/// A member of a group. Clones share state.
 #[derive(Clone)]
 pub struct Group(Arc<Inner>);
 
@@ -250,7 +250,7 @@ impl Group {
                 let installed = raft.install_full_snapshot(vote, snapshot).await;
                 let installed = installed.map_err(|it| fatal(&it))?;
                 // openraft answers at once when as much was applied here, from entries that may not be
-                // durable yet: who asks counts them.
+                // durable yet: the asking leader counts them.
                 self.0.storage.settle().await.map_err(stored)?;
                 Answer::Snapshot(installed.vote)
             }
@@ -343,8 +343,8 @@ impl Group {
         removed.map(drop).map_err(|error| failed(&error))
     }
 
-    /// Waits until who leads, or who the members are, may have changed. Yields whether this member
-    /// still does something.
+    /// Waits until the leader or the members may have changed. Returns whether this member is still
+    /// running.
     pub fn changes(&self) -> Changes {
         Changes(self.0.raft.server_metrics())
     }
@@ -375,7 +375,7 @@ impl Group {
         &self.0.engine
     }
 
-    /// Where work goes that waits for the disk.
+    /// Runs blocking disk work.
     pub fn offload(&self) -> &Offload {
         &self.0.offload
     }
@@ -400,7 +400,7 @@ impl Group {
         &self.0.clients.acks
     }
 
-    /// For whom this member may vote.
+    /// Restricts the candidates that this member may vote for.
     pub(crate) fn gate(&self) -> &Gate {
         &self.0.gate
     }
@@ -433,7 +433,7 @@ pub struct Changes(
 );
 
 impl Changes {
-    /// Waits for news. Yields whether there can be more.
+    /// Waits for news. Returns whether there can be more.
     pub async fn next(&mut self) -> bool {
         self.0.changed().await.is_ok()
     }

@@ -10,14 +10,14 @@ use openraft::raft::TransferLeaderRequest;
 use crate::group::Group;
 use crate::proposal::Member;
 
-/// A leader that has not heard from its quorum for so long is of no use. Twice the longest time until an
-/// election: another member that could be elected has had the time.
+/// Time without contact to its quorum after which a leader is useless. Twice the longest election
+/// timeout: another eligible member has had time to be elected.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Between two looks.
+/// Poll interval for contact with the quorum.
 const PERIOD: Duration = Duration::from_millis(500);
 
-/// So many looks say so, one after the other: a node that was suspended has heard from no member either.
+/// Consecutive polls that must agree: a node that was suspended has heard from no member either.
 const POLLS: u32 = 4;
 
 impl Group {
@@ -77,7 +77,7 @@ impl Group {
     }
 
     /// Hands leadership to another voter. The caller has seen that it is alive and has the whole log,
-    /// and that nothing is in flight: until someone is elected, nobody leads.
+    /// and that nothing is in flight: the group has no leader until the election ends.
     pub async fn transfer(&self, to: Member) {
         let handed = self.raft().trigger().transfer_leader(to.id()).await;
         self.log_end(handed.map_err(|it| it.to_string()));
@@ -91,7 +91,7 @@ impl Group {
         !is_alone && heard.is_some_and(|at| self.context().now() - at.moment() > QUORUM_TIMEOUT)
     }
 
-    /// Who leads, as far as this member knows.
+    /// The leader, as far as this member knows.
     pub fn leader(&self) -> Option<Member> {
         self.raft().server_metrics().borrow_watched().current_leader.map(Member::of)
     }

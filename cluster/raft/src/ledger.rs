@@ -28,7 +28,7 @@ pub struct RaftLedger {
     activation: u64,
 }
 
-/// What ended and was not asked for yet.
+/// Completions that the executor has not polled yet.
 #[derive(Default)]
 struct CompletionQueue {
     completions: Shared<VecDeque<Completion>>,
@@ -37,7 +37,7 @@ struct CompletionQueue {
     is_over: AtomicBool,
 }
 
-/// How late something is that a simulation wants to be late.
+/// Delay that simulations inject.
 const LATE: Duration = Duration::from_millis(15);
 
 /// Rows of a snapshot that are read at once, in bytes.
@@ -59,7 +59,7 @@ impl RaftLedger {
         Self { group, records, completed, activation: 0 }
     }
 
-    /// Waits until something may have ended.
+    /// Waits until a completion may be ready.
     pub fn news(&self) -> impl Future<Output = ()> + Send + 'static {
         let completed = Arc::clone(&self.completed);
         async move { completed.news.notified().await }
@@ -153,7 +153,7 @@ async fn propose(
     group.propose(bytes, on_outcome).await;
 }
 
-/// Sees to it that a record whose proposal was dropped without a word is told to be unknown.
+/// Reports the outcome of a record as unknown if its proposal is dropped without one.
 struct ProposalGuard {
     completed: Arc<CompletionQueue>,
     fence: Option<Fence>,

@@ -30,7 +30,7 @@ const APPLY_ENTRIES_MAX: usize = 512;
 /// Most bytes of records that are applied as one, more or less.
 const APPLY_BYTES: usize = 4 << 20;
 
-/// What a group has come to here, beside its rows.
+/// The applied state of a group, apart from its rows.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Head {
     pub(crate) applied: Option<LogId>,
@@ -41,7 +41,7 @@ pub struct Head {
     pub time: Time,
 }
 
-/// Told of every change of the state, after it can be read.
+/// Callback for every change of the state, called once the change can be read.
 pub type Watch = Arc<dyn Fn(&Changed<'_>) + Send + Sync>;
 
 /// A change of the state of a group.
@@ -62,7 +62,7 @@ pub struct Step {
     pub index: u64,
     /// The term in which it was proposed, and by which member.
     pub reign: (u64, u64),
-    /// What it came to.
+    /// Result of applying it.
     pub verdict: Verdict,
     /// The record that took effect, if one did.
     pub record: Option<Record>,
@@ -70,7 +70,7 @@ pub struct Step {
     pub voters: Vec<BTreeSet<Member>>,
 }
 
-/// The state machine of one group on one node. Clones are the same.
+/// The state machine of one group on one node. Clones share state.
 #[derive(Clone)]
 pub struct Machine(Arc<Inner>);
 
@@ -164,7 +164,7 @@ impl Machine {
         Ok(Self(Arc::new(Inner { group, engine, offload, head, watch, is_open })))
     }
 
-    /// What the group has come to here.
+    /// The applied state of the group on this node.
     pub fn head(&self) -> Head {
         self.0.head.with(|head| head.clone())
     }

@@ -33,12 +33,12 @@ const APPENDS_IN_FLIGHT_MAX: usize = 3;
 /// may take.
 const APPEND_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 
-/// How long a member may take to say what it knows of another one.
+/// Timeout for a member's report about another member.
 const REPORT_TIMEOUT: Duration = Duration::from_millis(250);
 
 type Failure = Unreachable<Types>;
 
-/// One member's way to all others.
+/// A member's clients for all other members.
 #[derive(Clone)]
 pub(crate) struct MemberClients {
     pub(crate) group: GroupId,
@@ -46,7 +46,7 @@ pub(crate) struct MemberClients {
     pub(crate) acks: Acks,
 }
 
-/// One member's way to one other. Clones are the same.
+/// A member's client for one other member. Clones share state.
 #[derive(Clone)]
 pub(crate) struct MemberClient {
     group: GroupId,

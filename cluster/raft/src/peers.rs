@@ -12,17 +12,17 @@ use tokio::time::timeout;
 
 use tasks::{NodeContext, Shared};
 
-/// What a message is about: whose it is at the receiver.
+/// Topic of a message: selects its handler at the receiver.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 #[repr(u8)]
 pub enum Topic {
     /// The replication of a group.
     Raft = 1,
-    /// What the runtimes of nodes say to each other.
+    /// Messages between the runtimes of nodes.
     Node = 2,
 }
 
-/// The other nodes, as this node sees them. Clones are the same.
+/// The other nodes, as this node sees them. Clones share state.
 #[derive(Clone)]
 pub struct Peers(Arc<Inner>);
 
@@ -51,14 +51,14 @@ struct Call {
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoAnswer;
 
-/// Something that arrived and is not an answer.
+/// An incoming message that is not an answer.
 #[derive(Debug)]
 pub struct Incoming {
     /// The sender.
     pub from: NodeId,
-    /// What it is about.
+    /// Its topic.
     pub topic: Topic,
-    /// What it says.
+    /// Its payload.
     pub body: Bytes,
     /// Where an answer goes, if one is expected.
     pub question: Option<Question>,
@@ -136,7 +136,7 @@ impl Peers {
         self.send(from, lane, Head { kind: ANSWER, topic: 0, number }, body);
     }
 
-    /// Fails all requests about `topic` that wait for an answer of a node. Yields whether there were any.
+    /// Fails all requests about `topic` that wait for an answer of a node. Returns whether there were any.
     pub fn give_up(&self, node: NodeId, topic: Topic) -> bool {
         let is_in_vain = |call: &Call| call.to == node && call.topic == topic;
         self.0.calls.with(|calls| {
@@ -152,12 +152,12 @@ impl Peers {
         self.0.is_alone.store(true, Ordering::Relaxed);
     }
 
-    /// Calls a node: if it hears that, it says something.
+    /// Calls a node, which responds if it receives the call.
     pub fn call(&self, to: NodeId) {
         self.send(to, Lane::CONTROL, Head { kind: CALL, topic: Topic::Node as u8, number: 0 }, &[]);
     }
 
-    /// Another node is heard. Yields whether it only calls.
+    /// Notes that another node was heard. Returns whether the message is only a call.
     pub fn hear(&self, message: &Bytes) -> bool {
         self.0.is_alone.store(false, Ordering::Relaxed);
         message.first() == Some(&CALL)

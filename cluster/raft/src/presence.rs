@@ -11,7 +11,7 @@ use crate::peers::Peers;
 use crate::proposal::Member;
 use crate::wire::{Answer, Question};
 
-/// How long a member has to answer: its log may be waiting for an fsync.
+/// Timeout for a member's answer: its log may be waiting for an fsync.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 
 impl Group {

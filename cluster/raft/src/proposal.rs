@@ -25,7 +25,7 @@ pub enum Proposal {
     Record(Bytes),
 }
 
-/// What applying an entry came to, the same on every replica.
+/// Result of applying an entry, equal on every replica.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Verdict {
     /// The entry was openraft's own.

@@ -26,11 +26,11 @@ use crate::proposal::{LogId, Member, Members};
 /// start again.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Between two questions, while the member does not vote and while it does.
+/// Poll interval for the reports of other members: before this member may vote, and after.
 const PERIOD: Duration = Duration::from_millis(100);
 const PERIOD_OPEN: Duration = Duration::from_secs(1);
 
-/// For whom a member may vote.
+/// Restricts the candidates that a member may vote for.
 #[derive(Default)]
 pub(crate) struct Gate(Shared<Votes>);
 
@@ -43,7 +43,7 @@ enum Votes {
     From(LogId),
 }
 
-/// What another member says to one that begins again.
+/// Another member's report to a restarting member.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(crate) struct Report {
     /// Whether it leads.
@@ -56,12 +56,12 @@ pub(crate) struct Report {
     pub(crate) last: Option<LogId>,
 }
 
-/// What the others know of a member, all together.
+/// Conclusion from all reports about a member.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Finding {
-    /// It lacks what it had.
+    /// It has lost entries.
     Lost,
-    /// It lacks nothing of what it had.
+    /// It has lost no entries.
     Sound,
     /// It may have had the log up to here.
     Behind(LogId),
@@ -111,7 +111,7 @@ impl Group {
     /// Asks until a leader has answered, or enough others.
     async fn check(&self) -> io::Result<()> {
         let deadline = self.context().now() + TIMEOUT;
-        // What the first leader had that has answered.
+        // The log of the first leader that answered.
         let mut goal = None;
         loop {
             let members = self.raft().with_raft_state(|it| it.membership_state.effective().clone());
@@ -178,7 +178,7 @@ impl Group {
         Ok(Report { leads: true, can_miss, had, last: end })
     }
 
-    /// This member has lost something: it ends, and its node begins another life.
+    /// Stops this member because it has lost data; its node rejoins under a new member id.
     async fn condemn(&self) -> io::Result<()> {
         probe::sometimes!(TailLost);
         tracing::error!(group = self.id(), "the log lacks what this replica had acknowledged");

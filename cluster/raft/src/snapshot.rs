@@ -18,10 +18,10 @@ use tasks::{Offload, Shared};
 /// Rows of one part, in bytes.
 const PART_BYTES: usize = 256 * 1024;
 
-/// How long a member may take to say that it is ready for a snapshot: nothing is read or written for it.
+/// Timeout for a member to accept the start of a snapshot, which needs no disk I/O.
 const BEGIN_PATIENCE: Duration = Duration::from_millis(500);
 
-/// How often a part is sent again before the transfer begins anew.
+/// Attempts to send a part before the transfer restarts.
 const ATTEMPTS_MAX: u32 = 3;
 
 /// The rows of a snapshot.

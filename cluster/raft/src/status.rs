@@ -16,11 +16,11 @@ pub struct Status {
     pub member: Member,
     /// Whether it leads.
     pub leads: bool,
-    /// Who leads, as far as it knows.
+    /// The leader, as far as this member knows.
     pub leader: Option<Member>,
     /// Its term.
     pub term: u64,
-    /// Its vote, as it stands on its disk: for which term and whom, and whether a quorum has elected that one.
+    /// Its vote as stored on disk: term, candidate, and whether a quorum has elected that candidate.
     pub vote: Ballot,
     /// Index of the last entry of its log.
     pub last: u64,

@@ -19,7 +19,7 @@ use tasks::Shared;
 /// Bytes of entries that one read yields, more or less; one entry at least.
 const READ_BYTES: usize = 1 << 20;
 
-/// The log of one group on one node. Clones are the same.
+/// The log of one group on one node. Clones share state.
 #[derive(Clone)]
 pub struct Storage {
     group: GroupId,
@@ -70,7 +70,8 @@ impl Storage {
         Ok(self.log.vote().is_none() && self.last_log_id()?.is_none())
     }
 
-    /// The log has lost something, and counts as damaged until its group begins another life here.
+    /// Marks the log as having lost data: it counts as damaged until its group begins another life
+    /// here.
     pub(crate) fn condemn(&self) -> io::Result<()> {
         self.submit(Write::Condemn, drop)
     }
@@ -183,7 +184,8 @@ impl RaftLogStorage<Types> for Storage {
         self.committed_before()
     }
 
-    /// Returns at once, entries readable; tells when they are durable, never before.
+    /// Returns at once, with the entries readable; calls `flushed` when they are durable, never
+    /// before.
     async fn append<I>(&mut self, entries: I, flushed: IOFlushed<Types>) -> io::Result<()>
     where
         I: IntoIterator<Item = Entry> + Send,

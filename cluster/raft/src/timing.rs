@@ -7,7 +7,7 @@ use openraft::{Config, SnapshotPolicy};
 /// How a group keeps time and its log. Times are by the clock of the node.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Timing {
-    /// Between two heartbeats of a leader.
+    /// Heartbeat interval of a leader.
     pub heartbeat: Duration,
     /// Shortest time without a leader before an election. A leader's lease is the longest one.
     pub election_min: Duration,
@@ -37,7 +37,7 @@ impl Default for Timing {
 }
 
 impl Timing {
-    /// As openraft takes it.
+    /// Converts this to openraft's configuration.
     ///
     /// # Errors
     ///
@@ -55,8 +55,8 @@ impl Timing {
             // Only what `Group` orders is purged.
             max_in_snapshot_log_to_keep: u64::MAX,
             install_snapshot_timeout: 10_000,
-            // A member that comes back is noticed soon: the others may have to do without another one next.
-            // Most wait for an answer in vain before, and are told when its node is there again.
+            // Unreachable members are retried every 50 ms: the group may lose another member next. Most
+            // attempts wait for a timeout first, which is cut short when the member's node is back.
             backoff: "50ms 50ms 50ms".to_owned(),
             enable_pre_vote: Some(true),
             // A leader that lost what it had not synced must not go on in its term.

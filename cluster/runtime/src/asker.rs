@@ -9,10 +9,10 @@ use cluster::slots::ShardId;
 use entity::Time;
 use tasks::Shared;
 
-/// An answer that took so long is worth a line of the log.
+/// Answers slower than this are logged.
 const SLOW: Duration = Duration::from_secs(1);
 
-/// Told of the answers, in order, and of the time of the shard.
+/// Receives the answers, in order, and the time of the shard.
 type Callback = Box<dyn FnOnce(Vec<Answer>, Time) + Send>;
 
 /// Where the answer to one request goes. If it is dropped without one, the outcome of the request is unknown.
@@ -31,7 +31,7 @@ struct Together {
 }
 
 impl ReplyHandle {
-    /// One for each of so many requests. Calls `callback` once, when all have an answer.
+    /// Makes a handle for each of `count` requests. Calls `callback` once, when all are answered.
     pub fn all(
         count: usize,
         callback: impl FnOnce(Vec<Answer>, Time) + Send + 'static,
@@ -49,7 +49,7 @@ impl ReplyHandle {
         Some((0..count).map(reply_handle)).into_iter().flatten()
     }
 
-    /// Tells what became of the request.
+    /// Sends the answer to the request.
     pub fn send(mut self, answer: Answer, time: Time) {
         self.settle(answer, time);
     }

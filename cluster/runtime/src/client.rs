@@ -24,7 +24,7 @@ use crate::router::Router;
 /// How long a caller's request is tried.
 pub const REQUEST_DEADLINE: Duration = Duration::from_secs(10);
 
-/// Sends requests to entities. Clones are the same.
+/// Sends requests to entities. Clones share state.
 #[derive(Clone)]
 pub struct Client {
     inner: Arc<Inner>,
@@ -60,7 +60,7 @@ impl Client {
         Self { inner, trace: Trace::default() }
     }
 
-    /// The same, for what belongs to a trace.
+    /// Returns a client whose requests belong to `trace`.
     #[must_use]
     pub fn traced(&self, trace: Trace) -> Self {
         Self { trace, ..self.clone() }
@@ -126,8 +126,8 @@ impl Client {
             if answer != Answer::Failure(Failure::Expired) || birth <= shard_time + SKEW_MAX {
                 return answer;
             }
-            // The clock here is ahead, and no shard executes a command of its own future: it goes again, by
-            // the time that the shard has told.
+            // The local clock is ahead, and shards refuse commands from their future: retry with the time
+            // that the shard reported.
             birth = shard_time;
         }
     }
@@ -135,7 +135,7 @@ impl Client {
     async fn send(&self, shard: ShardId, request: Request, deadline: Moment) -> Answer {
         let mark = Mark::of(&request.to);
         let answer = one(self.inner.router.ask(shard, vec![request], deadline).await);
-        // A client that has changed something finds it changed here, even before the shard has said so.
+        // Read your writes: drop the cached answers before the shard's notification arrives.
         self.follower().forget(shard, mark);
         answer
     }
@@ -158,7 +158,7 @@ impl Client {
         self.ask_unless(caller, requests, self.deadline(), |_, _, _| None).await
     }
 
-    /// The same, but what has no answer after so long is a failure.
+    /// Like [`Client::ask`], but requests without an answer after `time_limit` fail.
     pub async fn ask_within(
         &self,
         caller: Caller,
@@ -169,7 +169,7 @@ impl Client {
         self.ask_unless(caller, requests, deadline, |_, _, _| None).await
     }
 
-    /// The same, but each answer may be as old as a shard is trusted to say what changes: one second.
+    /// Like [`Client::ask`], but answers may come from the cache and be up to one second old.
     pub async fn ask_recent(
         &self,
         caller: Caller,
@@ -192,7 +192,7 @@ impl Client {
             Kept::Nothing => None,
         };
         let mut answers = self.ask_unless(caller, requests, deadline, known).await;
-        // Others may wait for these: they are told before anything is waited for here.
+        // Other callers may wait for these answers: publish them before waiting for anything here.
         for (index, asking) in asked {
             asking.answered(answers[index].clone());
         }

@@ -6,7 +6,7 @@ use raft::group::Group;
 
 use crate::host::Host;
 
-/// Between two looks at the log. A flush takes a while, and so does forgetting.
+/// Poll interval for log compaction. Both a flush and a purge take a while.
 const PERIOD: Duration = Duration::from_secs(5);
 
 /// Trims the log of each group, as long as the node lives, and acts when the log of the node is too long

@@ -15,17 +15,17 @@ use crate::health::NodeHealth;
 use crate::router::Router;
 use crate::wire::Message;
 
-/// Between two signs of life that a node gives.
+/// Interval between the signs of life that a node sends.
 const PERIOD: Duration = Duration::from_millis(200);
 
-/// A node that nothing is heard of for so long counts as down.
+/// Silence after which a node counts as down.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_millis(800);
 
-/// What comes for so long of a node that has said that it ends was under way: it does not make it count as
-/// up again. No process begins again as soon as that.
+/// Messages within this time after a node's shutdown notice were already in flight, and do not mark it as
+/// up again. No process restarts that quickly.
 const ENDING_MAX: Duration = Duration::from_millis(300);
 
-/// What a node has heard from the others. What one says of another does not count.
+/// Failure detector based on what this node has heard itself; reports of third nodes do not count.
 #[derive(Default)]
 pub(crate) struct FailureDetector {
     heard: Shared<Heard>,
@@ -40,19 +40,19 @@ struct Heard {
 struct Sign {
     at: Moment,
     is_down: bool,
-    /// When it said that it ends.
+    /// When its shutdown notice came.
     ended: Option<Moment>,
 }
 
 impl Heard {
-    /// Of whom nothing is known, something has been heard just now.
+    /// The last sign of a node. An unknown node counts as heard just now.
     fn of(&mut self, node: NodeId, now: Moment) -> &mut Sign {
         self.nodes.entry(node).or_insert(Sign { at: now, is_down: false, ended: None })
     }
 }
 
 impl FailureDetector {
-    /// Something came from a node. Yields whether it counted as down until then.
+    /// Records a message from a node. Returns whether it counted as down until then.
     pub(crate) fn heard(&self, node: NodeId, now: Moment) -> bool {
         self.heard.with(|heard| {
             let sign = heard.of(node, now);
@@ -65,7 +65,7 @@ impl FailureDetector {
         })
     }
 
-    /// A node has said that it ends. Yields whether it counted as up until then.
+    /// Records a node's shutdown notice. Returns whether it counted as up until then.
     fn ended(&self, node: NodeId, now: Moment) -> bool {
         self.heard.with(|heard| {
             let sign = heard.of(node, now);
@@ -74,7 +74,7 @@ impl FailureDetector {
         })
     }
 
-    /// The nodes that have fallen silent since the last look.
+    /// The nodes that have fallen silent since the last call.
     pub(crate) fn fallen(&self, others: &[NodeId], now: Moment) -> Vec<NodeId> {
         self.heard.with(|heard| {
             let looked = heard.looked.replace(now);
@@ -92,7 +92,7 @@ impl FailureDetector {
         })
     }
 
-    /// The nodes that nothing has been heard of for so long.
+    /// The nodes that have been silent for longer than `duration`.
     pub(crate) fn silent(&self, duration: Duration, now: Moment) -> BTreeSet<NodeId> {
         let is_silent = |(node, sign): (&NodeId, &Sign)| {
             (sign.is_down && now - sign.at > duration).then_some(*node)
@@ -100,7 +100,7 @@ impl FailureDetector {
         self.heard.with(|heard| heard.nodes.iter().filter_map(is_silent).collect())
     }
 
-    /// For how long nothing has been heard of a node that counts as down.
+    /// How long a node that counts as down has been silent.
     pub(crate) fn silence(&self, node: NodeId, now: Moment) -> Option<Duration> {
         let sign = |heard: &mut Heard| heard.nodes.get(&node).map(|it| (it.is_down, it.at));
         self.heard.with(sign).and_then(|(is_down, at)| is_down.then(|| now - at))
@@ -129,7 +129,7 @@ pub(crate) async fn watch(shards: Router, health: Arc<NodeHealth>) {
             }
         }
         let fallen = health.detector.fallen(&others, context.now());
-        // Perhaps this node is heard, and does not hear: the others had better not wait for its answers.
+        // This node may be able to send but not to receive: the others should not wait for its answers.
         if !others.is_empty() && others.iter().all(|it| health.detector.is_down(*it)) {
             shards.peers().fall_silent();
             for node in &others {
@@ -148,14 +148,14 @@ pub(crate) async fn watch(shards: Router, health: Arc<NodeHealth>) {
     }
 }
 
-/// Something came from a node. If it counted as down, the leaders here replicate to it again at once: a group may
-/// have to do without another member next.
+/// Handles a message from a node. If it counted as down, the leaders here replicate to it again at once: a
+/// group may lose another member next.
 pub(crate) fn heard(shards: &Router, health: &NodeHealth, node: NodeId) {
     let context = shards.peers().context();
     if !health.detector.heard(node, context.now()) {
         return;
     }
-    // It was asked in vain while it was away.
+    // Requests sent while it was down will not be answered.
     shards.peers().give_up(node, Topic::Raft);
     let groups: Vec<_> = shards.all_hosted().into_values().filter_map(|it| it.group).collect();
     context.spawn(async move {
@@ -165,8 +165,8 @@ pub(crate) fn heard(shards: &Router, health: &NodeHealth, node: NodeId) {
     });
 }
 
-/// A node has said that it ends, and who leads which shard now: requests do not wait for its answers any more, nor
-/// elections until it falls silent.
+/// Handles a node's shutdown notice, which names the new leaders: requests stop waiting for its answers, and
+/// elections do not wait for it to fall silent.
 pub(crate) fn ends(
     shards: &Router,
     health: &Arc<NodeHealth>,

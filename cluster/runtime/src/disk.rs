@@ -16,7 +16,7 @@ impl Disk {
         self.is_full.load(Ordering::Relaxed)
     }
 
-    /// Says whether it is nearly full. Yields whether it was.
+    /// Says whether it is nearly full. Returns whether it was.
     pub fn set_full(&self, is_full: bool) -> bool {
         self.is_full.swap(is_full, Ordering::Relaxed)
     }

@@ -15,7 +15,7 @@ use crate::meta;
 use crate::router::Router;
 use crate::wire::Members;
 
-/// Between two looks.
+/// Poll interval for the placement of shards.
 const PERIOD: Duration = Duration::from_secs(1);
 
 /// Moves shards to where they should be, one after the other, as long as this node leads the meta
@@ -107,13 +107,13 @@ fn next_move(
     })
 }
 
-/// What is under way.
+/// State of the current move.
 enum MoveState {
     /// Every shard has the members that it should have.
     Clear,
     /// A shard moves to a node that is gone. These vote for it until then.
     Lost(ShardId, Vec<Member>),
-    /// Something that has to be waited for: one shard moves at a time.
+    /// A move is in progress: one shard moves at a time.
     Busy,
 }
 
@@ -166,7 +166,7 @@ mod tests {
         roster
     }
 
-    /// Takes moves until there is none. Yields how many there were.
+    /// Takes moves until there is none. Returns how many there were.
     fn settle(roster: &mut Roster, gone: &BTreeSet<NodeId>) -> usize {
         let mut moves = 0;
         while let Some(Assign { shard, after, nodes, .. }) = next_move(roster, gone, |_| true, None)

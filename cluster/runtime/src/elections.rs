@@ -27,10 +27,10 @@ const ANSWER_MAX: Duration = Duration::from_millis(100);
 /// of: another member has called one before, and lost it because others know more.
 const CALLS: u32 = 3;
 
-/// Between two of them: far above what one takes.
+/// Pause between a member's elections: far longer than one takes.
 const CALL_PAUSE: Duration = Duration::from_millis(80);
 
-/// How often it is each member's turn. Then the groups go on by themselves.
+/// Turns that each member gets. After them the groups rely on their own election timers.
 const ROUNDS: usize = 3;
 
 /// The election of another leader for a group, as its member on this node takes part in it.
@@ -115,7 +115,7 @@ impl Election {
         }
     }
 
-    /// Whether so many members answer that they could elect this one.
+    /// Whether enough members answer to elect this one.
     async fn is_quorum_there(&self, members: &[Member]) -> bool {
         let (probe, me) = (Message::Probe.encode(), self.group.member());
         let others = members.iter().filter(|it| **it != me);

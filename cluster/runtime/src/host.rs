@@ -26,7 +26,7 @@ use crate::traffic::Counters;
 use crate::wire::{Reply, Sign};
 use crate::{leave, member_id, membership, replica};
 
-/// What every shard of a node is made of. Clones are the same.
+/// The parts that all shards of a node share. Clones share state.
 #[derive(Clone)]
 pub struct Host(Arc<Parts>);
 
@@ -38,7 +38,7 @@ pub struct Parts {
     pub(crate) health: Arc<NodeHealth>,
     /// Whether this node is to end.
     pub(crate) leave: Leave,
-    /// What this node follows.
+    /// The subscriptions of this node.
     pub follower: Follower,
     /// The log of the node.
     pub appender: Appender,
@@ -46,23 +46,23 @@ pub struct Parts {
     pub is_log_broken: bool,
     /// The rows of the node.
     pub engine: Arc<dyn Engine>,
-    /// Where work goes that waits for the disk.
+    /// Runs blocking disk work.
     pub offload: Offload,
     /// The time of day.
     pub clock: Arc<dyn Clock>,
-    /// What can be run.
+    /// The registered kinds.
     pub registry: Arc<Registry>,
     /// Limits of the executors.
     pub knobs: Knobs,
     /// Time and sizes of the groups.
     pub timing: Timing,
-    /// A node that is silent for so long holds nothing any more.
+    /// Silence after which a node's replicas are reassigned.
     pub replace_after: Duration,
     /// Set while the disk is nearly full: only commands are taken that make room.
     pub disk: Arc<Disk>,
     /// Bytes of the log above which the node flushes its rows and forgets what they hold.
     pub log_bytes_max: u64,
-    /// Told of every change of rows.
+    /// Called on every change of rows.
     pub watch: Watch,
     /// The members that begin the meta group, on the nodes that found a cluster.
     pub founders: Vec<Member>,
@@ -70,11 +70,11 @@ pub struct Parts {
     pub meta: Shared<Member>,
     /// When the node began.
     pub begun: Moment,
-    /// What clients have of it.
+    /// Counters of client traffic.
     pub counters: Arc<Counters>,
 }
 
-/// Between two looks whether the rows can still be used.
+/// Poll interval for whether the rows are still usable.
 const ROWS_PERIOD: Duration = Duration::from_millis(250);
 
 impl Host {
@@ -88,12 +88,12 @@ impl Host {
         &self.0.router
     }
 
-    /// What this node follows.
+    /// The subscriptions of this node.
     pub fn follower(&self) -> &Follower {
         &self.0.follower
     }
 
-    /// What clients have of this node.
+    /// Counters of this node's client traffic.
     pub(crate) fn counters(&self) -> &Arc<Counters> {
         &self.0.counters
     }
@@ -159,7 +159,7 @@ impl Host {
         }
     }
 
-    /// Makes the rows durable. Yields up to which entry those of each group are.
+    /// Makes the rows durable. Returns up to which entry those of each group are.
     pub(crate) async fn flush(&self) -> Result<BTreeMap<u32, u64>, String> {
         let engine = Arc::clone(&self.0.engine);
         let flushed = self.0.offload.run(move || engine.flush()).await;

@@ -8,7 +8,7 @@ use cluster::transport::NodeId;
 use entity::Time;
 use tasks::{Moment, NodeContext, Shared};
 
-/// How long a leader is believed in without confirmation: one that is down does not say so.
+/// TTL of a cached leader without confirmation: a leader that goes down sends no notice.
 const BELIEVED: Duration = Duration::from_secs(1);
 
 /// What is known of the leaders of all shards.
@@ -29,7 +29,7 @@ impl Leaders {
         (is_known && !probe::buggify!(LeaderForgotten)).then_some(node)
     }
 
-    /// A node has named the leader of a shard, or does not know it. Yields whether it is another one than was
+    /// A node has named the leader of a shard, or does not know it. Returns whether it is another one than was
     /// believed in.
     pub(crate) fn learn(
         &self,
@@ -43,12 +43,12 @@ impl Leaders {
         leader.is_some() && leader != before
     }
 
-    /// The latest time of a shard that an answer has told.
+    /// The latest time of a shard that an answer has reported.
     pub(crate) fn time(&self, shard: ShardId) -> Time {
         self.0.with(|known| known.get(&shard).map_or(Time::default(), |it| it.time))
     }
 
-    /// An answer of a shard has told its time.
+    /// Records the time of a shard from one of its answers.
     pub(crate) fn learn_time(&self, shard: ShardId, time: Time) {
         self.0.with(|known| {
             let known = known.entry(shard).or_default();

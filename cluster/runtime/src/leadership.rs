@@ -75,7 +75,7 @@ impl Leadership<'_> {
         Ok(())
     }
 
-    /// What the shard is made of.
+    /// The parts for one activation of the shard.
     fn life(&self) -> Life {
         let Self { parts, shard, group, .. } = *self;
         let directory = parts.router.roster().directory();
@@ -118,7 +118,7 @@ impl Drop for OpenInbox {
     }
 }
 
-/// Passes on what a shard says to other shards.
+/// Forwards a shard's output to other shards.
 fn pass_on(router: &Router, from: ShardId, output: Output) {
     match output {
         Output::Envelope { to, envelope } => {

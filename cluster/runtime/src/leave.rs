@@ -20,14 +20,14 @@ use crate::wire::{Message, Reply, Sign};
 /// as after a crash.
 pub const LEAVE_MAX: Duration = Duration::from_secs(2);
 
-/// Between two looks.
+/// Poll interval while handing over leadership.
 const PERIOD: Duration = Duration::from_millis(20);
 
 /// How quickly a node that is to lead must answer, or it is not asked to.
 const ALIVE: Duration = Duration::from_millis(100);
 
-/// How long a node that has said farewell still tells who asks it that it leads nothing: what it has said
-/// gets around meanwhile.
+/// How long a node keeps answering that it leads nothing after its shutdown notice, while the notice
+/// spreads.
 const FAREWELL: Duration = Duration::from_millis(50);
 
 /// Whether this node is to end.
@@ -35,12 +35,12 @@ const FAREWELL: Duration = Duration::from_millis(50);
 pub(crate) struct Leave(watch::Sender<bool>);
 
 impl Leave {
-    /// It is.
+    /// Marks the node as leaving.
     fn begin(&self) {
         self.0.send_replace(true);
     }
 
-    /// Waits until it is.
+    /// Waits until the node is leaving.
     async fn begun(&self) {
         // The sender is here.
         self.0.subscribe().wait_for(|it| *it).await.map(drop).ok();
@@ -52,8 +52,8 @@ impl Leave {
     }
 }
 
-/// Gives away every shard that this node leads, as long as there is a node that stays, and says farewell, and
-/// who leads. Until it knows that, its votes are of use.
+/// Hands over every shard that this node leads, as long as another node stays, then sends a shutdown notice
+/// that names the new leaders. Its votes are needed until it knows them.
 pub(crate) async fn leave(shards: &Router, leave: &Leave) {
     let context = shards.peers().context();
     let deadline = context.now() + LEAVE_MAX;
@@ -110,7 +110,7 @@ async fn heirs(shards: &Router, shard: ShardId, group: &Group) -> Vec<Member> {
     }
 }
 
-/// What a node that is there says of itself.
+/// Asks a node for its sign of life.
 pub(crate) async fn sign_of(shards: &Router, node: NodeId, lane: Lane) -> Option<Sign> {
     let probe = Message::Probe.encode();
     let limit = probe::knob!(HeirPatience, ALIVE);

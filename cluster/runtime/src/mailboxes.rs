@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 /// Most messages that wait in a mailbox. Those that are sent meanwhile wait at their sender's.
 const WAITING_MAX: usize = 16;
 
-/// The mailboxes that are open on this node. Clones are the same.
+/// The mailboxes that are open on this node. Clones share state.
 #[derive(Clone, Debug, Default)]
 pub struct Mailboxes(Arc<Shared<BTreeMap<String, mpsc::Sender<Bytes>>>>);
 
@@ -36,7 +36,7 @@ pub enum Delivery {
 }
 
 impl Mailboxes {
-    /// Opens a mailbox. Its name is to be unique in the cluster, and a secret of those who may send something.
+    /// Opens a mailbox. Its name must be unique in the cluster, and known only to permitted senders.
     pub fn open(&self, name: String) -> Mailbox {
         let (sender, messages) = mpsc::channel(WAITING_MAX);
         self.0.with(|all| all.insert(name.clone(), sender));

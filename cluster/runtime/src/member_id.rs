@@ -13,14 +13,13 @@ use wal::Write;
 use crate::host::Parts;
 use crate::meta::{self, MetaError};
 
-/// Sees to it that what this node holds of a shard belongs to the member that it is to be. Yields which
+/// Sees to it that what this node holds of a shard belongs to the member that it is to be. Returns which
 /// member that is: a roster that is behind may not know the newest. None: it is not to be one, and
 /// nothing is left of it.
 ///
 /// # Errors
 ///
-/// When the meta group does not say what becomes of a copy that has lost something, or the log has
-/// failed.
+/// When the meta group does not decide about a replica that has lost data, or the log has failed.
 pub(crate) async fn prepare(
     parts: &Parts,
     shard: ShardId,
@@ -68,7 +67,7 @@ async fn again(parts: &Parts, shard: ShardId) -> Result<Option<Member>, String> 
     }
 }
 
-/// Whose a log is, as its label says.
+/// Owner of a log, according to its label.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Owner {
     /// This member's.
@@ -113,13 +112,13 @@ pub(crate) fn owner(parts: &Parts, shard: ShardId) -> Result<Option<Owner>, Stri
     label.map(owner).transpose()
 }
 
-/// Whether something is left here of a copy of a shard: nothing is of one that has left.
+/// Whether this node has remains of a shard's replica. A replica that has left leaves none.
 pub(crate) fn is_left(parts: &Parts, shard: ShardId) -> bool {
     let is_damaged = parts.appender.group(shard.0).damage().is_some();
     is_damaged || !matches!(owner(parts, shard), Ok(None | Some(Owner::Former(_))))
 }
 
-/// What a copy has lost, if it has.
+/// Describes the data loss of a replica, if there is any.
 fn damage(parts: &Parts, shard: ShardId, owner: Option<Owner>) -> Option<String> {
     let log = parts.appender.group(shard.0);
     if let Some(what) = log.damage() {
@@ -154,7 +153,7 @@ async fn begin(parts: &Parts, shard: ShardId) -> Result<Member, MetaError<LifeEr
     meta::once(&parts.router, "life", &BeginLife { group: shard.0, node }).await
 }
 
-/// A copy that has lost something and is not to be here any more goes once its group does without it.
+/// Removes a damaged replica that is no longer assigned here, once its group has dropped it.
 async fn leave(parts: &Parts, shard: ShardId) -> Result<Option<Member>, String> {
     let me = parts.router.peers().me();
     let members = parts.router.members(shard).await;

@@ -16,17 +16,17 @@ use crate::leave;
 use crate::router::Router;
 use crate::wire::Sign;
 
-/// Between two looks at the assignment.
+/// Poll interval for the assignment.
 const PERIOD: Duration = Duration::from_millis(500);
 
 /// How many entries a learner may lack when it becomes a voter, or a voter when it is to lead.
 const LAG_MAX: u64 = 64;
 
-/// How long the member that comes first has to have been there before it is to lead.
+/// Time that the preferred member must have been up before it is to lead.
 const PREFER_AFTER: Duration = Duration::from_secs(3);
 
-/// Within such a time after that leaders hand over, each when chance says: a node that is back would get
-/// all of its shards in one moment otherwise, and everybody would wait for it.
+/// Range of the jitter added to [`PREFER_AFTER`]. Without it a node that is back would get all of its
+/// shards at once, and all their requests would wait.
 const PREFER_WITHIN: Duration = Duration::from_secs(4);
 
 /// How long what is in flight has to reach the heir before leadership is handed over.
@@ -100,7 +100,7 @@ pub(crate) async fn hand_over(group: &Group, term: u64, heirs: &[Member]) {
     tokio::time::timeout(context.true_time(DRAIN), group.leadership_ended(term)).await.ok();
 }
 
-/// Changes the members a little. Yields whether they are as they should be.
+/// Changes the members a little. Returns whether they are as they should be.
 async fn step(
     shards: &Router,
     shard: ShardId,

@@ -13,7 +13,7 @@ use entity::{Address, Caller, Command, Data, Id, Key, Kind, Release};
 
 use crate::router::Router;
 
-/// How long the meta group is asked before the caller gets an error.
+/// Timeout for a request to the meta group, retries included.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Takes an incarnation for a sender: a number that is never given out again.

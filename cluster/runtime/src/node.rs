@@ -39,7 +39,7 @@ use crate::traffic::Counters;
 use crate::wire::{Message, Reply};
 use crate::{compactor, detector, progress};
 
-/// What a node is made of.
+/// Parts and settings of a node.
 pub struct Setup {
     /// Which node.
     pub node: NodeId,
@@ -48,7 +48,7 @@ pub struct Setup {
     /// The members that found the meta group, when the cluster is founded. Empty for a node that
     /// joins.
     pub founders: Vec<Member>,
-    /// What its tasks have in common.
+    /// Context of its tasks.
     pub context: NodeContext,
     /// The way to the other nodes.
     pub transport: Arc<dyn Transport>,
@@ -60,26 +60,26 @@ pub struct Setup {
     pub is_log_broken: bool,
     /// The rows.
     pub engine: Arc<dyn Engine>,
-    /// Where work goes that waits for the disk.
+    /// Runs blocking disk work.
     pub offload: Offload,
-    /// What can be run.
+    /// The registered kinds.
     pub registry: Arc<Registry>,
     /// Limits of the executors.
     pub knobs: Knobs,
     /// Time and sizes of the groups.
     pub timing: Timing,
-    /// A node that is silent for so long holds nothing any more: others take its place.
+    /// Silence after which a node's replicas are reassigned to other nodes.
     pub replace_after: Duration,
     /// Usage of the disk, as the server measures it. While it is nearly full, only commands are taken that make
     /// room.
     pub disk: Arc<Disk>,
     /// Bytes of the log above which the node flushes its rows and forgets what they hold.
     pub log_bytes_max: u64,
-    /// Told of every change of rows.
+    /// Called on every change of rows.
     pub watch: Watch,
 }
 
-/// A running node. Clones are the same.
+/// A running node. Clones share state.
 #[derive(Clone)]
 pub struct Node {
     host: Host,
@@ -213,7 +213,7 @@ impl Node {
         others.peek().is_some() && others.all(|it| self.host.health().progress.is_unresponsive(*it))
     }
 
-    /// For how long nothing has been heard of a node that counts as down.
+    /// How long a node that counts as down has been silent.
     pub fn silence(&self, node: NodeId) -> Option<Duration> {
         self.host.health().detector.silence(node, self.context.now())
     }
@@ -268,7 +268,7 @@ impl Node {
             (Ok(Message::Requests(shard, requests)), Some(question)) => {
                 let (context, peers) = (self.context.clone(), router.peers().clone());
                 let respond = move |reply: Reply| {
-                    // Of a node that has ended nothing is heard any more.
+                    // A node that has stopped sends nothing.
                     if !peers.context().is_over() {
                         peers.answer(question, &reply.encode());
                     }
@@ -355,7 +355,7 @@ impl Node {
         self.host.leave().await;
     }
 
-    /// Ends at once, as a power cut would: nothing is said, nothing is left.
+    /// Stops at once, as a power cut would: without notice or clean-up.
     pub fn kill(&self) {
         self.context.end();
         self.top.kill();
@@ -367,7 +367,7 @@ impl Node {
     }
 }
 
-/// Does something as long as the node lives.
+/// Runs `work` under supervision for as long as the node lives.
 fn keep<W, F>(top: &Supervisor, name: &str, host: &Host, work: W)
 where
     W: Fn(Host) -> F + Send + Sync + 'static,
@@ -377,10 +377,10 @@ where
     top.run(Child::permanent(name, move || work(host.clone())));
 }
 
-/// How late something is that a simulation wants to be late.
+/// Delay that simulations inject.
 const LATE: Duration = Duration::from_millis(300);
 
-/// Between two looks at what this node holds, even if the roster has not changed.
+/// Poll interval for the replicas that this node holds, even if the roster has not changed.
 const PERIOD: Duration = Duration::from_secs(5);
 
 /// Hosts the meta group, and whatever the roster says, from now on.

@@ -19,7 +19,7 @@ impl Open {
         Self(requests.into_iter().map(entry).collect())
     }
 
-    /// What another attempt is for.
+    /// The requests that need another attempt.
     pub(crate) fn unsettled(&self) -> Vec<Request> {
         let open = self.0.iter().filter(|it| !it.is_settled());
         open.map(|it| it.request.clone()).collect()
@@ -52,7 +52,7 @@ impl Entry {
         self.answer = Some(answer);
     }
 
-    /// Whether another attempt could not tell more.
+    /// Whether another attempt could not change the result.
     fn is_settled(&self) -> bool {
         match &self.answer {
             None | Some(Answer::Failure(Failure::Moved | Failure::Unknown)) => false,

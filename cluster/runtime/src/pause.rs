@@ -11,16 +11,16 @@ const MIN: Duration = Duration::from_millis(5);
 /// Longest pause between two attempts.
 const MAX: Duration = Duration::from_millis(200);
 
-/// How long to wait after so many attempts.
+/// Back-off after a number of attempts.
 pub(crate) fn after(attempts: u32, context: &NodeContext) -> Duration {
     let max = probe::knob!(AttemptPause, MAX);
     let pause = (MIN * 2_u32.saturating_pow(attempts.min(16))).min(max);
-    // Half of it by chance, so that those who wait for one shard do not come at once.
+    // Half of the pause is jitter, so that callers waiting for one shard do not retry together.
     let part = u32::try_from(context.seed() % 1_024).expect("small");
     pause / 2 + (pause / 2) * part / 1_024
 }
 
-/// Waits, but no longer than until this node's member of the group hears of a new leader. Yields whether it
+/// Waits, but no longer than until this node's member of the group hears of a new leader. Returns whether it
 /// has: what was tried before says nothing then.
 pub(crate) async fn or_news(pause: Duration, group: Option<Group>, context: &NodeContext) -> bool {
     let Some(group) = group else {

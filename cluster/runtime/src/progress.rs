@@ -17,10 +17,10 @@ use crate::router::Router;
 use crate::skew::Reading;
 use crate::wire::{Message, Reply};
 
-/// Between two looks, and how quickly others have to answer.
+/// Poll interval for progress, and the timeout for the answers of other nodes.
 const PERIOD: Duration = Duration::from_millis(500);
 
-/// A node that has not answered for so long is not near.
+/// A node that has not answered for this long is unreachable.
 const NEAR_MAX: Duration = Duration::from_secs(3);
 
 /// How far each copy has come, and since when; how each node has answered.
@@ -34,7 +34,8 @@ pub(crate) struct Progress {
 struct Asked {
     /// The last time that brought an answer.
     answered: Option<Moment>,
-    /// How often it has been asked in vain since: time passes for who sleeps, too.
+    /// Unanswered probes since then. Counted rather than timed: time also passes while this node is
+    /// suspended.
     unanswered: u32,
 }
 
@@ -51,13 +52,13 @@ impl Progress {
         since.map_or(Duration::ZERO, |since| now - since)
     }
 
-    /// Whether a node has answered lately: it is heard, and hears.
+    /// Whether a node has answered lately, so that both directions work.
     pub(crate) fn is_reachable(&self, node: NodeId, now: Moment) -> bool {
         let answered = self.asked.with(|it| it.get(&node).and_then(|it| it.answered));
         answered.is_some_and(|at| now - at < NEAR_MAX)
     }
 
-    /// The nodes that have answered nothing for so long, whatever is heard of them.
+    /// The nodes that have not answered for `duration`, even if their own messages arrive.
     pub(crate) fn unresponsive(&self, duration: Duration) -> BTreeSet<NodeId> {
         let is_unresponsive =
             |(node, it): (&NodeId, &Asked)| (PERIOD * it.unanswered > duration).then_some(*node);

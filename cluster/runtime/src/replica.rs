@@ -23,7 +23,7 @@ use crate::router::Router;
 /// Most questions of other members that wait. More are dropped, as a network might.
 const QUESTIONS_MAX: usize = 1_024;
 
-/// Between two questions whether a member has left.
+/// Poll interval for whether a member has left.
 const LEAVE_PERIOD: Duration = Duration::from_secs(5);
 
 /// Pause before a shard that this node leads and lost begins another life.
@@ -64,7 +64,7 @@ pub(crate) async fn host(parts: &Parts, shard: ShardId) -> Result<(), String> {
     member_id::forget(parts, shard).await
 }
 
-/// As which member this node holds a shard: by the roster, or by what is left of it here.
+/// The member id under which this node holds a shard: from the roster, or from local remains.
 fn wanted(parts: &Parts, shard: ShardId) -> Option<Member> {
     let (roster, me) = (parts.router.roster(), parts.router.peers().me());
     if shard == META {
@@ -145,7 +145,7 @@ impl Replica<'_> {
     }
 
     /// Makes a group of the members that the shard begins with, if there is none yet. Each of them
-    /// says the same: it does not matter which comes first. Yields whether nothing is left to do.
+    /// says the same: it does not matter which comes first. Returns whether nothing is left to do.
     async fn found(&self) -> Result<bool, String> {
         let roster = self.parts.router.roster();
         let members = match roster.assignment(self.shard) {
@@ -178,8 +178,8 @@ impl Replica<'_> {
         members.is_some_and(|it| it.lack(member)) && !probe::mutant!(CopyLeftBehind)
     }
 
-    /// A replica of the meta group whose next life was given out, and then forgotten in a crash, is told
-    /// nothing any more: it asks.
+    /// Asks for the next life of this replica of the meta group: if that life was assigned and then
+    /// forgotten in a crash, the group sends the replica nothing any more.
     async fn learn_life(&self) {
         let Some(members) = self.parts.router.members(META).await else { return };
         let node = self.group.member().node;

@@ -27,11 +27,11 @@ use crate::report::NodeReport;
 use crate::shard::{Inbox, Item};
 use crate::wire::{Members, Message, Reply};
 
-/// How long another node is waited for before the next one is asked.
+/// Timeout for one node's answer, before the next node is asked.
 pub(crate) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How many nodes are asked, one after the other, who is in a group: what one says of the leader is of
-/// use for the next one only.
+/// Most nodes that are asked in turn for the members of a group: a node's hint about the leader only
+/// helps the next attempt.
 const REDIRECTS_MAX: u32 = 3;
 
 /// The lane of what is not replication: far above every group.
@@ -48,14 +48,14 @@ pub struct Hosted {
     pub inbox: Option<Inbox>,
 }
 
-/// The way to every shard. Clones are the same.
+/// The way to every shard. Clones share state.
 #[derive(Clone)]
 pub struct Router(Arc<Inner>);
 
 struct Inner {
     peers: Peers,
     roster: watch::Receiver<Arc<Roster>>,
-    /// Who may know of the meta group when this node knows nothing.
+    /// Nodes to ask for the meta group while this node has no roster.
     seeds: Vec<NodeId>,
     hosted: Shared<BTreeMap<ShardId, Hosted>>,
     leaders: Leaders,
@@ -130,8 +130,8 @@ impl Router {
         self.0.hosted.with(|hosted| hosted.clone())
     }
 
-    /// The latest time of a shard that an answer has told: a command whose sender is behind takes it
-    /// for its birth.
+    /// The latest time of a shard that an answer has reported. A sender whose clock is behind uses
+    /// it as the birth of its commands.
     pub fn time(&self, shard: ShardId) -> Time {
         self.0.leaders.time(shard)
     }
@@ -256,7 +256,7 @@ impl Router {
         Err(NoAnswer)
     }
 
-    /// A node has named the leader of a shard, or does not know it. Yields whether it is news.
+    /// A node has named the leader of a shard, or does not know it. Returns whether it is news.
     pub fn learn(&self, shard: ShardId, leader: Option<NodeId>) -> bool {
         self.0.leaders.learn(shard, leader, self.0.peers.context())
     }
@@ -296,12 +296,12 @@ impl Router {
             respond(answers, time);
         });
         for (request, reply_handle) in requests.into_iter().zip(reply_handles) {
-            // Who waits for it is told if it is refused.
+            // If the request is refused, its reply handle answers the caller.
             inbox.send(Item::Request(request, reply_handle)).ok();
         }
     }
 
-    /// Who is in the group of a shard, if its leader is found and a quorum confirms it.
+    /// The members of a shard's group, if its leader is found and a quorum confirms it.
     pub async fn members(&self, shard: ShardId) -> Option<Members> {
         if probe::buggify!(MembersUnsaid) {
             return None;
@@ -390,7 +390,7 @@ impl Router {
         if let Ok(Reply::Report(report)) = Reply::decode(&reply) { Some(report) } else { None }
     }
 
-    /// Sends something to a mailbox of another node.
+    /// Sends a message to a mailbox of another node.
     pub(crate) async fn send_mail(&self, node: NodeId, to: &str, body: Bytes) -> Delivery {
         if self.0.health.detector.is_down(node) {
             return Delivery::Unknown;
@@ -411,7 +411,7 @@ impl Router {
         }
     }
 
-    /// Answers who is in the group of a shard that this node may lead.
+    /// Answers with the members of a shard's group, if this node leads it.
     pub(crate) async fn members_here(&self, shard: ShardId) -> Reply {
         let group = self.hosted(shard).unwrap_or_default().group;
         let leader = group.as_ref().and_then(Group::leader_node);
@@ -433,8 +433,8 @@ impl Router {
         })
     }
 
-    /// Hands something to a shard, if its leader is found. There is no confirmation: what matters is sent again by
-    /// its sender.
+    /// Passes input to a shard, if its leader is found. There is no confirmation: senders resend what
+    /// matters.
     pub fn hand(&self, shard: ShardId, input: Input, message: impl FnOnce() -> Message) {
         let target = self.target(shard, self.guess());
         tracing::trace!(shard = shard.0, ?target, ?input);
@@ -452,8 +452,8 @@ impl Router {
         }
     }
 
-    /// Hands something that came `from` another node to a shard that this node leads. If it does not,
-    /// the other is told who may.
+    /// Passes input `from` another node to a shard that this node leads. If it does not lead it,
+    /// redirects the sender to the likely leader.
     pub fn take(&self, from: NodeId, shard: ShardId, input: Input) {
         let hosted = self.hosted(shard).unwrap_or_default();
         tracing::trace!(shard = shard.0, from = from.0, is_here = hosted.inbox.is_some(), ?input);

@@ -38,11 +38,11 @@ const SLEEP_MAX: Duration = Duration::from_millis(500);
 /// doubt: a shard that cannot be opened must not look like one that is slow.
 const OPENING_MAX: Duration = Duration::from_millis(100);
 
-/// What comes to a shard.
+/// Input of a shard.
 pub enum Item {
-    /// A request, and who waits for its answer.
+    /// A request, and the handle for its answer.
     Request(Request, ReplyHandle),
-    /// Something from another shard, or about who follows what.
+    /// Input from another shard, or a change of subscriptions.
     Input(Input),
     /// How it is doing.
     Status(oneshot::Sender<Status>),
@@ -50,11 +50,11 @@ pub enum Item {
     Watch(NodeId, Watch, oneshot::Sender<Option<Watched>>),
 }
 
-/// The way to a shard that this node leads. Clones are the same.
+/// The way to a shard that this node leads. Clones share state.
 #[derive(Clone, Debug)]
 pub struct Inbox(mpsc::Sender<Item>);
 
-/// What a shard says to others.
+/// Output of a shard.
 pub enum Said {
     /// To another shard.
     Output(Output),
@@ -62,20 +62,20 @@ pub enum Said {
     Frame(NodeId, Frame),
 }
 
-/// Where goes what a shard says to others.
+/// Receives the output of a shard.
 pub type Outlet = Arc<dyn Fn(Said) + Send + Sync>;
 
 /// A life of a shard on this node.
 pub struct Life {
-    /// What the executor is made of.
+    /// Parts of the executor.
     pub setup: Setup,
     /// The group of the shard.
     pub group: Group,
     /// The time of day.
     pub clock: Arc<dyn Clock>,
-    /// What the shard says to others.
+    /// Receives the shard's output.
     pub outlet: Outlet,
-    /// Where the node stores.
+    /// The node's disk.
     pub disk: Arc<Disk>,
 }
 
@@ -86,7 +86,7 @@ impl Inbox {
         (Self(sender), receiver)
     }
 
-    /// Hands something over. A request that is refused is answered.
+    /// Enqueues an item. A refused request is answered.
     ///
     /// # Errors
     ///
@@ -105,7 +105,7 @@ impl Inbox {
     }
 }
 
-/// Something was not taken in: nothing of it has happened.
+/// Refuses an item, which has had no effect.
 fn refused(item: Item, failure: Failure) -> Failure {
     if let Item::Request(_, reply_handle) = item {
         reply_handle.send(Answer::Failure(failure.clone()), Time::default());
@@ -129,7 +129,7 @@ struct Living {
     audience: Subscribers,
 }
 
-/// Who waits for which answer.
+/// Reply handles of unanswered requests.
 #[derive(Default)]
 struct Waiting {
     last: u64,
@@ -210,7 +210,7 @@ impl Living {
         due.map_or(max, |due| due.clamp(Duration::from_millis(1), max))
     }
 
-    /// Passes on what the executor says. Yields whether its life is over.
+    /// Forwards the executor's output. Returns whether the activation is over.
     fn say(&mut self) -> bool {
         let (mut is_over, now) = (false, self.life.group.context().now());
         while let Some(output) = self.executor.output() {

@@ -8,16 +8,16 @@ use cluster::transport::NodeId;
 use entity::Time;
 use tasks::{Moment, Shared};
 
-/// How far a clock may surely be off most others, and still be called right.
+/// Largest certain offset from most other clocks at which a clock still counts as right.
 const OFF_MAX: Duration = Duration::from_millis(500);
 
-/// The same, to be called right again.
+/// Largest offset at which a clock that was judged wrong counts as right again.
 const BACK_MAX: Duration = Duration::from_millis(250);
 
-/// What a node said longer ago says nothing of its clock now.
+/// Age after which a reading of a node's clock is ignored.
 const FRESH_MAX: Duration = Duration::from_secs(3);
 
-/// What the clocks of the others said, and what follows.
+/// Readings of the other nodes' clocks, and the verdict on this node's clock.
 #[derive(Debug, Default)]
 pub(crate) struct Skew {
     clocks: Shared<BTreeMap<NodeId, Reading>>,
@@ -40,7 +40,7 @@ impl Reading {
         let apart = i128::from(theirs.0) - i128::from(ours.0);
         let apart = apart.clamp(i64::MIN.into(), i64::MAX.into());
         let apart = i64::try_from(apart).expect("clamped");
-        // It said so while the answer was under way: halfway, as far as can be known.
+        // The clock was read during the round trip: assume halfway.
         Self { ahead_micros: apart.saturating_add(error_micros), error_micros, at: now }
     }
 
@@ -70,12 +70,12 @@ impl Skew {
         (clocks.len() > 2).then(|| clocks[clocks.len() / 2].saturating_neg())
     }
 
-    /// A node has told its time.
+    /// Records a reading of another node's clock.
     pub(crate) fn record(&self, node: NodeId, reading: Reading) {
         self.clocks.with(|it| it.insert(node, reading));
     }
 
-    /// Looks at what is known by now. Yields what follows, if that has changed. Two clocks that contradict each
+    /// Looks at what is known by now. Returns what follows, if that has changed. Two clocks that contradict each
     /// other do not show which one is right: they change nothing.
     pub(crate) fn judge(&self, now: Moment) -> Option<bool> {
         let (clocks, was_wrong) = (self.fresh(now), self.is_wrong());
@@ -111,8 +111,8 @@ mod tests {
 
     const NOW: Time = Time(1_000_000_000);
 
-    /// What follows when the clocks of other nodes are so far ahead, in milliseconds, as answers tell that
-    /// take no time.
+    /// The verdict when the clocks of other nodes are `ahead` by these milliseconds, measured without
+    /// latency.
     fn judged(skew: &Skew, context: &NodeContext, ahead: &[i64]) -> bool {
         for (node, ahead) in (2..).map(NodeId).zip(ahead) {
             let theirs = Time(NOW.0.saturating_add_signed(1_000 * ahead));

@@ -41,7 +41,7 @@ impl Counters {
         }
     }
 
-    /// So many items were pushed to a client.
+    /// Counts items that were pushed to a client.
     pub fn delivered(&self, items: u64) {
         self.deliveries.fetch_add(items, Ordering::Relaxed);
     }

@@ -15,7 +15,7 @@ use crate::follow::message::{Frame, Watch, Watched};
 use crate::mailboxes::Delivery;
 use crate::report::NodeReport;
 
-/// Something that one node says to another.
+/// A message between nodes.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Message {
     /// Requests to entities of one shard. Answered with a [`Reply`].
@@ -33,9 +33,9 @@ pub enum Message {
         /// Number of the last one.
         number: u64,
     },
-    /// Something for a shard has come to a node that does not lead it; who does, if that is known.
+    /// Input for a shard reached a node that does not lead it; names the leader, if known.
     Elsewhere(ShardId, Option<NodeId>),
-    /// Who is in the group of a shard. Answered with a [`Reply`].
+    /// Asks for the members of a shard's group. Answered with a [`Reply`].
     Members(ShardId),
     /// Whether the other is there.
     Probe,
@@ -45,9 +45,9 @@ pub enum Message {
     Watch(ShardId, Watch),
     /// What has changed in a shard that the other follows.
     Frame(ShardId, Frame),
-    /// A node ends, and leads nothing any more; who leads, as far as it knows.
+    /// Shutdown notice: the node leads nothing any more. Names the new leaders that it knows.
     Ending(BTreeMap<ShardId, NodeId>),
-    /// Something for a mailbox, by its name. Answered with a [`Reply`].
+    /// A message for a mailbox, by its name. Answered with a [`Reply`].
     Mail(String, Bytes),
 }
 
@@ -58,9 +58,9 @@ pub enum Reply {
     Answers(Vec<Answer>, Time),
     /// The shard is not led here, but there, if that is known.
     NotHere(Option<NodeId>),
-    /// Who is in the group, as a quorum of it confirms.
+    /// The members of the group, confirmed by a quorum.
     Members(Members),
-    /// The other is there, and its clock says this.
+    /// The node is up, and this is the time on its clock.
     Here(Sign, Time),
     /// The other is doing like this.
     Report(NodeReport),
@@ -81,7 +81,7 @@ pub enum Sign {
     Leaving,
 }
 
-/// Who is in a group.
+/// The members of a group.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Members {
     /// The voters.
@@ -208,7 +208,7 @@ const LIMITS: [Limit; 11] = [
 const LENGTHS: [&str; 4] = ["Idempotency-Key", "body", "name of the entity", "request"];
 
 impl Message {
-    /// As bytes.
+    /// Encodes it for the wire.
     pub fn encode(self) -> Bytes {
         let message = match self {
             Self::Requests(shard, requests) => MessageV1::Requests {
@@ -239,7 +239,7 @@ impl Message {
         message.encoded(Release::NEWEST)
     }
 
-    /// From bytes.
+    /// Decodes it from the wire.
     ///
     /// # Errors
     ///
@@ -274,7 +274,7 @@ impl Message {
 }
 
 impl Reply {
-    /// As bytes.
+    /// Encodes it for the wire.
     pub fn encode(self) -> Bytes {
         let reply = match self {
             Self::Answers(answers, time) => {
@@ -295,7 +295,7 @@ impl Reply {
         reply.encoded(Release::NEWEST)
     }
 
-    /// From bytes.
+    /// Decodes it from the wire.
     ///
     /// # Errors
     ///

@@ -53,7 +53,7 @@ impl Batch {
         self.bytes += write.bytes();
     }
 
-    /// Keeps a reply. Yields the time that its row is named after.
+    /// Keeps a reply. Returns the time that its row is named after.
     pub(super) fn reply(&mut self, reply: &Reply) -> Time {
         let (first, row) = self.replies.get_or_insert_with(|| (reply.at, Vec::new()));
         let before = row.len();
@@ -110,14 +110,15 @@ impl Flight {
         self.proposed - self.committed
     }
 
-    /// A record leaves now, with so many commands.
+    /// Records that a record with `commands` commands is proposed now.
     pub(super) fn push(&mut self, record: InFlight, now: Time, commands: usize) {
         self.proposed = record.sequence;
         self.last = (now, commands);
         self.records.push_back(record);
     }
 
-    /// Until when a small record waits for company, if it does. A clock that was set back ends that.
+    /// Until when a small record waits for more commands, if it does. A clock that was set back ends
+    /// the wait.
     pub(super) fn gathers_until(&self, now: Time, knobs: &Knobs) -> Option<Time> {
         let ((left, commands), pace) = (self.last, knobs.record_pace);
         let waits = commands >= knobs.record_company && left <= now && now.since(left) < pace;

@@ -254,14 +254,14 @@ impl Executor {
         self.time
     }
 
-    /// Lets an answer leave that tells of no effect, once all that it saw is durable.
+    /// Releases an answer without an effect, once all state that it saw is durable.
     pub(super) fn settle(&mut self, ticket: u64, answer: Answer) -> Attempt {
         let waiting = Waiting { ticket, answer, effect: false };
         self.hold(waiting);
         Attempt::Done
     }
 
-    /// Lets an answer leave once the effect that it tells of is durable.
+    /// Releases an answer once its effect is durable.
     fn settle_effect(&mut self, ticket: u64, answer: Answer) -> Attempt {
         let is_refusal = matches!(answer, Answer::Outcome(Outcome::Refusal(_)));
         if is_refusal && probe::mutant!(RefusalEarly) {
@@ -289,7 +289,7 @@ impl Executor {
     }
 }
 
-/// What a look-up found.
+/// Result of a look-up.
 pub(super) enum LookedUp {
     /// The command is new. What is known about the key it uses, if it uses one.
     New(Option<Use>),

@@ -184,7 +184,7 @@ impl Executor {
         is_large && in_flight < knobs.records_in_flight_max && !probe::buggify!(RecordWaits)
     }
 
-    /// Until when the open record waits for company, if that is all that it waits for.
+    /// Until when the open record waits for more commands, if it waits for nothing else.
     pub(super) fn gathers_until(&self) -> Option<Time> {
         let is_waiting = self.flight.count() == 0 && !self.may_leave();
         is_waiting.then(|| self.flight.gathers_until(self.now, &self.setup.knobs)).flatten()

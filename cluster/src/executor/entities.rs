@@ -16,7 +16,7 @@ pub(super) struct Entities {
     seed: u64,
     residents: BTreeMap<u64, Vec<Resident>>,
     count: usize,
-    /// Where the search for an entity to put out of memory goes on.
+    /// Position where the search for an entity to evict resumes.
     hand: u64,
     /// Rows of ephemeral entities, by their full key.
     pub(super) ephemeral: BTreeMap<Bytes, Bytes>,

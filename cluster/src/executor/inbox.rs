@@ -57,7 +57,8 @@ impl Inbox {
         self.links.get(&from).map_or(0, |link| link.committed)
     }
 
-    /// The sender is led elsewhere than was thought: what it is told again, once until it is heard again.
+    /// The sender's leader has moved: returns the acknowledgement to repeat, once until the sender is
+    /// heard again.
     pub(super) fn redirected(&mut self, from: ShardId) -> Option<u64> {
         let link = self.links.get_mut(&from)?;
         let is_owed = std::mem::take(&mut link.is_heard) && link.committed > 0;

@@ -107,7 +107,7 @@ impl Use {
         self.sweep.push(Write { key, value: None });
     }
 
-    /// Sweeps out expired keys of the slot, and tells how many of them are the account's own.
+    /// Sweeps out expired keys of the slot, and returns how many of them were the account's own.
     fn sweep_oldest(
         &mut self,
         reader: &Reader<'_>,

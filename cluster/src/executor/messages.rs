@@ -192,8 +192,8 @@ impl Executor {
         command.expect("looked up before it ran")
     }
 
-    /// A message was not handled: its sender is told, if it wants to be; otherwise it becomes a dead
-    /// letter.
+    /// Handles an undeliverable message: notifies its sender, if that asked for it; otherwise stores
+    /// a dead letter.
     fn give_up(&mut self, message: &Message, problem: &entity::Problem) {
         if let Some(refused) = &message.refused {
             probe::sometimes!(RefusalReturned);

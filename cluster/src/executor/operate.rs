@@ -57,14 +57,14 @@ pub(super) fn is_understood(request: &Request) -> bool {
 pub(super) enum Missing {
     /// A row has to be fetched first.
     Row(Want),
-    /// This says it.
+    /// The request fails with this.
     Failure(Failure),
 }
 
 type Done<R, E> = Result<Result<R, E>, Missing>;
 
 impl Executor {
-    /// Does what a command to the shard says.
+    /// Executes a command that is addressed to the shard itself.
     pub(super) fn obey(
         &mut self,
         ledger: &dyn Ledger,

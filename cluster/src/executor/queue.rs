@@ -11,7 +11,7 @@ use crate::ledger::Fetched;
 use crate::request::Request;
 use crate::slots::ShardId;
 
-/// Something to handle.
+/// A unit of work.
 #[derive(Clone, Debug)]
 pub(super) enum Work {
     /// A request from outside; the ticket names it in the answer.

@@ -48,14 +48,14 @@ struct Kept {
     row: Option<Time>,
 }
 
-/// What is known about a command that arrived.
+/// Result of checking a command for a repeat.
 #[derive(Debug, Eq, PartialEq)]
 pub(super) enum Known {
-    /// Nothing: execute it.
+    /// The command is new: execute it.
     New,
-    /// It was handled; this came of it.
+    /// It was handled, with this outcome.
     Handled(Outcome),
-    /// It may have been handled, and what came of it is forgotten.
+    /// It may have been handled, but its outcome is forgotten.
     Forgotten,
     /// The sender has too many commands that it has not acknowledged.
     TooMany,
@@ -151,7 +151,7 @@ impl Replies {
     /// Forgets replies whose commands could not be executed again anyway, and senders that have been
     /// silent as long.
     ///
-    /// Yields whether something was forgotten. Then the shard's time must not be before `now` any
+    /// Returns whether something was forgotten. Then the shard's time must not be before `now` any
     /// more: what was too old by one clock must not be young again by another.
     #[must_use]
     pub(super) fn expire(&mut self, now: Time) -> bool {

@@ -1,4 +1,4 @@
-//! One run of a handler, from a command to what it came to.
+//! One run of a handler, from a command to its result.
 
 use bytes::Bytes;
 use entity::registry::{Changed, Live, Outcome, Ran};

@@ -25,14 +25,14 @@ use crate::request::{Answer, Request};
 use crate::slots::{Directory, ShardId};
 use crate::stream::{Mark, Publication, StreamId};
 
-/// What an executor is made of.
+/// Parts and settings of an executor.
 #[derive(Clone, Debug)]
 pub struct Setup {
     /// Which shard.
     pub shard: ShardId,
     /// The cluster incarnation.
     pub incarnation: u64,
-    /// What can be run.
+    /// The registered kinds.
     pub registry: Arc<Registry>,
     /// Which shard has which slots.
     pub directory: Arc<Directory>,
@@ -47,15 +47,15 @@ pub struct Setup {
 /// Which commands are taken.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Admission {
-    /// All.
+    /// All commands.
     All,
     /// None: the disk does not keep up.
     None,
-    /// Those that make room: the disk is full.
+    /// Only commands that free space: the disk is full.
     Freeing,
 }
 
-/// What comes in.
+/// Input of an executor.
 #[derive(Clone, Debug)]
 pub enum Input {
     /// A request from outside. Its answer has the same ticket.
@@ -80,13 +80,13 @@ pub enum Input {
     Redirected(ShardId),
     /// Items appended to a stream from now on are published.
     Follow(StreamId),
-    /// They are no longer.
+    /// The items of a stream are no longer wanted.
     Unfollow(StreamId),
-    /// Whether it is told which entities change, from now on.
+    /// Turns reports of changed entities on or off.
     ReportChanges(bool),
 }
 
-/// What goes out.
+/// Output of an executor.
 #[derive(Clone, Debug)]
 pub enum Output {
     /// The answer to a request.
@@ -145,7 +145,7 @@ pub struct Status {
     pub dead_letters: u64,
 }
 
-/// Tickets of one activation are told from those of another by what stands above so many bits.
+/// Low bits of a ticket; the bits above them distinguish activations.
 const TICKET_BITS: u32 = 32;
 
 /// Runs one shard.
@@ -176,7 +176,7 @@ pub struct Executor {
     /// Wake-ups that are due and stand in line.
     pub(super) due: BTreeMap<Bytes, WakeUp>,
     pub(super) quarantined: BTreeMap<Address, Quarantined>,
-    /// How often entities have panicked in a row.
+    /// Consecutive panics of each entity.
     pub(super) panics: BTreeMap<Address, u32>,
     pub(super) counters: Counters,
     /// Bounded by the node's subscriptions.
@@ -187,7 +187,7 @@ pub struct Executor {
     last_ticket: u64,
 }
 
-/// What an activation is doing.
+/// Phase of an activation.
 #[derive(Debug)]
 pub(super) enum Phase {
     /// Nothing yet.
@@ -198,7 +198,7 @@ pub(super) enum Phase {
     Loading,
     /// It has read that, and asks whether no other activation has begun meanwhile.
     Confirming {
-        /// The barrier that tells.
+        /// Ticket of the confirming barrier.
         ticket: u64,
     },
     /// It handles commands.
@@ -242,7 +242,7 @@ impl Executor {
         }
     }
 
-    /// Takes something in. What cannot be handled is answered at once.
+    /// Takes an input. A request that cannot be handled is answered at once.
     pub fn input(&mut self, input: Input) {
         match input {
             Input::Request { ticket, request } => match self.admit(&request) {
@@ -296,7 +296,7 @@ impl Executor {
         self.listen(ledger);
         if self.is_serving() {
             self.serve_once(ledger);
-            // What the ledger could do at once is told at once.
+            // Handle at once what the ledger completed synchronously.
             self.listen(ledger);
         }
         if self.is_serving() {
@@ -344,7 +344,8 @@ impl Executor {
     }
 
     /// When to step again even if nothing comes in: a wake-up is due, an envelope has to be sent
-    /// again, a message is let through a full outbox, or a record has waited for company.
+    /// again, a message is let through a full outbox, or a record has waited long enough for more
+    /// commands.
     pub fn next_step(&self) -> Option<Time> {
         let wake_up = self.wake_ups.first_key_value().map(|((at, _), _)| *at);
         let (resend, postponed) = (self.outbox.next_resend(), self.postponed_until());

@@ -59,13 +59,13 @@ pub(super) fn decode<D: Data>(bytes: &[u8]) -> D {
 /// The outcome of a command, kept for repeats.
 ///
 /// Every command writes one, so its layout is written by hand: version 1 as two bytes, the time as
-/// eight, a byte that tells a refusal from a reply, a byte for the length of the fingerprint, the
-/// fingerprint, the reply or refusal.
+/// eight, a byte that distinguishes a refusal from a reply, a byte for the length of the
+/// fingerprint, the fingerprint, the reply or refusal.
 #[derive(Debug, Eq, PartialEq)]
 pub(super) struct Reply {
     /// When the command was handled.
     pub(super) at: Time,
-    /// Of the request that the key was used for; empty for commands of ours.
+    /// Fingerprint of the request that used the key; empty for internal commands.
     pub(super) fingerprint: Vec<u8>,
     /// The reply or the refusal.
     pub(super) outcome: Outcome,

@@ -9,7 +9,8 @@ use crate::request::Answer;
 pub(super) struct Waiting {
     pub(super) ticket: u64,
     pub(super) answer: Answer,
-    /// Whether it tells of an effect of its own, whose fate is unknown until it leaves.
+    /// Whether the answer reports an effect of its own, whose outcome is unknown until it is
+    /// released.
     pub(super) effect: bool,
 }
 

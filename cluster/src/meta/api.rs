@@ -225,7 +225,7 @@ pub struct Resume {
     pub starts: Starts,
 }
 
-/// Where operators find this.
+/// The operator's routes for this entity.
 pub fn routes() -> Vec<Route> {
     let (path, meta) = ("/v1/operator/release", Of::Only("meta"));
     vec![Route::command::<Finalize>(Method::Put, path, meta).operator()]
@@ -247,12 +247,12 @@ pub struct Description {
 }
 
 impl Member {
-    /// As one number.
+    /// Packs it into one number.
     pub fn id(self) -> u64 {
         u64::from(self.node) << 32 | u64::from(self.life)
     }
 
-    /// Who has this number.
+    /// Unpacks a member from its number.
     pub fn of(id: u64) -> Self {
         let low = |bits: u64| u32::try_from(bits & u64::from(u32::MAX)).expect("masked");
         Self { node: low(id >> 32), life: low(id) }

@@ -45,7 +45,7 @@ impl Table for Nodes {
     type Row = NodeRecord;
 }
 
-/// Who holds each shard, by its number.
+/// The assignment of each shard, by its number.
 pub enum Assignments {}
 
 impl Table for Assignments {
@@ -56,7 +56,7 @@ impl Table for Assignments {
 }
 
 /// The lives of the nodes' copies of the meta group, voters or not, by node: where it is not
-/// [`FIRST_LIFE`]. A copy that gets or loses its vote stays who it is.
+/// [`FIRST_LIFE`]. A copy that gets or loses its vote keeps its member id.
 pub enum Followers {}
 
 impl Table for Followers {
@@ -186,7 +186,7 @@ impl Handle<Join> for Meta {
     }
 }
 
-/// As whom a node follows the meta group.
+/// The member id under which a node follows the meta group.
 fn follower(cx: &Context<'_, Meta>, node: u32) -> Option<Member> {
     cx.get::<Nodes>(&node)?;
     Some(cx.get::<Followers>(&node).unwrap_or(Member { node, life: FIRST_LIFE }))

@@ -15,14 +15,14 @@ use crate::slots::{Directory, META, ShardId};
 use crate::storage;
 use crate::transport::NodeId;
 
-/// Who is in the cluster and who holds what, as far as a node knows.
+/// The nodes of the cluster and their assignments, as far as a node knows.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Roster {
-    /// What there is one of; of incarnation 0 before a cluster is founded.
+    /// The cluster-wide state; its incarnation is 0 before the cluster is founded.
     pub cluster: Cluster,
     /// The nodes.
     pub nodes: BTreeMap<NodeId, NodeRecord>,
-    /// Who holds each shard.
+    /// The assignment of each shard.
     pub assignments: BTreeMap<ShardId, Assignment>,
     /// The newest life that was given out. A life above it began behind this roster.
     pub last_life: u32,
@@ -94,7 +94,7 @@ impl Roster {
         }
     }
 
-    /// Who holds a shard.
+    /// The assignment of a shard.
     pub fn assignment(&self, shard: ShardId) -> Option<&Assignment> {
         self.assignments.get(&shard)
     }
@@ -111,7 +111,7 @@ impl Roster {
         hosted.filter_map(|(shard, it)| member(it).map(|member| (*shard, member))).collect()
     }
 
-    /// As which member a node follows the meta group, with a vote or without.
+    /// The member id under which a node follows the meta group, as voter or learner.
     pub fn follower(&self, node: NodeId) -> Member {
         let first = Member { node: node.0, life: FIRST_LIFE };
         self.followers.get(&node).copied().unwrap_or(first)

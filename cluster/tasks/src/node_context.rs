@@ -24,7 +24,7 @@ tokio::task_local! {
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Drift(pub i32);
 
-/// The node that a task belongs to. Clones are the same node.
+/// The node that a task belongs to. Clones share state node.
 ///
 /// Every task of a node is spawned here, so that none outlives it: [`NodeContext::end`] drops them all.
 #[derive(Clone)]
@@ -64,13 +64,13 @@ const BEGINNING: Duration = Duration::from_secs(1_000_000);
 const MILLION: i128 = 1_000_000;
 
 impl Drift {
-    /// What the node measures while `duration` passes in truth.
+    /// Converts a real `duration` to what the node's clock measures.
     fn measured(self, duration: Duration) -> Duration {
         self.scaled(duration, MILLION + i128::from(self.0), MILLION, 0)
     }
 
-    /// How long the node sleeps in truth when it means to sleep for `duration`. Never so little that it
-    /// measures less when it wakes: it would go to sleep again at once, and again.
+    /// Converts a `duration` on the node's clock to real time. Rounds up: a task that woke early by its
+    /// own clock would sleep again at once, in a loop.
     fn true_time(self, duration: Duration) -> Duration {
         let rate = MILLION + i128::from(self.0);
         self.scaled(duration, MILLION, rate, rate - 1)
@@ -154,7 +154,7 @@ impl NodeContext {
     }
 
     /// Lets one of the tasks that have something to do take a step, while the others stand still: `choose` picks
-    /// it among so many. Yields whether there was any.
+    /// it among so many. Returns whether there was any.
     pub fn step(&self, choose: impl FnOnce(usize) -> usize) -> bool {
         let chosen = self.0.tasks.with(|tasks| {
             let count = tasks.waiting.len();
@@ -222,17 +222,17 @@ impl NodeContext {
         tokio::time::sleep(self.true_time(duration))
     }
 
-    /// What `duration` by this node's clock is in truth.
+    /// Converts a `duration` on this node's clock to real time.
     pub fn true_time(&self, duration: Duration) -> Duration {
         self.0.drift.true_time(duration)
     }
 
-    /// How long `duration` in truth is by this node's clock.
+    /// Converts a real `duration` to this node's clock.
     pub fn measured(&self, duration: Duration) -> Duration {
         self.0.drift.measured(duration)
     }
 
-    /// When `moment` by this node's clock is in truth.
+    /// Converts a `moment` on this node's clock to real time.
     pub fn instant(&self, moment: Moment) -> Instant {
         let passed = moment.0.saturating_sub(BEGINNING);
         self.0.origin + self.0.drift.true_time(passed)
@@ -273,7 +273,7 @@ impl Inner {
     }
 }
 
-/// Tells a node that a task has ended, however it did.
+/// Notifies a node that a task has ended, for whatever reason.
 struct TaskEnd {
     context: Arc<Inner>,
     number: u64,

@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 /// A piece of work.
 pub type Work = Box<dyn FnOnce() + Send>;
 
-/// Where work goes that may block. Clones are the same.
+/// Runner for blocking work. Clones share state.
 ///
 /// Production: threads of their own. Simulation: it is done at once, so that nothing depends on
 /// threads.

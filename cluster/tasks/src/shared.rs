@@ -17,7 +17,7 @@ impl<T> Shared<T> {
         Self(Mutex::new(value))
     }
 
-    /// Does something with the value. Must not call itself.
+    /// Runs `work` on the value. Not reentrant.
     pub fn with<R>(&self, work: impl FnOnce(&mut T) -> R) -> R {
         work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }

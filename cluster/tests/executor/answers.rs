@@ -1,4 +1,4 @@
-//! Answers leave when all that they saw is durable, and tell the truth.
+//! Answers are released once all state that they saw is durable, and are correct.
 
 use super::*;
 

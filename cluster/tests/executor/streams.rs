@@ -1,4 +1,4 @@
-//! Streams are read whole, pushed when they have committed, and changes are told.
+//! Streams are read whole and pushed after commit, and changes are reported.
 
 use cluster::operator::Shards;
 use cluster::stream::{Lengths, Mark, POSITIONS_MAX, Positions, ReadStream, StreamPage};

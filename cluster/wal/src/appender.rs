@@ -14,10 +14,10 @@ use crate::{Done, GroupId, LOST, LogError, Options, Recovered, Write, recover};
 /// Most writes of one batch.
 pub const BATCH_WRITES_MAX: usize = 8_192;
 
-/// A batch is closed above so many bytes.
+/// Size above which a batch is closed, in bytes.
 pub const BATCH_BYTES: usize = 8 << 20;
 
-/// Submits writes. Clones are the same.
+/// Submits writes. Clones share state.
 #[derive(Clone)]
 pub struct Appender(Arc<Inner>);
 
@@ -40,7 +40,7 @@ struct Queue {
 pub struct Writer {
     files: Files,
     inner: Arc<Inner>,
-    /// Who waits for what is written.
+    /// Callbacks of the written submissions.
     written: Vec<Done>,
 }
 
@@ -91,7 +91,7 @@ impl Appender {
     }
 
     /// Lets readers see writes, and hands them over to be written. They take their places in the
-    /// order of the calls. `done` is told when they are durable, in this order too.
+    /// order of the calls. `done` is called when they are durable, in this order too.
     ///
     /// # Errors
     ///
@@ -156,7 +156,7 @@ fn check(writes: &[(GroupId, Write)], logs: &[GroupLog]) -> io::Result<()> {
 }
 
 impl Writer {
-    /// Waits until something was submitted. Yields whether anything can come.
+    /// Waits until something was submitted. Returns whether anything can come.
     pub(crate) fn wait(&self) -> bool {
         self.inner.queue.wait_for(|queue| {
             let is_over = queue.is_closed && queue.waiting.is_empty();
@@ -164,12 +164,12 @@ impl Writer {
         })
     }
 
-    /// Writes the next batch of what was submitted. Yields whether there was anything.
+    /// Writes the next batch of what was submitted. Returns whether there was anything.
     ///
     /// # Errors
     ///
-    /// As the system has it. The log has failed then: everyone who waits is told, and nothing is
-    /// written any more. End the process.
+    /// The operating system's error. The log has failed then: all waiting callbacks get the error,
+    /// and nothing more is written. End the process.
     pub fn write(&mut self) -> io::Result<bool> {
         let batch = self.inner.queue.with(take_batch);
         if batch.is_empty() {
@@ -182,7 +182,7 @@ impl Writer {
         self.settle(written).map(|()| true)
     }
 
-    /// Makes durable what is written, and tells those who wait for it.
+    /// Makes written data durable, and calls the waiting callbacks.
     ///
     /// # Errors
     ///

@@ -23,7 +23,7 @@ impl DiskFolder {
     ///
     /// # Errors
     ///
-    /// As the system has it. Without space for the reserve there is none.
+    /// The operating system's error. Without space for the reserve, the folder opens without one.
     pub fn open(path: &Path, reserve_bytes: u64) -> io::Result<Self> {
         fs::create_dir_all(path)?;
         let folder = Self { path: path.to_owned() };
@@ -49,7 +49,7 @@ impl DiskFolder {
     ///
     /// # Errors
     ///
-    /// As the system has it.
+    /// The operating system's error.
     pub fn free_bytes(&self) -> io::Result<u64> {
         let disk = rustix::fs::statvfs(&self.path)?;
         Ok(disk.f_bavail.saturating_mul(disk.f_frsize))

@@ -44,29 +44,29 @@ pub enum Write {
         /// Whatever belongs to it.
         mark: Bytes,
     },
-    /// Says that the group has lost something: it counts as damaged from now on.
+    /// Marks the group as having lost data: it counts as damaged from now on.
     Condemn,
     /// Forgets everything about the group, and that it is damaged.
     Reset,
 }
 
-/// Told once: that a submission is durable, or that the log has failed.
+/// Called once: when a submission is durable, or when the log has failed.
 pub type Done = Box<dyn FnOnce(io::Result<()>) + Send>;
 
 /// How a log is kept.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Options {
-    /// A segment is closed above so many bytes.
+    /// Size above which a segment is closed, in bytes.
     pub segment_bytes: u64,
     /// Bytes of entries that stay in memory, of all groups together, more or less.
     pub tail_bytes: usize,
-    /// Drawn by chance for each start. Who knows it could write an entry that passes for a part of the log after
-    /// a crash.
+    /// Random for each start. An attacker who knew it could write an entry that passes for a part of the log
+    /// after a crash.
     pub salt: u32,
 }
 
 impl Options {
-    /// As for a node, with something that was drawn by chance.
+    /// The defaults of a node, salted from a random number.
     pub fn new(chance: u64) -> Self {
         let salt = u32::try_from(chance >> 32).expect("half of it");
         Self { segment_bytes: 16 << 20, tail_bytes: 64 << 20, salt }
@@ -76,7 +76,7 @@ impl Options {
 /// What opening has found.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Recovered {
-    /// Groups that have lost something, or may have. They cannot be read or written until a
+    /// Groups that have lost data, or may have. They cannot be read or written until a
     /// [`Write::Reset`].
     pub damaged: BTreeMap<GroupId, Damage>,
     /// Every place that is broken, of whichever group.
@@ -113,7 +113,7 @@ pub struct Damage {
 /// Why a log is not opened.
 #[derive(Debug)]
 pub enum LogError {
-    /// As the system has it.
+    /// An error of the operating system.
     Io(io::Error),
     /// A later release has written it.
     Newer {

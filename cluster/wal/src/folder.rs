@@ -8,31 +8,31 @@ pub trait Folder: Send + Sync {
     ///
     /// # Errors
     ///
-    /// As the system has it.
+    /// The operating system's error.
     fn names(&self) -> io::Result<Vec<String>>;
 
     /// Opens a file for reading and writing. One that is not there begins empty.
     ///
     /// # Errors
     ///
-    /// As the system has it.
+    /// The operating system's error.
     fn open(&self, name: &str) -> io::Result<Box<dyn File>>;
 
     /// Removes a file.
     ///
     /// # Errors
     ///
-    /// As the system has it.
+    /// The operating system's error.
     fn remove(&self, name: &str) -> io::Result<()>;
 
     /// Makes durable which files there are.
     ///
     /// # Errors
     ///
-    /// As the system has it. Nothing is known of the folder then.
+    /// The operating system's error. The state of the folder is unknown then.
     fn sync(&self) -> io::Result<()>;
 
-    /// Gives back the space that is kept for a full disk. Yields whether there was any.
+    /// Gives back the space that is kept for a full disk. Returns whether there was any.
     fn release_reserve(&self) -> bool;
 }
 
@@ -42,7 +42,7 @@ pub trait File: Send + Sync {
     ///
     /// # Errors
     ///
-    /// As the system has it.
+    /// The operating system's error.
     fn length(&self) -> io::Result<u64>;
 
     /// Writes all of `bytes` at an offset. Not durable before [`File::sync`].
@@ -56,20 +56,21 @@ pub trait File: Send + Sync {
     ///
     /// # Errors
     ///
-    /// As the system has it.
+    /// The operating system's error.
     fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<usize>;
 
     /// Cuts it.
     ///
     /// # Errors
     ///
-    /// As the system has it.
+    /// The operating system's error.
     fn truncate(&self, length: u64) -> io::Result<()>;
 
     /// Makes content and length durable.
     ///
     /// # Errors
     ///
-    /// As the system has it. Nothing is known of the file then, and trying again would lie.
+    /// The operating system's error. The state of the file is unknown then, and a retry could
+    /// falsely succeed.
     fn sync(&self) -> io::Result<()>;
 }

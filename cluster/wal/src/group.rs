@@ -48,7 +48,7 @@ pub(crate) struct State {
     pub(crate) damage: Option<String>,
 }
 
-/// The log of one group, for reading. Clones are the same.
+/// The log of one group, for reading. Clones share state.
 #[derive(Clone, Debug)]
 pub struct GroupLog {
     pub(crate) group: GroupId,
@@ -162,12 +162,12 @@ impl Small {
 }
 
 impl State {
-    /// Whether a checkpoint told of entries that have not been read.
+    /// Whether a checkpoint names entries that have not been read.
     pub(crate) fn has_missing(&self) -> bool {
         (self.places.len() as u64) < self.small.count
     }
 
-    /// Does what a write says. Yields the places of entries that are gone.
+    /// Does what a write says. Returns the places of entries that are gone.
     pub(crate) fn apply(&mut self, write: &Write) -> Vec<Place> {
         let (first, end) = (self.small.first, self.small.end());
         self.small.apply(write);
@@ -220,7 +220,7 @@ impl State {
         self.small.end() - self.tail.len() as u64
     }
 
-    /// Lets go of entries that a segment has. Yields how many bytes.
+    /// Lets go of entries that a segment has. Returns how many bytes.
     pub(crate) fn forget(&mut self, excess: usize) -> usize {
         let mut freed = 0;
         while freed < excess && !self.tail.is_empty() {
@@ -243,7 +243,7 @@ impl GroupLog {
         })
     }
 
-    /// Lets readers see a write. Yields the number of truncations before it, and the places of entries that
+    /// Lets readers see a write. Returns the number of truncations before it, and the places of entries that
     /// are needed no more once it is durable.
     pub(crate) fn apply(&self, write: &Write) -> (u64, Vec<Place>) {
         self.state.with(|state| {

@@ -94,7 +94,7 @@ fn check(segments: &[&[u8]]) -> Result<(), LogError> {
     Ok(())
 }
 
-/// The same bytes as if they had been written: with lengths that fit, and sums that are right.
+/// Fixes up lengths and checksums, so that the bytes look as if the log had written them.
 fn sealed(bytes: &[u8]) -> Vec<u8> {
     let (mut bytes, mut at) = (bytes.to_vec(), 0);
     while at + BATCH_HEADER_BYTES <= bytes.len() {

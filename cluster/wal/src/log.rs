@@ -18,7 +18,7 @@ pub(crate) const DAMAGED: Bytes = Bytes::from_static(b"damaged");
 /// A longer batch is not kept for the next one, in bytes.
 const SPARE_BYTES_MAX: usize = 1 << 20;
 
-/// So many zeros are written at once for the batches to come.
+/// Zeros written ahead at once for future batches, in bytes.
 const CLEARED_BYTES: usize = 1 << 20;
 
 /// Fresh memory would have to be cleared each time.
@@ -137,7 +137,7 @@ impl Files {
         }
     }
 
-    /// Yields where the batch begins, and where in it each record does.
+    /// Returns where the batch begins, and where in it each record does.
     fn write_batch(&mut self, records: &[Record]) -> io::Result<(u64, Vec<usize>)> {
         let spare = std::mem::take(&mut self.spare);
         let (bytes, places) = record::batch(spare, self.salt, self.batch.wrapping_add(1), records);

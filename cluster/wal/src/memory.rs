@@ -14,7 +14,7 @@ pub const SECTOR_BYTES: usize = 512;
 /// Chooses a number below its argument, which is at least 1.
 pub type Choose<'a> = &'a mut dyn FnMut(u64) -> u64;
 
-/// A folder in memory. Clones are the same.
+/// A folder in memory. Clones share state.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryFolder(Arc<Shared<Disk>>);
 
@@ -56,7 +56,7 @@ struct Pending {
     length: usize,
 }
 
-/// Something that was done to a folder.
+/// An operation on a folder.
 #[derive(Clone, Debug)]
 pub enum Step {
     /// A file was opened, and made if it was not there.
@@ -137,12 +137,12 @@ impl MemoryFolder {
         Self(Arc::new(Shared::new(Disk { files, ..Disk::default() })))
     }
 
-    /// Nothing can be done any more.
+    /// Makes all further operations fail.
     pub fn halt(&self) {
         self.0.with(|disk| disk.is_halted = true);
     }
 
-    /// Nothing can be done any more after `count` more things were done.
+    /// Makes all operations fail after `count` more.
     pub fn halt_after(&self, count: u64) {
         self.0.with(|disk| disk.left = Some(count));
     }
@@ -172,7 +172,7 @@ impl MemoryFolder {
         self.0.with(|disk| disk.bytes())
     }
 
-    /// Flips bits of a byte. Yields whether there is such a byte.
+    /// Flips bits of a byte. Returns whether there is such a byte.
     pub fn flip(&self, name: &str, at: u64, mask: u8) -> bool {
         self.0.with(|disk| {
             let at = usize::try_from(at).expect("fits into memory");

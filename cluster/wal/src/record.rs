@@ -121,7 +121,7 @@ pub(crate) struct Batch {
     pub(crate) records: std::ops::Range<usize>,
 }
 
-/// Puts records into a batch, written over what `bytes` held. Yields it, and where each record begins in it.
+/// Puts records into a batch, written over what `bytes` held. Returns it, and where each record begins in it.
 pub(crate) fn batch(
     mut bytes: Vec<u8>,
     salt: u32,

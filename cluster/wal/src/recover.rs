@@ -91,7 +91,7 @@ pub(crate) fn open(folder: &Arc<dyn Folder>, options: &Options) -> Result<Opened
 }
 
 impl Recovery {
-    /// Reads a segment. Yields where it ends; none if it had hardly begun.
+    /// Reads a segment. Returns where it ends; none if it had hardly begun.
     fn segment(
         &mut self,
         segments: &Segments,
@@ -135,7 +135,7 @@ impl Recovery {
         Ok(Some(End { segment: id, file, at, length, has_rest: rest > 0, salt }))
     }
 
-    /// Reads the batches of a segment. Yields where the last one ends that is kept.
+    /// Reads the batches of a segment. Returns where the last one ends that is kept.
     fn batches(&mut self, bytes: &Bytes, id: SegmentId, is_last: bool) -> usize {
         let (mut at, salt) = (SEGMENT_HEADER_BYTES.min(bytes.len()), record::salt(bytes));
         while at < bytes.len() {
@@ -274,8 +274,8 @@ impl Recovery {
         Ok((files, groups, tails, self.recovered))
     }
 
-    /// Where the log ended. Damage that no checkpoint tells of yet is noted in a new segment, before anything is
-    /// cut or removed: that may be all that shows that something before it was durable.
+    /// Where the log ended. Damage that no checkpoint records yet is noted in a new segment, before anything
+    /// is cut or removed: that may be all that shows that something before it was durable.
     fn go_on(&self, files: &mut Files, end: Option<End>, is_noted: bool) -> io::Result<()> {
         if let Some(end) = &end {
             (files.current, files.file) = (end.segment, Arc::clone(&end.file));

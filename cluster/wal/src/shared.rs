@@ -19,17 +19,17 @@ impl<T> Shared<T> {
         Self { value: Mutex::new(value), changed: Condvar::new() }
     }
 
-    /// Does something with the value.
+    /// Runs `work` on the value.
     pub(crate) fn with<R>(&self, work: impl FnOnce(&mut T) -> R) -> R {
         work(&mut self.value.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Wakes who waits in [`Shared::wait_for`].
+    /// Wakes the threads that wait in [`Shared::wait_for`].
     pub(crate) fn notify(&self) {
         self.changed.notify_all();
     }
 
-    /// Waits until something is there.
+    /// Waits until `find` returns a value.
     pub(crate) fn wait_for<R>(&self, mut find: impl FnMut(&mut T) -> Option<R>) -> R {
         let mut value = self.value.lock().unwrap_or_else(PoisonError::into_inner);
         loop {

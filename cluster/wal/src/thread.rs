@@ -15,7 +15,7 @@ impl WriterThread {
     ///
     /// # Errors
     ///
-    /// When the system has no thread to give.
+    /// When the thread cannot be spawned.
     pub fn start(
         mut writer: Writer,
         on_fatal: impl FnOnce(io::Error) + Send + 'static,
@@ -33,7 +33,7 @@ impl WriterThread {
     /// Waits until all that was submitted is durable, and ends.
     pub fn stop(self, appender: &Appender) {
         appender.close();
-        // A panic has been told already, by the hook of the process.
+        // The process's panic hook has already reported a panic.
         self.0.join().ok();
     }
 }

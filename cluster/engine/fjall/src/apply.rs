@@ -6,7 +6,7 @@ use crate::shared::Shared;
 use crate::visible::{Live, Sound, Visible};
 
 impl Shared {
-    /// Makes changes visible, all of them or none. Yields how many bytes there are in memory.
+    /// Makes changes visible, all of them or none. Returns how many bytes there are in memory.
     pub(crate) fn gather(&self, batch: Vec<(GroupId, Applied)>) -> Result<u64, EngineError> {
         let visible = self.visible();
         for (group, applied) in &batch {

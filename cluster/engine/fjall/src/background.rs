@@ -6,17 +6,17 @@ use std::thread::{Builder, scope};
 use engine::EngineError;
 use rustix::process::{getpriority_process, setpriority_process};
 
-/// How much nicer than others threads in the background are, as Linux counts it: with as many others that want
-/// its core, each gets a third of what it would. So a flush or a compaction of some tenths of a second does not hold
-/// up requests; a higher value would let it fall behind on a busy machine.
+/// Niceness added to background threads: against as many threads that compete for its core, each gets a third
+/// of its normal share. So a flush or a compaction of some tenths of a second does not hold up requests; a
+/// higher value would let it fall behind on a busy machine.
 const NICER: i32 = 5;
 
-/// Does something on a thread that gives way to others, as do the threads that it starts.
+/// Runs `work` on a low-priority thread. Threads that it starts inherit the priority.
 pub(crate) fn in_background<T: Send>(
     work: impl FnOnce() -> Result<T, EngineError> + Send,
 ) -> Result<T, EngineError> {
     let work = || {
-        // Who must not be nicer works as well.
+        // Failing to lower the priority is harmless.
         if let Ok(niceness) = getpriority_process(None) {
             setpriority_process(None, niceness + NICER).unwrap_or_default();
         }

@@ -67,7 +67,7 @@ impl Buffer {
         self.bytes
     }
 
-    /// What became of a row, if anything did.
+    /// The buffered change of a row, if there is one.
     pub(crate) fn get(&self, key: &[u8]) -> Option<&Option<Bytes>> {
         self.rows(keyspace_of(key)).get(&RowKey::of(key))
     }
@@ -80,7 +80,7 @@ impl Buffer {
     }
 }
 
-/// What several buffers, the newest first, say of the rows within a range: of those with one key the newest.
+/// Merges the changes within a range from several buffers, newest first; the newest change of a key wins.
 pub(crate) fn newest<'a>(
     buffers: impl Iterator<Item = &'a Buffer>,
     keyspaces: &'static [KeyspaceId],

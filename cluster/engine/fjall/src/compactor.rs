@@ -3,9 +3,9 @@
 //! fjall itself merges once per flush, however much there is to do. Where that is too little, runs gather in the first
 //! level until commands are refused; then nothing is flushed any more, nothing is merged, and it stays so.
 //!
-//! It also removes the files of replaced tables while it holds the lock that all readers and writers need: up to 0.4 s
-//! for one compaction where the file system tells the disk at once. Held here as well, they are removed
-//! without blocking others.
+//! It also removes the files of replaced tables while it holds the lock that all readers and writers need: up
+//! to 0.4 s for one compaction where the file system discards freed blocks at once. Held here as well, they
+//! are removed without blocking others.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -21,14 +21,14 @@ use crate::fault::{failed, guarded};
 use crate::options::{RUNS_HURRIED, TABLE_BYTES};
 use crate::shared::Shared;
 
-/// How long it rests when there is nothing to merge.
+/// Pause when there is nothing to merge.
 const REST: Duration = Duration::from_millis(100);
 
 /// The tables that a keyspace had, by the number of their version, oldest first.
 #[derive(Default)]
 struct Tables {
     held: VecDeque<(u64, Box<dyn Send + Sync>)>,
-    /// The oldest version that fjall had at the last look.
+    /// The oldest version that fjall had at the last poll.
     oldest: u64,
 }
 
@@ -51,8 +51,8 @@ pub(crate) fn run(shared: &Arc<Shared>, closed: &Receiver<Infallible>) {
 }
 
 impl Tables {
-    /// Merges some tables, if that is due. Rows that newer ones hide from everybody since `watermark` are left out.
-    /// Yields whether there may be more to do.
+    /// Merges some tables, if that is due. Drops rows that newer ones hide from all readers since
+    /// `watermark`. Returns whether there may be more to do.
     fn compact(&mut self, keyspace: &Keyspace, watermark: u64) -> fjall::Result<bool> {
         let version = keyspace.tree.current_version();
         let before = version.id();
@@ -66,8 +66,8 @@ impl Tables {
         Ok(after != before)
     }
 
-    /// Removes tables that were in no version from `oldest` on at the last look: who was still reading them then has
-    /// finished. `oldest` is what fjall has now; its versions have consecutive numbers.
+    /// Removes tables that no version from `oldest` on used at the last poll: their readers have finished
+    /// since. `oldest` is fjall's oldest version now; versions are numbered consecutively.
     fn remove(&mut self, oldest: u64) {
         let oldest = replace(&mut self.oldest, oldest);
         while self.held.front().is_some_and(|(id, _)| *id < oldest) {

@@ -38,13 +38,13 @@ pub struct FjallEngine {
     threads: Option<Threads>,
 }
 
-/// What works in the background.
+/// The background threads.
 struct Threads {
     keeper: JoinHandle<()>,
     others: [Watcher; 2],
 }
 
-/// A thread that looks again and again whether there is something to do.
+/// A thread that polls for work.
 struct Watcher {
     thread: JoinHandle<()>,
     /// Dropped, it ends the thread.
@@ -76,7 +76,7 @@ impl FjallEngine {
         self.stop();
     }
 
-    /// Ends its threads. Yields whether they had not ended before.
+    /// Ends its threads. Returns whether they had not ended before.
     pub(crate) fn stop(&mut self) -> bool {
         let Some(Threads { keeper, others }) = self.threads.take() else { return false };
         // Before the threads are joined: the compactor begins nothing new.
@@ -87,7 +87,7 @@ impl FjallEngine {
         self.shared.store.pace.hurry(true);
         self.shared.store.merging.hurry(true);
         self.shared.send_job(Job::Stop);
-        // What panicked has ended too.
+        // A thread that panicked has ended too.
         drop((keeper.join(), others.map(JoinHandle::join)));
         true
     }
@@ -333,7 +333,7 @@ mod tests {
     fn back_pressure_of_a_flush_ends() {
         let folder = std::env::temp_dir().join(format!("engine-much-{}", std::process::id()));
         let engine = FjallEngine::open(&folder, OPTIONS).unwrap();
-        // As while the keeper writes something small.
+        // Simulates a small flush in progress.
         engine.shared.is_flushing.store(true, Relaxed);
         let value = Some(Bytes::from(vec![7; 1 << 20]));
         let changes = vec![Change { key: Bytes::from_static(b"much"), value }];

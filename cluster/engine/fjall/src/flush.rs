@@ -23,7 +23,7 @@ use crate::shared::Shared;
 use crate::store::{PAUSE, Write, key_of, mark_of_group, mark_of_rows, write};
 use crate::visible::{Live, Sound};
 
-/// What is to be written of a group.
+/// The unflushed data of a group.
 struct Unwritten {
     mark: StoredMark,
     /// The newest first.
@@ -31,7 +31,7 @@ struct Unwritten {
 }
 
 impl Shared {
-    /// Makes durable what was applied before. Yields up to which index each sound group is.
+    /// Makes durable what was applied before. Returns up to which index each sound group is.
     pub(crate) fn flush(&self) -> Result<BTreeMap<GroupId, u64>, EngineError> {
         self.check()?;
         let mut tables = self.tables();
@@ -47,7 +47,7 @@ impl Shared {
         let durable = self.show(|groups| let_go(groups, &unwritten));
         self.is_flushing.store(false, Relaxed);
         for buffer in unwritten.into_iter().flat_map(|it| it.buffers) {
-            // The last who has it frees all of its rows.
+            // The last owner of the buffer frees all of its rows.
             drop(buffer);
             self.store.pace.rest();
         }
@@ -100,7 +100,7 @@ impl Shared {
     }
 }
 
-/// Lets go of what was written; the flush frees it when no reader waits. Yields up to which index each sound group is
+/// Lets go of what was written; the flush frees it when no reader waits. Returns up to which index each sound group is
 /// durable.
 fn let_go(groups: &mut BTreeMap<GroupId, Live>, written: &[Unwritten]) -> BTreeMap<GroupId, u64> {
     for Unwritten { mark, buffers } in written {

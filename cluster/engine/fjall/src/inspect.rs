@@ -19,7 +19,7 @@ pub(crate) const SET_ASIDE_MAX: u32 = 1_000;
 /// Fjall's own, and the three of [`crate::store`].
 const KEYSPACES_MIN: usize = 4;
 
-/// How often a lock is tried.
+/// Most attempts to take a lock.
 const LOCK_TRIES: u32 = 30;
 
 /// Pause between two attempts: another process may be about to let go.
@@ -32,7 +32,7 @@ const SUSPECT: &str = "suspect";
 const CURRENT_BYTES: usize = 25;
 
 /// Renames a folder that is [`engine::EngineError::Unreadable`], so that opening it again begins
-/// empty. Yields where it is now. Nothing is done when there is no folder.
+/// empty. Returns where it is now. Nothing is done when there is no folder.
 ///
 /// # Errors
 /// Those of the file system; `AlreadyExists`, if 1,000 were set aside before.
@@ -65,7 +65,7 @@ pub(crate) fn lock(folder: &Path) -> io::Result<Option<File>> {
     Ok(None)
 }
 
-/// What is wrong with the manifests of a folder, or nothing.
+/// Describes damage to the manifests of a folder, if there is any.
 pub(crate) fn fault(folder: &Path) -> io::Result<Option<String>> {
     if !folder.join("version").try_exists()? {
         return Ok(Some("the version is missing".to_owned()));

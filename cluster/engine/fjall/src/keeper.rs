@@ -18,7 +18,7 @@ use crate::shared::Shared;
 /// How long the sweep rests while the engine is busy.
 const REST: Duration = Duration::from_millis(20);
 
-/// Something to do in the background.
+/// A background job.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Job {
     /// Makes durable what is in memory.
@@ -37,7 +37,7 @@ struct Sweep {
     last: Option<UserKey>,
 }
 
-/// Works until it is told to stop.
+/// Runs jobs until [`Job::Stop`] arrives.
 pub(crate) fn run(shared: &Arc<Shared>, jobs: &Receiver<Job>) {
     let mut sweeps: VecDeque<Sweep> = VecDeque::new();
     let mut rest = Duration::ZERO;
@@ -50,7 +50,7 @@ pub(crate) fn run(shared: &Arc<Shared>, jobs: &Receiver<Job>) {
         match job {
             Ok(Job::Flush) => {
                 shared.flushed_at.store(shared.options.gathered_bytes(), Ordering::Relaxed);
-                // What failed is remembered, and told to the next who writes.
+                // A failure is recorded, and returned to the next writer.
                 drop(shared.flush());
             }
             Ok(Job::Sweep(generation)) => {
@@ -73,7 +73,7 @@ pub(crate) fn run(shared: &Arc<Shared>, jobs: &Receiver<Job>) {
 }
 
 impl Sweep {
-    /// Removes some rows. Yields whether there are more.
+    /// Removes some rows. Returns whether there are more.
     fn step(&mut self, shared: &Shared) -> Result<bool, EngineError> {
         let keys = guarded(|| self.keys(shared)).map_err(|error| failed(&error))?;
         match (keys.last(), self.keyspace) {

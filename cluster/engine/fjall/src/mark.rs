@@ -16,10 +16,10 @@ use engine::{GroupId, Mark};
 
 const VERSION: u8 = 1;
 
-/// What stands before the detail.
+/// Bytes before the detail.
 const HEAD_BYTES: usize = 25;
 
-/// What stands behind it.
+/// Bytes after the detail.
 const CHECKSUM_BYTES: usize = 4;
 
 /// A mark as it is stored.

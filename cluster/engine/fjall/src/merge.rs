@@ -10,7 +10,7 @@ use itertools::Itertools;
 
 use crate::buffer::Within;
 
-/// A row, or that there is none.
+/// A row, or its removal.
 pub(crate) type Change = (Bytes, Option<Bytes>);
 
 /// Both sources, each in this order, as one. Of two with one key the `newer` is taken. An error comes

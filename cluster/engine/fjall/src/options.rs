@@ -7,8 +7,8 @@ pub struct Options {
     /// half are rows that wait for the disk: an eighth is written at once while another one fills, and a row takes up
     /// to twice as much as its key and value. Indexes and filters of tables come on top, about 1 % of the rows.
     pub memory_bytes: u64,
-    /// Below so many bytes free on the disk the engine refuses rows and still takes removals. What
-    /// waits in memory and the next compactions must fit.
+    /// Free disk space, in bytes, below which the engine refuses rows but still takes removals.
+    /// Buffered rows and the next compactions must fit.
     pub free_bytes_min: u64,
     /// Most files of tables that are kept open. A few more are open while tables are written.
     pub files_max: usize,
@@ -64,7 +64,7 @@ pub const TABLE_BYTES: u64 = 8 * 1024 * 1024;
 /// spins on a core while a compaction is queued.
 pub const WORKERS: usize = 1;
 
-/// After so many bytes applied the free space of the disk is looked up again.
+/// Bytes applied between checks of free disk space.
 pub const SPACE_CHECKED_BYTES: u64 = 4 * 1024 * 1024;
 
 /// Bytes of an installed generation that are written at once.
@@ -83,7 +83,7 @@ impl Options {
         (self.memory_bytes / 8).max(GATHERED_BYTES_MIN)
     }
 
-    /// The same for the first flush.
+    /// Threshold of the first flush, in bytes: staggered by `turn`.
     pub(crate) fn first_bytes(&self) -> u64 {
         self.gathered_bytes() * (TURNS - u64::from(self.turn) % TURNS) / TURNS
     }

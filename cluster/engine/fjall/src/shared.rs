@@ -39,7 +39,7 @@ pub(crate) struct Shared {
     /// Why nothing is done any more.
     pub(crate) failure: OnceLock<String>,
     pub(crate) keeper: Sender<Job>,
-    /// Whether the keeper has been told to flush.
+    /// Whether a flush has been requested from the keeper.
     pub(crate) is_flushing: AtomicBool,
     /// At how many bytes in memory the keeper flushes next.
     pub(crate) flushed_at: AtomicU64,

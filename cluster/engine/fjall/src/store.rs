@@ -22,7 +22,7 @@ use crate::mark::StoredMark;
 use crate::merge::{Change, merged, present, within};
 use crate::pace::Pace;
 
-/// Pause between two looks at what the background has done.
+/// Poll interval while waiting for background work.
 pub(crate) const PAUSE: Duration = Duration::from_millis(1);
 
 /// Names of the keyspaces.
@@ -34,9 +34,9 @@ pub(crate) struct Store {
     pub(crate) streams: Keyspace,
     pub(crate) meta: Keyspace,
     pub(crate) db: Database,
-    /// Of flushes.
+    /// Throttles flushes.
     pub(crate) pace: Pace,
-    /// Of merges.
+    /// Throttles merges.
     pub(crate) merging: Arc<Pace>,
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct Part<'a> {
     pub(crate) order: Order,
 }
 
-/// A row on its way to a table, or that there is none.
+/// A row to write to a table, or its removal.
 pub(crate) type Write = (UserKey, Option<UserValue>);
 
 /// A mark where rows are: in front of all that it speaks of.

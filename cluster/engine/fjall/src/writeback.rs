@@ -14,13 +14,13 @@ use fjall::AbstractTree;
 
 use crate::shared::Shared;
 
-/// Between two looks at what has been written.
+/// Poll interval for newly written table data.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Least that is synced at once, in bytes.
 const PIECE_BYTES: u64 = 512 * 1024;
 
-/// After so many looks at which it has not grown a table is whole.
+/// Polls without growth after which a table counts as complete.
 const IDLE_POLLS_MAX: u32 = 50;
 
 /// The tables of a keyspace that are being written.
@@ -56,10 +56,10 @@ impl Growing {
         Self { next, tables: Vec::new() }
     }
 
-    /// Syncs what has been written since the last look, if that is enough. `next` is the number of the next table.
-    /// Yields how many bytes it was.
+    /// Syncs the data written since the last poll, if there is enough. `next` is the number of the next
+    /// table. Returns the bytes synced.
     fn poll(&mut self, folder: &Path, next: u64) -> u64 {
-        // One that is not there has come to nothing, or is being made right now: then it is synced at once.
+        // A missing file was abandoned, or is being created right now: then it is synced all at once.
         let new = (self.next..next).filter_map(|it| File::open(folder.join(it.to_string())).ok());
         self.tables.extend(new.map(|file| Table { file, length: 0, synced: 0, idle_polls: 0 }));
         self.next = next;

@@ -1,5 +1,5 @@
-//! Those who cannot prove to be who they should be: they say nothing and hear nothing, and the log says
-//! where they are, and why.
+//! Peers with invalid certificates: they send and receive nothing, and the log has their address and
+//! the reason.
 
 use std::time::Duration;
 

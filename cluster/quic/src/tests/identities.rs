@@ -1,4 +1,4 @@
-//! Who the nodes of a test are.
+//! Identities of the nodes of a test.
 
 use std::time::{Duration, SystemTime};
 
@@ -10,7 +10,7 @@ use crate::limits::CERTIFICATE_LASTING;
 
 pub(super) const SECRET: &[u8] = b"a secret that is long enough";
 
-/// Who vouches for the nodes of a test.
+/// Certificate authority of a test.
 pub(super) fn authority() -> Authority {
     Authority::of("here", SECRET).expect("a long secret")
 }
@@ -26,8 +26,8 @@ pub(super) fn identity(node: u32) -> Identity {
     identity_at(node, now(), CERTIFICATE_LASTING)
 }
 
-/// As [`identity`], from then on, for so long. The key follows from the number: the certificate of a node
-/// is of the same length in every run.
+/// Like [`identity`], valid for `ttl` starting at `from`. The key is derived from the number: the
+/// certificate of a node has the same length in every run.
 pub(super) fn identity_at(node: u32, from: SystemTime, ttl: Duration) -> Identity {
     let key = key_of(sha256(&node.to_le_bytes())).expect("32 bytes");
     authority().issue_for_key(NodeId(node), &key, from, ttl).expect("a certificate")

@@ -24,8 +24,8 @@ fn a_peer_restarted_at_its_address_reconnects_at_once() {
             let away = Duration::from_millis(world.draw(1..3_000));
             one.talk(2, away).await;
             let again = world.start(2);
-            // Told by the new life that the connection is over. The pauses between two attempts to get
-            // through double.
+            // The restarted peer resets the old connection. The pause between connection attempts
+            // doubles.
             one.reaches(&again, away + PAUSE_MIN + ROUND).await;
             again.reaches(&one, 2 * ROUND).await;
             for node in [one, two, again] {

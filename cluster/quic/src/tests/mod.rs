@@ -1,13 +1,13 @@
-//! Nodes that connect, and those who are none.
+//! Tests of connections between nodes, and from peers that are not nodes.
 //!
 //! On real sockets there is what only they can show: `real`. Everything else is simulated: the crate runs
 //! unchanged, with quinn and TLS inside, over UDP in memory, in virtual time and in one thread, without a
 //! driver for anything real. In reading order:
 //!
-//! - `identities`: who they are
+//! - `identities`: certificates of the nodes
 //! - `network`, `socket`: UDP, and what datagrams suffer
 //! - `trace`, `word`, `world`: what happens, what nodes say, the nodes themselves
-//! - `stranger`: who speaks QUIC, and is no node
+//! - `stranger`: a QUIC peer that is not a node
 //! - `repeat`: a seed is all that counts
 //! - all others: scenarios
 //!

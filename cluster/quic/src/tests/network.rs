@@ -39,7 +39,7 @@ pub(super) struct Datagram {
     pub(super) bytes: Bytes,
 }
 
-/// The network between all sockets. Clones are the same.
+/// The network between all sockets. Clones share state.
 #[derive(Clone)]
 pub(super) struct Network(Arc<Inner>);
 
@@ -98,7 +98,7 @@ impl Network {
         Arc::new(Socket::new(self.clone(), port))
     }
 
-    /// Who was at one address is at another one.
+    /// Moves a node from one address to another.
     pub(super) fn moved(&self, from: SocketAddr, to: SocketAddr) {
         self.0.state.with(|state| {
             if let Some(port) = state.ports.remove(&from) {
@@ -163,7 +163,7 @@ impl Network {
 }
 
 impl State {
-    /// Takes what is sent. Yields what becomes of it.
+    /// Takes what is sent. Returns what becomes of it.
     fn take(&mut self, datagram: Datagram) -> &'static str {
         if let Some(copies) = &mut self.copies {
             copies.push(datagram.clone());

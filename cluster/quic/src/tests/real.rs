@@ -1,4 +1,4 @@
-//! Nodes on real sockets of this machine, and those who are none.
+//! Nodes, and peers that are not nodes, on real sockets of this machine.
 
 use std::collections::BTreeMap;
 use std::io::{Write as _, stderr};
@@ -33,7 +33,7 @@ fn socket(port: u16) -> UdpSocket {
 /// How many nodes there have been: each has chance of its own.
 static LIVES: AtomicU64 = AtomicU64::new(7);
 
-/// Where everybody is.
+/// Addresses of all nodes.
 type Places = Arc<Shared<BTreeMap<NodeId, SocketAddr>>>;
 
 struct Node {

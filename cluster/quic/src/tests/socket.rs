@@ -22,7 +22,7 @@ const INBOX_BYTES_MAX: usize = 208 << 10;
 /// Most datagrams that leave a socket in one [`TICK`]. Then it is full.
 const BURST_MAX: u32 = 64;
 
-/// As short as the timers of tokio are.
+/// The resolution of tokio's timers.
 const TICK: Duration = Duration::from_millis(1);
 
 /// Where datagrams come and go through.
@@ -79,7 +79,7 @@ impl Port {
         }))
     }
 
-    /// Something has come. Yields what becomes of it.
+    /// Something has come. Returns what becomes of it.
     pub(super) fn arrive(&self, datagram: Datagram) -> &'static str {
         self.0.with(|port| {
             if !port.is_open {

@@ -117,7 +117,7 @@ impl<'a> Storm<'a> {
         self.world.noise(usize::try_from(bytes).expect("small"))
     }
 
-    /// Everybody says something to everybody, and it arrives.
+    /// Checks that a message from every node reaches every other node.
     async fn check_all_arrives(&mut self) {
         for (number, node) in &self.nodes {
             if node.socket.address() != place(*number) {

@@ -1,4 +1,4 @@
-//! Those who never say who they are.
+//! Peers that never identify themselves.
 
 use std::sync::atomic::Ordering;
 

@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use tracing::Level;
 use tracing::subscriber::DefaultGuard;
 
-/// Everything that has happened so far. Clones are the same.
+/// Everything that has happened so far. Clones share state.
 #[derive(Clone)]
 pub(super) struct Trace(Arc<Inner>);
 

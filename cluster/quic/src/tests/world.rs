@@ -28,16 +28,16 @@ compile_error!(
     "simulations need --cfg tokio_unstable; a variable RUSTFLAGS replaces the flags of .cargo/config.toml"
 );
 
-/// Between two looks at whether something has come about.
+/// Poll interval while waiting for a condition.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// Longer than it takes to connect where nothing is lost.
 pub(super) const ROUND: Duration = Duration::from_secs(1);
 
-/// Between two words of a node that talks.
+/// Interval between the messages of a talking node.
 pub(super) const WORD_PERIOD: Duration = Duration::from_millis(10);
 
-/// What is told of a simulation that does not end well.
+/// Lines of the trace that a failed simulation prints.
 const LAST_LINES: usize = 60;
 
 /// A network, and what its nodes have in common.
@@ -165,7 +165,7 @@ impl World {
         self.chance.with(|chance| (0..bytes).map(|_| chance.random()).collect())
     }
 
-    /// Waits until something holds, for so long at most. Yields how long it took.
+    /// Waits until something holds, for so long at most. Returns how long it took.
     pub(super) async fn until(
         &self,
         limit: Duration,
@@ -204,7 +204,7 @@ impl Node {
         word
     }
 
-    /// Says something again and again until it arrives. Yields how long it took.
+    /// Says something again and again until it arrives. Returns how long it took.
     pub(super) async fn reaches(&self, other: &Self, limit: Duration) -> Duration {
         let (began, first) = (Instant::now(), self.say(other.number, Class::Control));
         while !other.heard.has_since(first) {
@@ -215,7 +215,7 @@ impl Node {
         began.elapsed()
     }
 
-    /// Talks until something holds, for so long at most. Yields how long it took.
+    /// Talks until something holds, for so long at most. Returns how long it took.
     pub(super) async fn talk_until(
         &self,
         to: u32,
@@ -231,7 +231,7 @@ impl Node {
         began.elapsed()
     }
 
-    /// Talks for so long. Yields what it has said.
+    /// Talks for so long. Returns what it has said.
     pub(super) async fn talk(&self, to: u32, duration: Duration) -> Vec<Word> {
         let (began, mut words) = (Instant::now(), Vec::new());
         while began.elapsed() < duration {

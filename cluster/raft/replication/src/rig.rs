@@ -48,7 +48,7 @@ pub(crate) fn open_log(context: &NodeContext, folder: &MemoryFolder) -> Appender
     appender
 }
 
-/// All nodes; clones are the same.
+/// The network of all nodes. Clones share state.
 #[derive(Clone, Default)]
 pub(crate) struct Network(Arc<Shared<Inner>>);
 

@@ -14,13 +14,13 @@ use super::message::{Frame, Item, Watch};
 /// How long changes are gathered. Items leave at once, and take the changes along.
 const GATHERED: Duration = Duration::from_millis(50);
 
-/// A frame is closed above so many bytes.
+/// Size above which a frame is closed, in bytes.
 const FRAME_BYTES: usize = 256 * 1024;
 
-/// A node that has asked nothing for so long does not follow any more.
+/// Silence after which a node's subscriptions are dropped.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
-/// Who follows a shard, and what they are to be told.
+/// The nodes that follow a shard, and their pending notifications.
 #[derive(Default)]
 pub(crate) struct Subscribers {
     seats: BTreeMap<NodeId, Seat>,
@@ -46,7 +46,7 @@ struct Seat {
 }
 
 impl Subscribers {
-    /// A node asks. Yields what the executor has to know; none if the session is not known here, the
+    /// A node asks. Returns what the executor has to know; none if the session is not known here, the
     /// question comes late, or it wants too much.
     pub(crate) fn watch(&mut self, node: NodeId, watch: &Watch, now: Moment) -> Option<Vec<Input>> {
         let mut inputs = self.leave_the_silent(now);
@@ -141,7 +141,7 @@ impl Subscribers {
         frames
     }
 
-    /// Closes what is open for one node, if the session is still its own. Yields the number of the last
+    /// Closes what is open for one node, if the session is still its own. Returns the number of the last
     /// frame.
     pub(crate) fn close(&mut self, node: NodeId, session: u64) -> Option<u64> {
         let seat = self.seats.get_mut(&node).filter(|it| it.session == session)?;

@@ -61,17 +61,17 @@ struct Entry {
 }
 
 enum State {
-    /// It is on its way, and these wait for it.
+    /// The answer is in flight, with its waiting callers.
     Coming(Vec<oneshot::Sender<Outcome>>),
     Here(Outcome),
 }
 
-/// What there is of an answer.
+/// Result of a cache look-up.
 #[derive(Debug)]
 pub(crate) enum Found {
-    /// All of it.
+    /// The answer is cached.
     Here(Outcome),
-    /// It is on its way. Nothing comes if it may not be kept.
+    /// The answer is in flight. The channel closes without it if it may not be cached.
     Coming(oneshot::Receiver<Outcome>),
 }
 

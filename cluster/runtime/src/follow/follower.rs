@@ -19,22 +19,22 @@ use super::message::{Frame, Watch};
 use super::source::{Event, FollowedShard};
 use crate::router::Router;
 
-/// Between two questions to a shard whether everything has come.
+/// Poll interval for checking with a shard that no change was missed.
 const PERIOD: Duration = Duration::from_millis(300);
 
-/// Before a question without an answer is repeated.
+/// Pause before an unanswered question is retried.
 const RETRY: Duration = Duration::from_millis(50);
 
 /// Most streams that are read at once because something was missed.
 const READS_MAX: usize = 16;
 
-/// How long such a read is tried before the next round.
+/// Timeout for such a read; the next round retries it.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Most items that wait for one reader. One that lets more gather is left behind.
 pub const READER_ITEMS_MAX: usize = 1_024;
 
-/// What a node follows. Clones are the same.
+/// A node's subscriptions to shards. Clones share state.
 #[derive(Clone)]
 pub struct Follower(Arc<Inner>);
 
@@ -46,19 +46,19 @@ struct Inner {
 
 struct Followed {
     source: FollowedShard,
-    /// Something new is wanted.
+    /// Signals a new subscription.
     woken: Arc<Notify>,
 }
 
-/// What there is of an answer.
+/// Result of a cache look-up.
 pub(crate) enum Kept {
-    /// All of it.
+    /// The cached answer.
     Answer(Answer),
     /// Another caller has asked the same. Nothing comes if the answer may not be kept.
     Coming(oneshot::Receiver<Outcome>),
-    /// Nothing, but it may be kept when it comes.
+    /// A miss; the answer may be cached when it comes.
     Asked(Asking),
-    /// Nothing, and it must not be kept: the shard is not trusted.
+    /// A miss that must not be cached: the shard is not trusted.
     Nothing,
 }
 
@@ -97,10 +97,10 @@ impl Follower {
         Self(Arc::new(Inner { router, sources, cache }))
     }
 
-    /// Reads a stream from now on. The first event tells where it begins; from there on every item comes
-    /// once and in order, through changes of the leader too; [`Event::Silence`] tells that they may be
-    /// late. The end comes when the reader does not keep
-    /// up, or the node goes down: what is missing can be read with [`Follower::page`].
+    /// Reads a stream from now on. The first event says where it begins; from there on every item comes
+    /// once and in order, through changes of the leader too; [`Event::Silence`] warns that they may be
+    /// late. The end comes when the reader does not keep up, or the node goes down: what is missing can
+    /// be read with [`Follower::page`].
     ///
     /// # Errors
     ///
@@ -225,7 +225,7 @@ impl Follower {
         })
     }
 
-    /// Reads some of what was missed. Yields whether that made a difference.
+    /// Reads some of what was missed. Returns whether that made a difference.
     async fn catch_up(&self, shard: ShardId) -> bool {
         let limit = probe::knob!(FollowReads, READS_MAX);
         let missing = self.with(shard, |source| source.missing(limit));

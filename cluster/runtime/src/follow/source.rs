@@ -12,15 +12,14 @@ use tokio::sync::mpsc;
 
 use super::message::{Frame, Item, Watch, Watched};
 
-/// How long after a question that was answered with nothing missing a shard is trusted to say what
-/// changes.
+/// How long a shard's change notifications are trusted after a poll that found nothing missing.
 pub(crate) const TRUST: Duration = Duration::from_secs(1);
 
-/// Readers of a shard that has not said for so long whether everything has come are told: longer than an
-/// election takes.
+/// Readers are notified when a shard has not confirmed for this long that nothing was missed. Longer
+/// than an election takes.
 const SILENCE: Duration = Duration::from_secs(5);
 
-/// A shard without readers and questions for so long is not followed any more.
+/// Time without readers and queries after which a shard is no longer followed.
 const IDLE_MAX: Duration = Duration::from_secs(10);
 
 /// Most frames that are kept because an earlier one is on its way.
@@ -35,8 +34,7 @@ pub enum Event {
     Item(Offset, Bytes),
     /// Items before this position are no longer there: it goes on with this one.
     Gap(Offset),
-    /// Nothing has been heard of the shard for seconds: there may be items that this node does not get.
-    /// When it is heard again they come.
+    /// The shard has been silent for seconds: items may be delayed. They arrive once it is heard again.
     Silence,
 }
 
@@ -108,7 +106,7 @@ impl FollowedShard {
         }
     }
 
-    /// If nothing has been missed up to now: the session in which nothing has. Counts as use of the shard.
+    /// The current session, if it has missed nothing so far. Counts as use of the shard.
     pub(crate) fn trusted(&mut self, now: Moment) -> Option<u64> {
         self.wanted = now;
         self.trusted.is_some_and(|until| now < until).then_some(self.session)
@@ -175,7 +173,7 @@ impl FollowedShard {
         }
     }
 
-    /// Tells readers, once, when nothing has been heard of the shard for long.
+    /// Notifies readers, once, when the shard has long been silent.
     pub(crate) fn listen(&mut self, now: Moment) {
         if self.is_silent || now - self.whole < SILENCE {
             return;
@@ -188,7 +186,7 @@ impl FollowedShard {
         }
     }
 
-    /// Something may be missing: another session is to begin.
+    /// Changes may have been missed: starts another session.
     fn lose(&mut self) {
         probe::sometimes!(SessionLost, self.is_open);
         self.is_open = false;
@@ -202,7 +200,7 @@ impl FollowedShard {
         self.has_new = !self.streams.is_empty();
     }
 
-    /// A frame has come. Yields what has changed.
+    /// A frame has come. Returns what has changed.
     pub(crate) fn frame(&mut self, frame: Frame) -> Vec<Mark> {
         let mut changed = Vec::new();
         if frame.session != self.session || frame.number <= self.received {
@@ -250,7 +248,7 @@ impl FollowedShard {
         self.streams.is_empty() && now - self.wanted > IDLE_MAX
     }
 
-    /// Whether there is something to ask for at once.
+    /// Whether the next poll is due at once.
     pub(crate) fn is_hasty(&self) -> bool {
         !self.is_open || self.has_new
     }

@@ -61,7 +61,7 @@ impl Table for Added {
     type Row = u64;
 }
 
-/// The same as a stream of the last ten.
+/// The last ten additions, as a stream.
 pub(crate) enum Log {}
 
 impl Stream for Log {

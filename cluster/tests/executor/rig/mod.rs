@@ -1,4 +1,4 @@
-//! Shards in memory, driven by hand: requests go in, time passes when told, what leaves is kept.
+//! Shards in memory, driven by hand: requests go in, time passes on request, output is recorded.
 
 pub(crate) mod kinds;
 pub(crate) mod world;

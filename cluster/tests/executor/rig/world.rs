@@ -38,15 +38,15 @@ pub(crate) struct World {
     numbers: u64,
 }
 
-/// One shard: its history, and who runs it.
+/// One shard: its history and its executor.
 pub(crate) struct Shard {
     /// The history.
     pub(crate) memory: MemoryShard,
-    /// Who runs it.
+    /// The current executor.
     pub(crate) executor: Executor,
     /// Which seat of the memory that is.
     pub(crate) seat: u32,
-    /// How often an activation has ended.
+    /// Number of activations that have ended.
     pub(crate) ended: u32,
 }
 
@@ -64,7 +64,7 @@ impl World {
         Self::with(count, usual())
     }
 
-    /// The same with other limits.
+    /// Like [`World::new`], with other limits.
     pub(crate) fn with(count: u32, knobs: Knobs) -> Self {
         let mut registry = Registry::default();
         registry.add::<Tally>();
@@ -121,7 +121,8 @@ impl World {
         shard.seat += 1;
     }
 
-    /// The same, and what the old executor had asked of the ledger is told to the new one.
+    /// Like [`World::crash`], but the new executor receives the old one's completions from the
+    /// ledger.
     pub(crate) fn crash_on_its_seat(&mut self, shard: u32) {
         let executor = self.executor(ShardId(shard));
         self.shards[shard as usize].executor = executor;
