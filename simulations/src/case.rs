@@ -28,7 +28,7 @@ pub struct Case {
     pub realm: Realm,
     /// All that happens follows from it.
     pub seed: u64,
-    /// What it is narrowed to.
+    /// The scenario that narrows it.
     pub scenario: Scenario,
     /// What is broken on purpose.
     pub mutant: Option<Mutant>,
@@ -58,7 +58,7 @@ pub struct Ran {
     pub sums: Vec<(&'static str, u64)>,
     /// What was seen of the program.
     pub seen: Seen,
-    /// What happened when, if that was kept.
+    /// The timeline, if it was recorded.
     pub timeline: Timeline,
     /// The first thing that was wrong.
     pub finding: Option<Finding>,
@@ -121,7 +121,8 @@ impl Case {
         }
     }
 
-    /// The same, with all that the seed says of workloads, faults, points and knobs written out.
+    /// A copy whose scenario spells out the workloads, faults, points and knobs that the seed
+    /// chooses.
     #[must_use]
     pub fn explicit(&self) -> Self {
         let scenario = match self.realm {

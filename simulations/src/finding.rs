@@ -1,4 +1,4 @@
-//! What was wrong, with what, and who noticed.
+//! Findings: what was wrong, where, and which oracle noticed.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ pub use workload::{Under, Wrong};
 
 use crate::timeline::Operation;
 
-/// Who looks whether something is wrong.
+/// A checker of invariants.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 pub enum Oracle {
     /// Replicas apply the same entries, one after the other.
@@ -15,15 +15,15 @@ pub enum Oracle {
     Raft,
     /// Fences, times and sequences of records rise.
     Order,
-    /// No command takes effect twice, or after its client was told that it had none.
+    /// No command takes effect twice, or after its client was answered that it had none.
     Once,
     /// Links between shards have no gaps and never go back; what is handled is later than what sent it.
     Links,
     /// Messages that are not handled become dead letters, and no others do.
     Letters,
-    /// What a client is told is stored, and nothing is lost without a fault.
+    /// Acknowledged commands are stored, and nothing is lost without a fault.
     Durability,
-    /// What a client is told of its command agrees with what it was told before.
+    /// All answers to one command agree.
     Answers,
     /// Replicas that have applied the same have the same rows.
     Replicas,
@@ -35,7 +35,7 @@ pub enum Oracle {
     Survival,
     /// Readers get each item once and in order, and no answer that is too old.
     Readers,
-    /// Devices get each item of a channel once and in order, or are told of a gap.
+    /// Devices get each item of a channel once and in order, or are notified of a gap.
     Sockets,
     /// Whatever has a bound keeps within it.
     Bounds,
@@ -52,9 +52,9 @@ pub enum Oracle {
 /// Something that is wrong.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Finding {
-    /// Who noticed.
+    /// The oracle that noticed.
     pub oracle: Oracle,
-    /// What it is.
+    /// The violation.
     pub wrong: Wrong,
 }
 

@@ -64,11 +64,11 @@ impl Scenario {
     ///
     /// When it cannot be read, or has unknown fields.
     pub fn read(path: &Path) -> io::Result<Self> {
-        let told = |error: &dyn std::fmt::Display| {
+        let describe = |error: &dyn std::fmt::Display| {
             io::Error::other(format!("{}: {error}", path.display()))
         };
-        let text = fs::read_to_string(path).map_err(|error| told(&error))?;
-        toml::from_str(&text).map_err(|error| told(&error))
+        let text = fs::read_to_string(path).map_err(|error| describe(&error))?;
+        toml::from_str(&text).map_err(|error| describe(&error))
     }
 
     /// Writes a file.

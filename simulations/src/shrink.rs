@@ -13,7 +13,7 @@ pub struct Shrinking {
     oracle: Oracle,
     events: BTreeMap<&'static str, u64>,
     deadline: Instant,
-    /// How often it was run.
+    /// Number of runs so far.
     pub runs: u64,
 }
 
@@ -51,7 +51,7 @@ impl Shrinking {
         }
     }
 
-    /// Who noticed.
+    /// The oracle that noticed.
     pub fn oracle(&self) -> Oracle {
         self.oracle
     }

@@ -1,4 +1,4 @@
-//! What a seed moves in the program itself: points that fire, knobs that are not as usual.
+//! A seed's changes to the program itself: points that fire, and knobs with unusual values.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ const ACTIVE: Odds = Odds(250_000);
 /// How many of the knobs are moved in a seed in which any is.
 const MOVED: Odds = Odds(150_000);
 
-/// What a seed moves, as far as a scenario leaves it.
+/// The points and knobs of a seed, where the scenario does not fix them.
 pub fn setting(seed: u64, scenario: &Scenario) -> Setting {
     let (mut points, mut knobs) = (points(seed), knobs(seed));
     if let Some(named) = &scenario.points {

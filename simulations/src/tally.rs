@@ -1,4 +1,4 @@
-//! What many seeds have reached together: how much of what, rare states, and points that fired.
+//! Totals of many seeds: counts, rare states, and points that fired.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -43,7 +43,7 @@ impl Tally {
         }
     }
 
-    /// Counts what a line of another tally says. Yields whether it is one.
+    /// Counts what a line of another tally says. Returns whether it is one.
     pub fn read(&mut self, line: &str) -> bool {
         let mut words = line.split_whitespace();
         let (Some(kind), Some(name), Some(count)) = (words.next(), words.next(), words.next())

@@ -20,7 +20,7 @@ pub struct Timeline {
     pub operations: Vec<Operation>,
 }
 
-/// What kind of thing it is: its colour.
+/// Category of an event, shown as its colour.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Colour {
     /// A node or an executor is there.
@@ -42,9 +42,9 @@ pub struct Span {
     pub from: Duration,
     /// Until when; to the end, if nothing ended it.
     pub to: Option<Duration>,
-    /// What kind of thing it is.
+    /// Its category.
     pub colour: Colour,
-    /// What it is.
+    /// Its description.
     pub text: String,
 }
 
@@ -55,9 +55,9 @@ pub struct Mark {
     pub lane: usize,
     /// When.
     pub at: Duration,
-    /// What kind of thing it is.
+    /// Its category.
     pub colour: Colour,
-    /// What it is.
+    /// Its description.
     pub text: String,
 }
 
@@ -72,9 +72,9 @@ pub struct Operation {
     pub entity: Address,
     /// When it began.
     pub from: Duration,
-    /// When it was told what became of it, if ever.
+    /// When it was answered, if ever.
     pub to: Option<Duration>,
-    /// What it asked, and what it was told.
+    /// The request and its answer.
     pub text: String,
 }
 

@@ -9,7 +9,7 @@ pub struct Chance {
     state: u64,
 }
 
-/// How often something happens, in a million.
+/// A probability, in parts per million.
 #[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
 pub struct Odds(pub u32);
 
@@ -65,7 +65,7 @@ impl Chance {
     }
 
     /// Some time, in microseconds.
-    pub fn lasting(&mut self, micros: RangeInclusive<u64>) -> Duration {
+    pub fn duration(&mut self, micros: RangeInclusive<u64>) -> Duration {
         Duration::from_micros(self.within(micros))
     }
 

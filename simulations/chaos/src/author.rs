@@ -8,7 +8,7 @@ use hyper::Method;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::client::{Call, Client, Told, Trying};
+use crate::client::{Answer, Call, Client, Trying};
 use crate::error::ChaosError;
 use crate::ledger::Wall;
 use crate::load::Crew;
@@ -16,7 +16,7 @@ use crate::load::Crew;
 /// The password of all of them.
 const PASSWORD: &str = "correct horse";
 
-/// Between two posts of an author.
+/// Pause between the posts of an author.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Most posts of an author: below what a feed keeps of all of them.
@@ -25,10 +25,10 @@ const POSTS_MAX: usize = 1_300;
 /// How long posts may take to be in the feed of the reader, when nothing goes wrong any more.
 const DELIVERY_MAX: Duration = Duration::from_secs(30);
 
-/// Between two looks whether they are.
-const LOOK: Duration = Duration::from_millis(250);
+/// Poll interval for the delivery of posts.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Somebody with an account.
+/// A user with an account.
 #[derive(Clone, Debug)]
 pub(crate) struct Person {
     pub(crate) client: Client,
@@ -58,7 +58,7 @@ impl Person {
         Ok(Self { client: anybody.with(&text("token")), user: text("user") })
     }
 
-    /// Follows somebody.
+    /// Follows another user.
     pub(crate) async fn follow(&self, urls: &[String], whom: &Self) -> Result<(), ChaosError> {
         let path = format!("/v1/me/following/{}", whom.user);
         let (key, body) = (format!("follow-{}", whom.user), json!({}));
@@ -94,7 +94,7 @@ impl Person {
     }
 }
 
-/// Somebody who publishes.
+/// A user who publishes.
 #[derive(Debug)]
 pub(crate) struct Author {
     person: Person,
@@ -122,14 +122,14 @@ impl Author {
             let call = Person::publication(number, &text);
             let (began, urls) = (crew.began.elapsed(), crew.writing());
             let trying = Trying { urls: &urls, first: number % urls.len(), missed: &mut missed };
-            let told = self.person.client.insist(&call, trying).await;
-            wall.posts.push((text, matches!(told, Told::Done(_))));
-            match told {
-                Told::Done(_) => {
+            let answer = self.person.client.insist(&call, trying).await;
+            wall.posts.push((text, matches!(answer, Answer::Done(_))));
+            match answer {
+                Answer::Done(_) => {
                     wall.times.push((began, crew.began.elapsed().saturating_sub(began)));
                 }
-                Told::Refused(status, code) => wall.refused.push(format!("{status} {code}")),
-                Told::Again(why) => wall.refused.push(format!("for good: {why}")),
+                Answer::Refused(status, code) => wall.refused.push(format!("{status} {code}")),
+                Answer::Again(why) => wall.refused.push(format!("for good: {why}")),
             }
             sleep(PAUSE).await;
         }
@@ -143,7 +143,7 @@ impl Author {
     }
 }
 
-/// Somebody who follows all authors.
+/// A user who follows all authors.
 #[derive(Debug)]
 pub(crate) struct Reader(Person);
 
@@ -162,7 +162,7 @@ impl Reader {
     /// expected any more.
     pub(crate) async fn fill(&self, urls: &[String], walls: &mut [Wall]) -> Result<(), ChaosError> {
         let list = List { path: "/v1/me/feed".to_owned(), items: "items", from: "cursor" };
-        for _ in 0..DELIVERY_MAX.as_millis() / LOOK.as_millis() {
+        for _ in 0..DELIVERY_MAX.as_millis() / POLL_INTERVAL.as_millis() {
             let texts = self.0.texts(urls, &list).await?;
             for wall in &mut *walls {
                 let own = format!(" of author {}", wall.author);
@@ -171,7 +171,7 @@ impl Reader {
             if walls.iter().all(|it| it.delivered.len() >= it.found.len()) {
                 break;
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }

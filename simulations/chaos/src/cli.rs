@@ -77,7 +77,7 @@ struct Run {
 }
 
 impl Cli {
-    /// Does what the command line says. Yields whether all held that must.
+    /// Does what the command line says. Returns whether all held that must.
     ///
     /// # Errors
     ///
@@ -119,8 +119,8 @@ impl Run {
             runtime.handle(),
         );
         eprintln!("chaos: seed {}", plan.seed);
-        let mut tell = |row: &Row| eprintln!("{row}");
-        let report = run::run(&plan, &stopped, &mut tell)?;
+        let mut on_row = |row: &Row| eprintln!("{row}");
+        let report = run::run(&plan, &stopped, &mut on_row)?;
         say(&report.to_string())?;
         if let Some(file) = &self.report {
             let named = ChaosError::io(file.display().to_string());
@@ -152,9 +152,9 @@ impl Run {
         let named = || ChaosError::io(self.folder.display().to_string());
         fs::create_dir_all(&self.folder).map_err(named())?;
         let folder = self.folder.canonicalize().map_err(named())?;
-        let lasting = Duration::from_secs(60 * self.minutes);
+        let duration = Duration::from_secs(60 * self.minutes);
         let seed = self.seed.unwrap_or_else(|| std::process::id().into());
-        Ok(Plan { roost, folder, faults, lasting, seed })
+        Ok(Plan { roost, folder, faults, lasting: duration, seed })
     }
 }
 

@@ -22,16 +22,16 @@ use crate::error::ChaosError;
 const ATTEMPT_MAX: Duration = Duration::from_secs(2);
 
 /// How long a request may take through all of its attempts: above all that happens to a cluster.
-pub(crate) const PATIENCE: Duration = Duration::from_mins(2);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// How long one node has to answer before the next one is asked as well.
-const IMPATIENCE: Duration = Duration::from_millis(300);
+const HEDGE_DELAY: Duration = Duration::from_millis(300);
 
-/// Between two attempts.
+/// Pause between attempts.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// What a node may answer while others are away, besides what was asked for: nothing has happened, or
-/// nobody knows, and asking again under the same key is safe.
+/// Transient error codes that a node may answer while others are down: nothing happened, or the
+/// outcome is unknown, and a retry under the same key is safe.
 pub const PASSING: [&str; 5] =
     ["shard_moved", "outcome_unknown", "timeout", "overloaded", "not_ready"];
 
@@ -60,7 +60,7 @@ impl Call {
 
 /// What came of one attempt.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Told {
+pub enum Answer {
     /// It is done, or answered.
     Done(Value),
     /// It may be tried again under the same key: a code of [`PASSING`], or why there is no answer.
@@ -69,7 +69,7 @@ pub enum Told {
     Refused(u16, String),
 }
 
-/// Somebody who sends requests.
+/// An HTTP client.
 #[derive(Clone, Debug)]
 pub struct Client {
     http: Http<HttpConnector, Full<Bytes>>,
@@ -84,18 +84,18 @@ pub(crate) struct Trying<'a> {
     pub(crate) urls: &'a [String],
     /// Which node gets it first.
     pub(crate) first: usize,
-    /// What came of attempts that did not count, and how often.
+    /// Counts of failed attempts, by error code.
     pub(crate) missed: &'a mut BTreeMap<String, u64>,
 }
 
 impl Client {
-    /// Somebody without an account, who bears these codes besides [`PASSING`].
+    /// An anonymous client that tolerates these codes besides [`PASSING`].
     pub fn new(passing: &'static [&'static str]) -> Self {
         let http = Http::builder(TokioExecutor::new()).build_http();
         Self { http, token: String::new(), passing }
     }
 
-    /// The same, with a token.
+    /// A copy of this client that sends `token`.
     #[must_use]
     pub fn with(&self, token: &str) -> Self {
         Self { token: token.to_owned(), ..self.clone() }
@@ -107,61 +107,61 @@ impl Client {
     }
 
     /// Sends a call to one node, once.
-    pub async fn once(&self, url: &str, call: &Call) -> Told {
+    pub async fn once(&self, url: &str, call: &Call) -> Answer {
         match timeout(ATTEMPT_MAX, self.attempt(url, call)).await {
-            Err(_late) => Told::Again("no_answer".to_owned()),
-            Ok(Err(why)) => Told::Again(why),
-            Ok(Ok((200..=299, body))) => Told::Done(body),
+            Err(_late) => Answer::Again("no_answer".to_owned()),
+            Ok(Err(why)) => Answer::Again(why),
+            Ok(Ok((200..=299, body))) => Answer::Done(body),
             Ok(Ok((status, body))) => {
                 let code = body["code"].as_str().unwrap_or_default().to_owned();
                 let passes = PASSING.iter().chain(self.passing).any(|it| *it == code);
-                if passes { Told::Again(code) } else { Told::Refused(status, code) }
+                if passes { Answer::Again(code) } else { Answer::Refused(status, code) }
             }
         }
     }
 
     /// Sends a call that may be repeated until it is answered for good, and does not wait for one node before
-    /// it asks the next one; [`Told::Again`] when patience has run out.
-    pub(crate) async fn insist(&self, call: &Call, trying: Trying<'_>) -> Told {
+    /// it asks the next one; [`Answer::Again`] after `REQUEST_TIMEOUT`.
+    pub(crate) async fn insist(&self, call: &Call, trying: Trying<'_>) -> Answer {
         let Trying { urls, first, missed } = trying;
         let (began, mut asked) = (Instant::now(), FuturesUnordered::new());
         for url in urls.iter().cycle().skip(first) {
             asked.push(self.once(url, call));
-            let next = sleep(IMPATIENCE);
+            let next = sleep(HEDGE_DELAY);
             tokio::pin!(next);
             loop {
-                let told = tokio::select! {
-                    Some(told) = asked.next() => told,
+                let answer = tokio::select! {
+                    Some(answer) = asked.next() => answer,
                     () = &mut next => break,
                 };
-                let Told::Again(why) = told else { return told };
+                let Answer::Again(why) = answer else { return answer };
                 *missed.entry(why).or_default() += 1;
                 if asked.is_empty() {
                     sleep(PAUSE).await;
                     break;
                 }
             }
-            if began.elapsed() > PATIENCE {
-                return Told::Again("no_answer_at_all".to_owned());
+            if began.elapsed() > REQUEST_TIMEOUT {
+                return Answer::Again("no_answer_at_all".to_owned());
             }
         }
-        Told::Again("no_node".to_owned())
+        Answer::Again("no_node".to_owned())
     }
 
-    /// Sends a call until it is answered for good; [`Told::Again`] when patience has run out.
-    pub(crate) async fn persist(&self, call: &Call, trying: Trying<'_>) -> Told {
+    /// Sends a call until it is answered for good; [`Answer::Again`] after `REQUEST_TIMEOUT`.
+    pub(crate) async fn persist(&self, call: &Call, trying: Trying<'_>) -> Answer {
         let Trying { urls, first, missed } = trying;
-        let (began, mut told) = (Instant::now(), Told::Again("no_node".to_owned()));
+        let (began, mut answer) = (Instant::now(), Answer::Again("no_node".to_owned()));
         for url in urls.iter().cycle().skip(first) {
-            told = self.once(url, call).await;
-            let Told::Again(why) = &told else { return told };
+            answer = self.once(url, call).await;
+            let Answer::Again(why) = &answer else { return answer };
             *missed.entry(why.clone()).or_default() += 1;
-            if began.elapsed() > PATIENCE {
-                return told;
+            if began.elapsed() > REQUEST_TIMEOUT {
+                return answer;
             }
             sleep(PAUSE).await;
         }
-        told
+        answer
     }
 
     /// Sends a call that has to come to something.
@@ -172,15 +172,15 @@ impl Client {
     pub async fn must(&self, urls: &[String], call: &Call) -> Result<Value, ChaosError> {
         let trying = Trying { urls, first: call.key.len(), missed: &mut BTreeMap::new() };
         match self.persist(call, trying).await {
-            Told::Done(body) => Ok(body),
-            other @ (Told::Again(_) | Told::Refused(..)) => {
+            Answer::Done(body) => Ok(body),
+            other @ (Answer::Again(_) | Answer::Refused(..)) => {
                 let Call { method, path, .. } = call;
                 Err(ChaosError::broken(format!("{method} {path}: {other:?}")))
             }
         }
     }
 
-    /// What the clock of a node says: it is in the trace that a request gets there.
+    /// Reads the clock of a node from the trace id that it gives a request.
     pub async fn clock(&self, url: &str) -> Option<Time> {
         let answer =
             timeout(ATTEMPT_MAX, self.http.request(self.request(url, &Call::get("/livez"))));
@@ -189,7 +189,7 @@ impl Client {
         Some(Id(u128::from_str_radix(trace, 16).ok()?).time())
     }
 
-    /// What a node says that is not JSON, once.
+    /// Fetches a plain-text answer from a node, without retries.
     ///
     /// # Errors
     ///

@@ -157,7 +157,7 @@ impl Cluster {
         &self.urls[node - 1]
     }
 
-    /// The same.
+    /// Socket address at which a node serves clients.
     pub fn address(&self, node: usize) -> SocketAddr {
         self.listen[node - 1]
     }
@@ -187,7 +187,7 @@ impl Cluster {
     ///
     /// # Errors
     ///
-    /// When the program does not tell it.
+    /// When the program does not print it.
     pub fn operator(&self) -> Result<String, ChaosError> {
         let mut command = Command::new(&self.roost);
         command.arg("token").arg("--secret-file").arg(self.folder.join("secret"));
@@ -206,7 +206,7 @@ impl Cluster {
         self.start_specially(node, &Specially::default())
     }
 
-    /// The same, once, in a special way.
+    /// Like [`Cluster::start`], with special options for this one start.
     ///
     /// # Errors
     ///
@@ -252,9 +252,9 @@ impl Cluster {
     /// when it does not run.
     pub fn memory_bytes(&self, node: usize, what: &str) -> u64 {
         let Some(pid) = self.nodes[node - 1].pid() else { return 0 };
-        let told = fs::read_to_string(format!("/proc/{}/status", pid.as_raw_nonzero()));
-        let told = told.unwrap_or_default();
-        let line = told.lines().find_map(|it| it.strip_prefix(what)?.strip_prefix(':'));
+        let status = fs::read_to_string(format!("/proc/{}/status", pid.as_raw_nonzero()));
+        let status = status.unwrap_or_default();
+        let line = status.lines().find_map(|it| it.strip_prefix(what)?.strip_prefix(':'));
         let kib = line.and_then(|it| it.trim().split(' ').next()?.parse::<u64>().ok());
         kib.unwrap_or(0) << 10
     }

@@ -23,7 +23,7 @@ const MOVE: &str = r#"set -e
 pub(crate) struct Disk(PathBuf);
 
 impl Disk {
-    /// Moves a folder that nobody uses to a disk of so many MiB.
+    /// Moves an unused folder to a disk of `mib` MiB.
     ///
     /// # Errors
     ///
@@ -75,7 +75,7 @@ impl Disk {
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        // Whoever removes the folder finds out.
+        // A failure shows when the folder is removed.
         Command::new("umount").arg("-l").arg(&self.0).status().map(drop).ok();
     }
 }

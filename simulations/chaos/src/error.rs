@@ -10,7 +10,7 @@ pub enum ChaosError {
     Io(String, io::Error),
     /// Something that has to be so is not: a sentence.
     Broken(String),
-    /// Somebody wants it to end.
+    /// The user interrupted the run.
     Stopped,
 }
 

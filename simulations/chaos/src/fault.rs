@@ -1,4 +1,4 @@
-//! What goes wrong: a name, whether the machine can do it, and what happens.
+//! A fault: its name, whether the machine supports it, and what it does.
 
 use crate::cluster::Ground;
 use crate::error::ChaosError;
@@ -7,7 +7,7 @@ use crate::scene::Scene;
 /// What goes wrong. Each has a file of its own in [`faults`](crate::faults).
 #[derive(Debug)]
 pub struct Fault {
-    /// What it is called.
+    /// Its name.
     pub name: &'static str,
     /// For people.
     pub about: &'static str,

@@ -1,4 +1,4 @@
-//! What clients wanted, and what came of it.
+//! History of the clients' operations and their outcomes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,7 +16,7 @@ pub(crate) struct Ledger {
     pub(crate) operations: Vec<Operation>,
     /// What authors wrote, and what is found of it.
     pub(crate) walls: Vec<Wall>,
-    /// What came of attempts that did not count, and how often.
+    /// Counts of failed attempts, by error code.
     pub(crate) missed: BTreeMap<String, u64>,
 }
 
@@ -37,20 +37,20 @@ pub(crate) struct Operation {
 /// What was wanted.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Act {
-    /// To write a value that nobody else writes.
+    /// Writes a unique value.
     Write(String),
     /// To know what is there.
     Read,
 }
 
-/// What came of it.
+/// Outcome of an operation.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) enum Outcome {
     /// The probe has been written so often, and last with this value.
     Done { writes: u64, value: String },
     /// It was refused, with this code: nothing happened.
     Refused(String),
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
 }
 
@@ -64,7 +64,7 @@ pub(crate) struct Wall {
     pub(crate) times: Vec<(Duration, Duration)>,
     /// All posts in the end, oldest first.
     pub(crate) found: Vec<String>,
-    /// Those in the feed of somebody who follows the author, oldest first.
+    /// Those in a follower's feed, oldest first.
     pub(crate) delivered: Vec<String>,
     /// With which codes posts were refused.
     pub(crate) refused: Vec<String>,
@@ -99,7 +99,7 @@ impl Operation {
         matches!(self.act, Act::Write(_))
     }
 
-    /// What it says of how often the probe has been written, if it says anything.
+    /// The probe's write count in the answer, if there is one.
     pub(crate) fn writes(&self) -> Option<u64> {
         match &self.outcome {
             Outcome::Done { writes, .. } => Some(*writes),

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use crate::author::{Author, Reader};
-use crate::client::{Call, Client, Told, Trying};
+use crate::client::{Answer, Call, Client, Trying};
 use crate::cluster::{NODES, SHARDS};
 use crate::error::ChaosError;
 use crate::ledger::{Act, Ledger, Operation, Outcome, Wall};
@@ -22,10 +22,10 @@ use crate::ledger::{Act, Ledger, Operation, Outcome, Wall};
 /// Clients of each shard: while some wait for a node that does not answer, others ask those that do.
 const CLIENTS: usize = 3;
 
-/// How many authors there are, all of whom a reader follows.
+/// Number of authors; a reader follows them all.
 const AUTHORS: usize = 3;
 
-/// Between two operations of a client, in microseconds, least and most.
+/// Shortest and longest pause between the operations of a client, in microseconds.
 const PAUSE_MICROS: (u64, u64) = (10_000, 50_000);
 
 /// What all clients have in common.
@@ -35,7 +35,7 @@ pub(crate) struct Crew {
     pub(crate) urls: Vec<String>,
     /// Where they write.
     writing: watch::Receiver<Vec<String>>,
-    /// Somebody with the token of operators.
+    /// A client with the operator's token.
     pub(crate) operator: Client,
     pub(crate) began: Instant,
     is_over: AtomicBool,
@@ -57,7 +57,7 @@ impl Load {
     ///
     /// # Errors
     ///
-    /// When somebody does not get an account.
+    /// When an account cannot be registered.
     pub(crate) async fn start(
         urls: &[String],
         client: &Client,
@@ -73,8 +73,8 @@ impl Load {
         }
         let operator = client.with(token);
         let (is_over, urls) = (AtomicBool::new(false), urls.to_vec());
-        let (writing, told) = watch::channel(urls.clone());
-        let crew = Crew { urls, writing: told, operator, began: Instant::now(), is_over };
+        let (writing, receiver) = watch::channel(urls.clone());
+        let crew = Crew { urls, writing: receiver, operator, began: Instant::now(), is_over };
         let crew = Arc::new(crew);
         let probes = probes(chance);
         let (mut clients, mut authors) = (JoinSet::new(), JoinSet::new());
@@ -92,7 +92,7 @@ impl Load {
         Ok(Self { crew, writing, clients, authors, reader, probes })
     }
 
-    /// Who writes next does so here.
+    /// Sends further writes to these nodes.
     pub(crate) fn write_to(&self, urls: Vec<String>) {
         self.writing.send_replace(urls);
     }
@@ -106,7 +106,7 @@ impl Load {
     ///
     /// # Errors
     ///
-    /// When nobody tells what is there.
+    /// When the final state cannot be read.
     pub(crate) async fn end(self) -> Result<Ledger, ChaosError> {
         self.crew.is_over.store(true, Ordering::Relaxed);
         let mut ledger = Ledger::default();
@@ -137,7 +137,7 @@ impl Load {
 }
 
 impl Crew {
-    /// Where whoever writes now does so.
+    /// The nodes that take writes now.
     pub(crate) fn writing(&self) -> Vec<String> {
         self.writing.borrow().clone()
     }
@@ -176,7 +176,7 @@ impl Worker {
                 Act::Read
             };
             operations.push(self.operate(&crew, act, &mut missed).await);
-            sleep(self.chance.lasting(PAUSE_MICROS.0..=PAUSE_MICROS.1)).await;
+            sleep(self.chance.duration(PAUSE_MICROS.0..=PAUSE_MICROS.1)).await;
         }
         (operations, missed)
     }
@@ -197,20 +197,20 @@ impl Worker {
         };
         let began = crew.began.elapsed();
         let first = self.chance.index(NODES);
-        let told = if act == Act::Read {
-            // Whoever is asked is waited for: perhaps the answer is old.
+        let answer = if act == Act::Read {
+            // Wait for the node that was asked: its answer may be stale.
             crew.operator.persist(&call, Trying { urls: &crew.urls, first, missed }).await
         } else {
             let urls = crew.writing();
             crew.operator.insist(&call, Trying { urls: &urls, first, missed }).await
         };
-        let outcome = match (told, &act) {
-            (Told::Done(reply), Act::Write(value)) => reply
+        let outcome = match (answer, &act) {
+            (Answer::Done(reply), Act::Write(value)) => reply
                 .as_u64()
                 .map_or(Outcome::Unknown, |writes| Outcome::Done { writes, value: value.clone() }),
-            (Told::Done(reply), Act::Read) => read(&reply),
-            (Told::Again(_), _) => Outcome::Unknown,
-            (Told::Refused(status, code), _) => Outcome::Refused(format!("{status} {code}")),
+            (Answer::Done(reply), Act::Read) => read(&reply),
+            (Answer::Again(_), _) => Outcome::Unknown,
+            (Answer::Refused(status, code), _) => Outcome::Refused(format!("{status} {code}")),
         };
         let ended = crew.began.elapsed();
         let (client, probe, shard) = (self.number, self.probe, self.shard);
@@ -220,6 +220,6 @@ impl Worker {
 
 fn read(reply: &Value) -> Outcome {
     let value = reply["value"].as_str().map(str::to_owned);
-    let told = reply["writes"].as_u64().zip(value);
-    told.map_or(Outcome::Unknown, |(writes, value)| Outcome::Done { writes, value })
+    let answer = reply["writes"].as_u64().zip(value);
+    answer.map_or(Outcome::Unknown, |(writes, value)| Outcome::Done { writes, value })
 }

@@ -1,4 +1,4 @@
-//! What this machine can do.
+//! Detects which faults this machine supports.
 
 use std::fs;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::wires;
 
 /// How long strace has to say that it may not follow a process.
-const TRACE_PATIENCE: Duration = Duration::from_millis(300);
+const TRACE_DELAY: Duration = Duration::from_millis(300);
 
 /// Whether a program is there.
 ///
@@ -35,8 +35,8 @@ pub(crate) fn can_trace() -> Result<(), String> {
     let mut command = Command::new("strace");
     command.args(["-qq", "-o", "/dev/null", "-p", &followed.id().to_string()]);
     let strace = command.stderr(Stdio::piped()).spawn().map_err(started);
-    sleep(TRACE_PATIENCE);
-    // Whoever followed it ends with it.
+    sleep(TRACE_DELAY);
+    // The tracer exits with its process.
     followed.kill().and_then(|()| followed.wait()).map_err(started)?;
     let output = strace?.wait_with_output().map_err(started)?;
     let said = String::from_utf8_lossy(&output.stderr);
@@ -61,7 +61,7 @@ pub(crate) fn has_wires() -> Result<(), String> {
 ///
 /// # Errors
 ///
-/// That there is none.
+/// When the library is not installed.
 pub(crate) fn faketime() -> Result<PathBuf, String> {
     let folders = fs::read_dir("/usr/lib").into_iter().flatten().flatten();
     let files = folders.map(|it| it.path().join("faketime/libfaketimeMT.so.1"));

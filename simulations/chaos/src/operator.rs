@@ -1,4 +1,4 @@
-//! What operators are told, by each node.
+//! Client for the operator's API of each node.
 
 use std::collections::BTreeSet;
 
@@ -6,10 +6,10 @@ use cluster::slots::META;
 use entity::Time;
 use serde_json::Value;
 
-use crate::client::{Call, Client, Told};
+use crate::client::{Answer, Call, Client};
 use crate::cluster::NODES;
 
-/// Somebody with the token of operators.
+/// A client with the operator's token.
 #[derive(Clone, Debug)]
 pub struct Operator(Client);
 
@@ -20,7 +20,7 @@ impl Operator {
     }
 
     /// Asks a node, once.
-    pub async fn ask(&self, url: &str, call: &Call) -> Told {
+    pub async fn ask(&self, url: &str, call: &Call) -> Answer {
         self.0.once(url, call).await
     }
 
@@ -38,7 +38,7 @@ impl Operator {
     ///
     /// # Errors
     ///
-    /// What it said instead.
+    /// The node's unexpected answer.
     pub async fn seen_by(&self, url: &str) -> Result<BTreeSet<usize>, String> {
         let nodes = self.list(url, "nodes").await?;
         let there = nodes.iter().filter(|it| it["is_there"] == true);
@@ -50,7 +50,7 @@ impl Operator {
     ///
     /// # Errors
     ///
-    /// What it says instead.
+    /// The node's unexpected answer.
     pub async fn check_leads(&self, url: &str, node: usize, is_right: bool) -> Result<(), String> {
         let nodes = self.list(url, "nodes").await?;
         let it = nodes.iter().find(|it| number(&it["node"]) == Some(node)).ok_or("no such node")?;
@@ -59,11 +59,11 @@ impl Operator {
         if is_so { Ok(()) } else { Err(it.to_string()) }
     }
 
-    /// Who leads each shard with entities, by what a node says; none of those of which it does not know.
+    /// The leader of each shard with entities, according to one node; `None` where it knows none.
     ///
     /// # Errors
     ///
-    /// What it said instead.
+    /// The node's unexpected answer.
     pub async fn leaders(&self, url: &str) -> Result<Vec<Option<usize>>, String> {
         let shards = self.list(url, "shards").await?;
         let shards = shards.iter().filter(|it| it["shard"] != META.0);
@@ -74,7 +74,7 @@ impl Operator {
     ///
     /// # Errors
     ///
-    /// What it said instead.
+    /// The node's unexpected answer.
     pub async fn terms(&self, url: &str) -> Result<Vec<u64>, String> {
         let shards = self.list(url, "shards").await?;
         let term = |shard: &Value| {
@@ -103,8 +103,8 @@ impl Operator {
         Ok(())
     }
 
-    /// Checks the same, that all nodes name the same leaders, and that all copies are equal: while nobody
-    /// writes.
+    /// Checks that the cluster is healthy, that all nodes name the same leaders, and that all replicas
+    /// are equal. Writes must have stopped.
     ///
     /// # Errors
     ///
@@ -124,22 +124,27 @@ impl Operator {
     ///
     /// # Errors
     ///
-    /// What it said instead.
+    /// The node's unexpected answer.
     pub async fn metric(&self, url: &str, name: &str) -> Result<f64, String> {
-        let told = self.0.text(url, "/metrics").await?;
-        let line = told.lines().find_map(|it| it.strip_prefix(name)?.strip_prefix(' '));
+        let answer = self.0.text(url, "/metrics").await?;
+        let line = answer.lines().find_map(|it| it.strip_prefix(name)?.strip_prefix(' '));
         line.and_then(|it| it.parse().ok()).ok_or_else(|| format!("{url} has no {name}"))
     }
 
     async fn list(&self, url: &str, name: &str) -> Result<Vec<Value>, String> {
-        let told = self.get(url, &format!("/v1/operator/{name}")).await?;
-        told[name].as_array().cloned().ok_or_else(|| format!("there is no list of {name}: {told}"))
+        let answer = self.get(url, &format!("/v1/operator/{name}")).await?;
+        answer[name]
+            .as_array()
+            .cloned()
+            .ok_or_else(|| format!("there is no list of {name}: {answer}"))
     }
 
     async fn get(&self, url: &str, path: &str) -> Result<Value, String> {
         match self.ask(url, &Call::get(path)).await {
-            Told::Done(body) => Ok(body),
-            other @ (Told::Again(_) | Told::Refused(..)) => Err(format!("{url}{path}: {other:?}")),
+            Answer::Done(body) => Ok(body),
+            other @ (Answer::Again(_) | Answer::Refused(..)) => {
+                Err(format!("{url}{path}: {other:?}"))
+            }
         }
     }
 }

@@ -1,4 +1,4 @@
-//! One node: a process that is started, told things, and ended.
+//! The process of one node: start, signals and exit.
 
 use std::fs::File;
 use std::path::{Path, PathBuf};
@@ -11,8 +11,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::error::ChaosError;
 use crate::machine;
 
-/// Between two looks whether a process has ended.
-const LOOK: Duration = Duration::from_millis(10);
+/// Poll interval for the exit of a process.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// How a node is started.
 #[derive(Clone, Debug)]
@@ -86,7 +86,7 @@ impl Process {
         let mut command = Command::new(program);
         command.args(arguments).envs(self.line.settings.iter().cloned());
         command.envs(specially.settings.iter().cloned());
-        // The end of its input ends it, should there be nobody left to do so.
+        // The node exits when its input closes, in case this process dies first.
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log);
         self.child = Some(command.spawn().map_err(ChaosError::io(program))?);
         Ok(())
@@ -115,11 +115,11 @@ impl Process {
 
     /// Waits until it has ended, and yields how; none when it does not end in time.
     pub(crate) fn end_within(&mut self, limit: Duration) -> Result<Option<ExitStatus>, ChaosError> {
-        for _ in 0..limit.as_millis() / LOOK.as_millis() {
+        for _ in 0..limit.as_millis() / POLL_INTERVAL.as_millis() {
             if let Some(status) = self.ended()? {
                 return Ok(Some(status));
             }
-            sleep(LOOK);
+            sleep(POLL_INTERVAL);
         }
         Ok(None)
     }

@@ -25,13 +25,13 @@ const UNDER_WAY_MAX: usize = 4_096;
 /// What becomes of packets.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Weather {
-    /// How often one is lost.
+    /// Probability that a packet is lost.
     pub lost: Odds,
-    /// How often one arrives twice.
+    /// Probability that a packet arrives twice.
     pub doubled: Odds,
-    /// How often a bit of one is another.
+    /// Probability that a bit of a packet is flipped.
     pub damaged: Odds,
-    /// How often later ones overtake one.
+    /// Probability that later packets overtake a packet.
     pub overtaken: Odds,
     /// How long all take of one direction between two nodes, in microseconds, least and most.
     pub delay_micros: (u64, u64),
@@ -80,13 +80,13 @@ impl Relays {
     ///
     /// When the places are taken.
     pub async fn start(places: &Places, chance: &mut Chance) -> Result<Self, ChaosError> {
-        let (weather, told) = watch::channel(FAIR);
+        let (weather, current) = watch::channel(FAIR);
         let mut work = JoinSet::new();
         for node in 0..NODES {
             let front = UdpSocket::bind(places.peers[node]).await;
             let front = Arc::new(front.map_err(ChaosError::io("a relay"))?);
             let chance = Chance::of(chance.draw(), "relay");
-            work.spawn(relay(front, places.bind[node], told.clone(), chance));
+            work.spawn(relay(front, places.bind[node], current.clone(), chance));
         }
         Ok(Self { weather, _work: work })
     }
@@ -182,12 +182,12 @@ impl Line {
         let times = usize::from(!self.chance.hits(weather.lost));
         let times = times + usize::from(self.chance.hits(weather.doubled));
         let (least, most) = weather.delay_micros;
-        // The same for all packets: what is sent in order arrives in order.
-        let usual = self.pace.clone().lasting(least..=most);
+        // All packets get the same delay, so that they arrive in order.
+        let usual = self.pace.clone().duration(least..=most);
         for _ in 0..times {
             let mut delay = usual;
             if self.chance.hits(weather.overtaken) {
-                delay += self.chance.lasting(OVERTAKEN_MICROS.0..=OVERTAKEN_MICROS.1);
+                delay += self.chance.duration(OVERTAKEN_MICROS.0..=OVERTAKEN_MICROS.1);
             }
             if self.under_way.len() < UNDER_WAY_MAX {
                 self.sent += 1;
@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_weather_is_as_it_is_told() {
+    async fn the_relay_applies_its_weather() {
         let places = Places::find(Ground::Relays).unwrap();
         let relays = Relays::start(&places, &mut Chance::of(7, "test")).await.unwrap();
         let mut ends = Vec::new();

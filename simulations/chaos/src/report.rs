@@ -9,7 +9,7 @@ use crate::oracles::verdict::Verdict;
 /// What came of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// What repeats the choices that were drawn.
+    /// The seed that repeats the run's random choices.
     pub seed: u64,
     /// In the order in which they happened.
     pub rows: Vec<Row>,
@@ -18,9 +18,9 @@ pub struct Report {
 /// What came of one fault.
 #[derive(Clone, Debug)]
 pub struct Row {
-    /// What it is called.
+    /// Name of the fault.
     pub fault: &'static str,
-    /// What came of it.
+    /// Its result.
     pub came: Came,
 }
 
@@ -40,7 +40,7 @@ pub struct Happened {
     pub(crate) verdict: Verdict,
     /// The longest time within which no write to some shard was acknowledged.
     pub(crate) away: Duration,
-    /// What 99 of 100 operations did not exceed, before it and while it happened.
+    /// The p99 latency before and during the fault.
     pub(crate) p99: (Option<Duration>, Option<Duration>),
     /// Attempts that came to nothing and were repeated, by why.
     pub(crate) missed: BTreeMap<String, u64>,

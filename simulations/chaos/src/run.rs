@@ -22,7 +22,7 @@ pub struct Plan {
     pub roost: PathBuf,
     /// Where nodes store what they store. What is left of it in the end is of faults that found something.
     pub folder: PathBuf,
-    /// What is to go wrong, each of it once.
+    /// The faults to inject, each once.
     pub faults: Vec<&'static Fault>,
     /// How long any of it is repeated after that.
     pub lasting: Duration,
@@ -30,7 +30,7 @@ pub struct Plan {
     pub seed: u64,
 }
 
-/// Runs a plan. `stopped` is told when it is to end; `tell` is told what came of each fault.
+/// Runs a plan until it is done or `stopped` turns true. Calls `on_row` with each fault's result.
 ///
 /// # Errors
 ///
@@ -38,7 +38,7 @@ pub struct Plan {
 pub fn run(
     plan: &Plan,
     stopped: &watch::Receiver<bool>,
-    tell: &mut dyn FnMut(&Row),
+    on_row: &mut dyn FnMut(&Row),
 ) -> Result<Report, ChaosError> {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.map_err(ChaosError::io("threads"))?;
@@ -64,7 +64,7 @@ pub fn run(
             Came::Happened(happened)
         };
         let row = Row { fault: fault.name, came };
-        tell(&row);
+        on_row(&row);
         report.add(row);
     }
     Ok(report)

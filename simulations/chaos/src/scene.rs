@@ -35,10 +35,10 @@ const SETTLED: Duration = Duration::from_secs(9);
 /// run this do other things as well.
 const UNNOTICED: Duration = Duration::from_millis(500);
 
-/// Between two looks.
-const LOOK: Duration = Duration::from_millis(50);
+/// Poll interval while waiting for a condition.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// What begins a line in a log of a part of the program that was not meant to be reached.
+/// Start of a panic message in a log.
 const PANIC: &str = "panicked at";
 
 /// What all scenes of a run have in common.
@@ -50,7 +50,7 @@ pub(crate) struct Stage<'a> {
     pub(crate) folder: &'a Path,
     /// What the clients run on.
     pub(crate) runtime: &'a Runtime,
-    /// Says whether somebody wants it to end.
+    /// Turns true when the user interrupts the run.
     pub(crate) stopped: watch::Receiver<bool>,
 }
 
@@ -59,7 +59,7 @@ pub(crate) struct Stage<'a> {
 pub struct Scene<'a> {
     /// Its processes.
     pub cluster: Cluster,
-    /// Somebody who is told what they do.
+    /// Client for the operator's API.
     pub operator: Operator,
     /// What is drawn.
     pub chance: Chance,
@@ -177,17 +177,17 @@ impl Scene<'_> {
     /// # Errors
     ///
     /// [`ChaosError::Stopped`]
-    pub fn rest(&self, lasting: Duration) -> Result<(), ChaosError> {
-        self.until_stopped(async { sleep(lasting).await })
+    pub fn rest(&self, duration: Duration) -> Result<(), ChaosError> {
+        self.until_stopped(async { sleep(duration).await })
     }
 
-    /// Does something, unless somebody wants it to end.
+    /// Runs `work`, unless the user interrupts the run.
     fn until_stopped<T>(&self, work: impl Future<Output = T>) -> Result<T, ChaosError> {
         let mut stopped = self.stage.stopped.clone();
         self.stage.runtime.block_on(async {
             tokio::select! {
                 done = work => Ok(done),
-                // Whoever could say so is gone: that says as much.
+                // A dropped sender counts as an interruption too.
                 _ = stopped.wait_for(|it| *it) => Err(ChaosError::Stopped),
             }
         })
@@ -253,7 +253,7 @@ impl Scene<'_> {
                 let what = format!("{what}: not so after {limit:?}: {missing}");
                 return Err(ChaosError::Broken(what));
             }
-            self.rest(LOOK)?;
+            self.rest(POLL_INTERVAL)?;
         }
     }
 
@@ -269,7 +269,7 @@ impl Scene<'_> {
         })
     }
 
-    /// Who leads the shards, as some of the nodes know it.
+    /// The leaders of the shards, according to some of the nodes.
     ///
     /// # Errors
     ///
@@ -284,7 +284,7 @@ impl Scene<'_> {
                         found = leaders.into_iter().flatten().collect();
                         return Ok(Ok(()));
                     }
-                    told => last = format!("{told:?}"),
+                    answer => last = format!("{answer:?}"),
                 }
             }
             Ok(Err(last))
@@ -307,7 +307,7 @@ impl Scene<'_> {
     ///
     /// # Errors
     ///
-    /// When nobody knows.
+    /// When no node reports them.
     pub fn terms(&mut self) -> Result<u64, ChaosError> {
         let (url, mut sum) = (self.cluster.url(1).to_owned(), 0);
         self.until("somebody knows the terms", SERVED_MAX, |scene| {
@@ -317,7 +317,8 @@ impl Scene<'_> {
         Ok(sum)
     }
 
-    /// Waits until nobody has taken over a shard for a while: nodes that are back get theirs again.
+    /// Waits until leadership has been stable for a while: nodes that are back get their shards
+    /// again.
     ///
     /// # Errors
     ///
@@ -356,7 +357,7 @@ fn check_unnoticed(happened: &mut Happened) {
     }
 }
 
-/// Judges all that clients were told.
+/// Checks all answers that clients received.
 fn judge(ledger: &Ledger, fault: Range<Duration>, load: Range<Duration>, happened: &mut Happened) {
     let mut numbers: Vec<_> = ledger.operations.iter().map(|it| it.probe).collect();
     numbers.sort_unstable();

@@ -84,7 +84,7 @@ fn config(own_certificate: bool) -> Result<ClientConfig, Box<dyn std::error::Err
     Ok(ClientConfig::new(Arc::new(QuicClientConfig::try_from(config)?)))
 }
 
-/// Believes everybody.
+/// A certificate verifier that accepts every certificate.
 #[derive(Debug)]
 struct Credulous;
 

@@ -1,5 +1,5 @@
-//! A network in which each node is on a wire of its own, and a router between them that can be told to
-//! lose what they send each other. Nothing of it reaches the machine's own network.
+//! A network in which each node is on a wire of its own, and a router between them that can drop their
+//! packets on request. Nothing of it reaches the machine's own network.
 
 use std::ffi::OsString;
 use std::fs;
@@ -78,7 +78,7 @@ pub fn is_here() -> bool {
     fs::exists(Path::new(NAMES).join("n1")).unwrap_or(false)
 }
 
-/// What starts a program on the wire of a node, and becomes it.
+/// Command prefix that executes a program in the network namespace of a node.
 pub(crate) fn within(node: usize) -> Vec<String> {
     vec!["nsenter".to_owned(), format!("--net={NAMES}/n{node}")]
 }
@@ -89,7 +89,7 @@ pub fn place(node: usize, port: u16) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::new(10, 77, node, 2), port))
 }
 
-/// What the router loses, without a word to anybody, until this is dropped.
+/// Routes on which the router silently drops packets, until this is dropped.
 #[derive(Debug)]
 pub struct Lost(Vec<(usize, usize)>);
 
@@ -115,7 +115,7 @@ impl Lost {
 impl Drop for Lost {
     fn drop(&mut self) {
         for (from, to) in &self.0 {
-            // What stays lost is found by whoever waits for the nodes to find each other.
+            // A rule that stays shows later, in the wait for the nodes to reconnect.
             rule("del", *from, *to);
         }
     }
@@ -142,7 +142,7 @@ impl Guest {
         Err(ChaosError::broken(format!("there is no place on the wire of node {node}")))
     }
 
-    /// Where it is.
+    /// Its address.
     pub fn address(&self) -> Ipv4Addr {
         let node = u8::try_from(self.node).expect("a few nodes");
         Ipv4Addr::new(10, 77, node, 3)
@@ -176,12 +176,12 @@ impl Guest {
 
 impl Drop for Guest {
     fn drop(&mut self) {
-        // Whoever comes next finds the place taken, and says so, if this is not possible.
+        // If this fails, the next user of the address finds it taken, and reports that.
         self.is_done(if self.is_gone { "rule" } else { "address" }, "del");
     }
 }
 
-/// Adds or deletes the rule that loses what is sent one way. Yields whether that could be done.
+/// Adds or deletes the rule that loses what is sent one way. Returns whether that could be done.
 fn rule(act: &str, from: usize, to: usize) -> bool {
     let [from, to] = [from, to].map(|it| place(it, 0).ip().to_string());
     let mut command = Command::new("ip");

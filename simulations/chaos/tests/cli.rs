@@ -14,8 +14,8 @@ fn all_faults_are_listed_with_what_they_do() {
     assert!(output.status.success(), "{output:?}");
     let said = String::from_utf8(output.stdout).expect("it is UTF-8");
     for fault in chaos::faults::FAULTS {
-        let is_told = |it: &str| it.starts_with(fault.name) && it.contains(fault.about);
-        assert!(said.lines().any(is_told), "{}: {said}", fault.name);
+        let is_listed = |it: &str| it.starts_with(fault.name) && it.contains(fault.about);
+        assert!(said.lines().any(is_listed), "{}: {said}", fault.name);
     }
 }
 

@@ -21,7 +21,7 @@ pub fn found(target: &str) -> PathBuf {
 ///
 /// # Errors
 ///
-/// As the system has it; `InvalidData` when a line is no input.
+/// The operating system's error; `InvalidData` when a line is not an input.
 pub fn read(file: &Path) -> io::Result<Vec<Vec<u8>>> {
     let text = match fs::read_to_string(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -40,7 +40,7 @@ pub fn read(file: &Path) -> io::Result<Vec<Vec<u8>>> {
 ///
 /// # Errors
 ///
-/// As the system has it.
+/// The operating system's error.
 pub fn write(file: &Path, inputs: &[Vec<u8>]) -> io::Result<()> {
     let before = if file.exists() { fs::read_to_string(file)? } else { String::new() };
     let kept = before.split(FOUND).next().unwrap_or_default().trim_end();

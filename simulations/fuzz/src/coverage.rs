@@ -34,7 +34,7 @@ impl Reached {
         self.0.iter().filter(|it| **it != 0).count()
     }
 
-    /// Does something, and adds what it reached. Nothing else may run meanwhile. Yields how much of it
+    /// Does something, and adds what it reached. Nothing else may run meanwhile. Returns how much of it
     /// is new.
     pub fn add(&mut self, work: impl FnOnce()) -> usize {
         let (first, count) = (FIRST.load(Ordering::Relaxed), COUNT.load(Ordering::Relaxed));

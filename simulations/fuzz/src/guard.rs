@@ -8,7 +8,7 @@ use std::{process, thread};
 use crate::corpus::Line;
 
 /// How long one input may take.
-const PATIENCE: Duration = Duration::from_mins(1);
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Watches one hunt, until it is dropped.
 #[derive(Debug)]
@@ -58,7 +58,7 @@ fn begin(target: &'static str, state: Arc<Mutex<State>>) {
             }
             waited = if state.number == last { waited + pause } else { Duration::ZERO };
             last = state.number;
-            if waited >= PATIENCE {
+            if waited >= TIMEOUT {
                 eprintln!("{target} takes for ever: {}", Line(&state.input));
                 process::abort();
             }

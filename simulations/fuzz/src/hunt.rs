@@ -14,13 +14,13 @@ use crate::mutation::mutate;
 use crate::target::Target;
 use crate::watch::{Mishap, watch};
 
-/// Inputs that are tried when nobody says for how long.
+/// Inputs that are tried when no duration is given.
 const INPUTS: u64 = 10_000;
 
 /// How long that may take at most.
-const LASTING: Duration = Duration::from_secs(2);
+const DURATION: Duration = Duration::from_secs(2);
 
-/// How often an input that fails is made shorter at most.
+/// Most attempts to shorten a failing input.
 const CUTS_MAX: u32 = 2_000;
 
 /// Most inputs that are kept in the source for one target, and most bytes of all of them.
@@ -29,7 +29,7 @@ const KEPT_MAX: (usize, usize) = (48, 8_192);
 /// How it is hunted.
 struct Order {
     /// For how long. None: through the same inputs each time.
-    lasting: Option<Duration>,
+    duration: Option<Duration>,
     /// Whether the inputs that are found replace those in the source.
     keeps: bool,
 }
@@ -62,7 +62,7 @@ pub fn hunt(target: &Target, check: &impl Fn(&[u8])) -> Result<(), String> {
     };
     let kept = corpus::read(&corpus::kept(target.name)).map_err(|it| it.to_string())?;
     let mut first = [vec![Vec::new()], target.seeds.clone(), kept].concat();
-    if order.lasting.is_some() {
+    if order.duration.is_some() {
         first.extend(corpus::read(&corpus::found(target.name)).map_err(|it| it.to_string())?);
     }
     for input in first {
@@ -78,8 +78,8 @@ impl Order {
     fn given() -> Result<Self, String> {
         let seconds = env::var("ROOST_FUZZ_SECONDS").ok();
         let seconds = seconds.map(|it| it.parse().map_err(|error| format!("{it}: {error}")));
-        let lasting = seconds.transpose()?.map(Duration::from_secs);
-        Ok(Self { lasting, keeps: env::var("UPDATE_CORPUS").is_ok_and(|it| it == "1") })
+        let duration = seconds.transpose()?.map(Duration::from_secs);
+        Ok(Self { duration, keeps: env::var("UPDATE_CORPUS").is_ok_and(|it| it == "1") })
     }
 }
 
@@ -88,15 +88,15 @@ impl<C: Fn(&[u8])> Hunt<'_, C> {
     fn go_on(&mut self, order: &Order) -> Result<(), String> {
         let began = Instant::now();
         let mut chance =
-            Chance::of(order.lasting.map_or(0, |_| RandomState::new().hash_one(process::id())));
-        let (lasting, most) = order.lasting.map_or((LASTING, INPUTS), |it| (it, u64::MAX));
-        while began.elapsed() < lasting && self.tried < most {
+            Chance::of(order.duration.map_or(0, |_| RandomState::new().hash_one(process::id())));
+        let (duration, most) = order.duration.map_or((DURATION, INPUTS), |it| (it, u64::MAX));
+        while began.elapsed() < duration && self.tried < most {
             let input = self.next(&mut chance);
             if self.attempt(&input)? > 0 {
                 self.inputs.push(input);
             }
         }
-        if order.lasting.is_some() {
+        if order.duration.is_some() {
             let (name, tried, kept) = (self.target.name, self.tried, self.inputs.len());
             let counted = if Reached::is_counted() { "" } else { "; nothing was counted" };
             eprintln!(
@@ -120,7 +120,7 @@ impl<C: Fn(&[u8])> Hunt<'_, C> {
         input
     }
 
-    /// Tries an input. Yields how much it has reached that none had before.
+    /// Tries an input. Returns how much it has reached that none had before.
     fn attempt(&mut self, input: &[u8]) -> Result<usize, String> {
         self.tried += 1;
         self.guard.next(input);
@@ -153,10 +153,10 @@ impl<C: Fn(&[u8])> Hunt<'_, C> {
         format!("{name} {mishap}\n  {}\nKeep it in {}", Line(&input), file.display())
     }
 
-    /// Puts the inputs away for the next hunt, and the shortest of them that reach everything in the
-    /// source if somebody wants that.
+    /// Saves the inputs for the next hunt and, on request, stores in the source the shortest ones
+    /// that reach all coverage.
     fn keep(mut self, order: &Order) -> io::Result<()> {
-        if order.lasting.is_none() || !Reached::is_counted() {
+        if order.duration.is_none() || !Reached::is_counted() {
             return Ok(());
         }
         corpus::write(&corpus::found(self.target.name), &self.inputs)?;
@@ -180,7 +180,7 @@ impl<C: Fn(&[u8])> Hunt<'_, C> {
     }
 }
 
-/// Nobody else hunts: counters do not say who reached a place.
+/// Excludes other hunts: coverage counters are shared by all threads.
 struct Alone;
 
 static IS_TAKEN: AtomicBool = AtomicBool::new(false);

@@ -11,13 +11,13 @@ use std::time::{Duration, Instant};
 use crate::memory::most_held;
 
 /// Longest that one input may take. Real ones take microseconds; machines may be busy.
-const LASTING_MAX: Duration = Duration::from_secs(1);
+const DURATION_MAX: Duration = Duration::from_secs(1);
 
 /// What any input may take of memory, in bytes: a few buffers, and the texts of errors.
 const HELD_BYTES: usize = 64 * 1024;
 
-/// How often something is tried that took long, or much: the first time something is set up, or
-/// somebody else was busy.
+/// Runs of an input that took much time or memory: the first one may initialise something, or the
+/// machine may be busy.
 const TRIES: u32 = 5;
 
 thread_local! {
@@ -31,7 +31,7 @@ pub enum Mishap {
     Panic(String),
     /// It took this long.
     Long(Duration),
-    /// It held so many bytes.
+    /// It held this many bytes.
     Much(usize),
 }
 
@@ -80,7 +80,7 @@ fn once(check: &impl Fn(&[u8]), input: &[u8], growth: usize) -> Result<(), Misha
     let (lasted, held_max) = (began.elapsed(), HELD_BYTES + growth * input.len());
     if let Err(panic) = caught {
         Err(Mishap::Panic(words(&*panic)))
-    } else if lasted > LASTING_MAX {
+    } else if lasted > DURATION_MAX {
         Err(Mishap::Long(lasted))
     } else if held > held_max {
         Err(Mishap::Much(held))

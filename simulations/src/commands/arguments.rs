@@ -38,7 +38,7 @@ impl Chosen {
     ///
     /// # Errors
     ///
-    /// When the file cannot be read, or nobody names a seed.
+    /// When the file cannot be read, or no seed is given.
     pub fn case(&self) -> io::Result<Case> {
         let scenario = self.scenario.as_deref().map(Scenario::read).transpose()?;
         let mut scenario = scenario.unwrap_or_default();
@@ -60,7 +60,7 @@ impl Chosen {
 ///
 /// # Errors
 ///
-/// When it is none.
+/// When the text is not a number of seconds.
 pub fn seconds(text: &str) -> Result<Duration, String> {
     let seconds = text.trim_end_matches('s').parse::<f64>().map_err(|error| error.to_string())?;
     Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string())
@@ -70,7 +70,7 @@ pub fn seconds(text: &str) -> Result<Duration, String> {
 ///
 /// # Errors
 ///
-/// When it is none.
+/// When the text is not a range.
 pub fn range(text: &str) -> Result<Range<u64>, String> {
     let number = |text: &str| text.parse().map_err(|error| format!("{text}: {error}"));
     let (from, to) = text.split_once("..").ok_or("expected a range, as 0..1000 is")?;

@@ -3,7 +3,7 @@
 use std::process::{Child, Command, Stdio};
 use std::{env, io};
 
-/// Runs this program once with each of these arguments, all at the same time. Yields what each printed,
+/// Runs this program once with each of these arguments, all at the same time. Returns what each printed,
 /// and whether it ended well.
 ///
 /// # Errors
@@ -22,7 +22,7 @@ pub fn run(arguments: Vec<Vec<String>>) -> io::Result<Vec<(String, bool)>> {
     children?.into_iter().map(end).collect()
 }
 
-/// Shares things among so many jobs, in turn.
+/// Distributes items among `jobs` jobs, round-robin.
 pub fn shared<T>(things: impl IntoIterator<Item = T>, jobs: usize) -> Vec<Vec<T>> {
     let mut shares: Vec<Vec<T>> = (0..jobs.max(1)).map(|_| Vec::new()).collect();
     for (turn, thing) in things.into_iter().enumerate() {

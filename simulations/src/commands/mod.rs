@@ -1,4 +1,4 @@
-//! What `sim` can be told.
+//! The subcommands of `sim`.
 //!
 //! - [`run`]: one seed after another
 //! - [`replay`]: one seed again

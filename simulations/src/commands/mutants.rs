@@ -13,7 +13,7 @@ use crate::mutants::list::{GAMES, Game, game};
 /// Where the scenario goes of a seed in which the wrong one notices.
 const FOUND: &str = "target/sim";
 
-/// Breaks promises on purpose, one after the other, and sees whether somebody notices.
+/// Breaks promises on purpose, one after the other, and checks that an oracle notices.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct Mutants {

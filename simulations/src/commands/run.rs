@@ -167,6 +167,6 @@ impl Run {
 #[expect(clippy::disallowed_methods, reason = "a person's time is limited; no seed sees it")]
 fn timer(minutes: Option<u64>) -> impl Fn() -> bool {
     let started = Instant::now();
-    let lasting = minutes.map(Duration::from_mins);
-    move || lasting.is_some_and(|lasting| started.elapsed() >= lasting)
+    let duration = minutes.map(Duration::from_mins);
+    move || duration.is_some_and(|duration| started.elapsed() >= duration)
 }

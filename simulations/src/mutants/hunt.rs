@@ -9,7 +9,7 @@ use crate::finding::Finding;
 use crate::scenario::Scenario;
 
 /// How long things go wrong that lead to a mutant, in milliseconds.
-const LASTING: u64 = 60_000;
+const DURATION_MILLIS: u64 = 60_000;
 
 /// How a hunt ended.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -23,16 +23,16 @@ pub enum Hunted {
         /// What was noticed.
         finding: Finding,
     },
-    /// Somebody else noticed something, or something is wrong without the mutant too.
+    /// Another oracle noticed something, or the seed fails without the mutant too.
     Confused {
         /// In which seed.
         seed: u64,
         /// What.
         finding: Finding,
     },
-    /// Nobody noticed anything.
+    /// No oracle noticed anything.
     Survived {
-        /// In so many seeds.
+        /// Number of seeds that were run.
         seeds: u64,
     },
 }
@@ -48,10 +48,10 @@ impl Game {
         Case { mutant: Some(self.mutant), ..self.sound(seed) }
     }
 
-    /// The same seed with nothing broken.
+    /// The case of a seed without the mutant.
     fn sound(&self, seed: u64) -> Case {
         let faults = self.faults.map(|it| it.iter().map(|it| (*it).to_owned()).collect());
-        let lasting = self.faults.map(|_| LASTING);
+        let lasting = self.faults.map(|_| DURATION_MILLIS);
         let workloads = self.workload.map(|it| [it.to_owned()].into());
         let scenario = Scenario { lasting, workloads, faults, ..Scenario::default() };
         Case { scenario, ..Case::new(self.realm, seed) }
@@ -61,7 +61,8 @@ impl Game {
         self.oracles.contains(&finding.oracle.name())
     }
 
-    /// Runs seeds until one finds it. Those in which somebody else notices something come to nothing.
+    /// Runs seeds until one detects the mutant. Seeds in which another oracle notices something do
+    /// not count.
     pub fn hunt(&self, seeds: Range<u64>) -> Hunted {
         let (mut count, mut other) = (0, None);
         for seed in seeds {

@@ -1,4 +1,5 @@
-//! Each mutant with the world it is hunted in, how many seeds that may take, and who has to notice.
+//! Each mutant with the world it is hunted in, how many seeds that may take, and the oracles that
+//! must detect it.
 
 use probe::Mutant;
 
@@ -11,9 +12,9 @@ pub struct Game {
     pub mutant: Mutant,
     /// In which world it is hunted.
     pub realm: Realm,
-    /// After so many seeds it counts as survivor.
+    /// Number of seeds after which it counts as a survivor.
     pub budget: u64,
-    /// Who has to notice: any of them.
+    /// Oracles of which one must detect it.
     pub oracles: &'static [&'static str],
     /// The faults that lead to it, if others would only be in the way: they go on for a minute.
     pub faults: Option<&'static [&'static str]>,
@@ -39,11 +40,11 @@ impl Game {
     }
 }
 
-/// Who notices that committed entries are gone or others.
+/// Oracles that detect lost or changed committed entries.
 const HISTORY: &[&str] =
     &["agreement", "raft", "order", "durability", "replicas", "counter", "register"];
 
-/// Who notices that a command took effect twice, or never.
+/// Oracles that detect a command that took effect twice, or never.
 const ONCE: &[&str] = &["once", "counter", "bank", "answers", "register", "posts", "feeds"];
 
 /// Every mutant.

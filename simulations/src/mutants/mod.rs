@@ -1,7 +1,7 @@
-//! What is broken on purpose, and that it is found: checks that cannot fail would be worth nothing.
+//! Mutants: deliberate defects that must be detected, since checks that cannot fail are worthless.
 //!
-//! - [`list`]: each mutant with the world it is hunted in, how many seeds that may take, and who has to
-//!   notice
+//! - [`list`]: each mutant with the world it is hunted in, how many seeds that may take, and the
+//!   oracles that must detect it
 //! - [`hunt`]: the hunt for one of them
 //! - [`kept`]: the seeds that found each of them last, in a file
 

@@ -35,8 +35,8 @@ impl World {
         self.hurt.borrow_mut().insert(node);
     }
 
-    /// Whether a node that begins finds damage on a disk that nobody has hurt. It would mend, with the help of
-    /// others, and nobody would notice.
+    /// Checks that a starting node finds no damage on a disk without injected faults. It would repair itself
+    /// from other nodes, unnoticed.
     pub(super) fn look_for_damage(&self, node: NodeId, running: &Running) -> Result<(), Finding> {
         if self.hurt.borrow().contains(&node) {
             return Ok(());
@@ -53,8 +53,7 @@ impl World {
         })
     }
 
-    /// Whether those vote who are to hold a shard, and have whatever is known to be committed, in rows that can be
-    /// read.
+    /// Whether the assigned members of a shard are voters, and have all known commits in readable rows.
     fn is_whole(&self, shard: ShardId) -> bool {
         let (groups, going) = (self.groups(shard), self.going());
         let rosters = going.values().map(|it| it.router().roster());

@@ -40,19 +40,19 @@ use crate::world::trace::Trace;
 
 /// Machines, a network, clients.
 pub struct World {
-    /// What every node is made of.
+    /// Parts that all nodes share.
     pub parts: Parts,
     /// Everything that happened.
     pub trace: Shared<Trace>,
-    /// The same, to be drawn.
+    /// Records events for the timeline.
     pub recorder: Recorder,
     /// How much of it.
     pub counts: Counts,
-    /// What must be true of it.
+    /// Checks the invariants.
     pub witness: Arc<Shared<Witness>>,
     /// What readers saw.
     pub readers: Arc<Shared<Readers>>,
-    /// Who is connected, if anybody is.
+    /// The connected clients, if the seed has any.
     pub sockets: Option<Rc<Sockets>>,
     pub(super) phase: Cell<Phase>,
     pub(super) machines: RefCell<BTreeMap<NodeId, Machine>>,
@@ -73,7 +73,7 @@ pub struct World {
     pub(super) crews: Crews,
     /// Nodes whose disk was hurt, or lost.
     pub(super) hurt: RefCell<BTreeSet<NodeId>>,
-    /// What watchers of nodes saw and nobody noted yet.
+    /// Applied entries that the nodes' watchers saw and that are not checked yet.
     seen: Arc<Shared<Vec<Applied>>>,
     /// The laws of Raft.
     pub(super) laws: Arc<Shared<Laws>>,
@@ -185,7 +185,7 @@ impl World {
         going.map(|(node, it)| (*node, it.clone())).collect()
     }
 
-    /// Switches a machine on, unless somebody else has done so, or is about to.
+    /// Switches a machine on, unless another task has done so, or is about to.
     pub(super) async fn switch_on(self: &Rc<Self>, node: NodeId) {
         let is_off = self.machines.borrow().get(&node).is_some_and(|it| it.running.is_none());
         if !is_off {

@@ -48,7 +48,7 @@ impl World {
                 running.context.resume();
             }
         }
-        // Whoever is being started has been.
+        // Let nodes that are starting finish.
         tokio::time::sleep(Duration::from_secs(5)).await;
         if self.parts.plan.loses_some {
             self.leave_some().await;
@@ -56,15 +56,15 @@ impl World {
         self.skew_one();
     }
 
-    /// The clock of one node stays wrong, as long as there are two others that can tell.
+    /// The clock of one node stays wrong, provided that two others can detect it.
     fn skew_one(&self) {
         let (mut chance, there) = (Chance::of(self.parts.plan.seed, "wrong clock"), self.there());
         let faults = &self.parts.plan.faults;
-        // Clocks that run ever further apart leave nobody who is right.
+        // With drifting clocks no node stays right.
         if faults.skew_micros == 0 || faults.drift != 0 || there.len() < 3 || chance.flips() {
             return;
         }
-        let (node, wrong) = (*chance.pick(&there), WRONG + chance.lasting(0..=faults.skew_micros));
+        let (node, wrong) = (*chance.pick(&there), WRONG + chance.duration(0..=faults.skew_micros));
         let micros = i64::try_from(wrong.as_micros()).expect("seconds");
         self.draw_fault(node, "a wrong clock for ever".to_owned());
         self.machines.borrow()[&node].skew(if chance.flips() { micros } else { -micros });
@@ -76,7 +76,7 @@ impl World {
         self.going().into_keys().filter(|it| !lost.contains(it)).collect()
     }
 
-    /// Whether somebody leads whose clock is wrong, although there is a member whose clock is right.
+    /// Whether the leader's clock is wrong, although there is a member whose clock is right.
     fn is_led_wrongly(&self, shard: ShardId, leader: Member) -> bool {
         let (there, machines) = (self.there(), self.machines.borrow());
         let is_right = |it: &NodeId| there.contains(it) && !machines[it].is_skewed();

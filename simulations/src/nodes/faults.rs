@@ -1,4 +1,4 @@
-//! What goes wrong among nodes, and how much of it.
+//! Faults of a cluster of nodes, and their rates.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub enum Class {
     Skew,
     /// Machines lose power.
     Kill,
-    /// Some are told before, so that they give away what they lead.
+    /// Some shutdowns are graceful, so that the node hands over leadership.
     Announced,
     /// They come back with rotten bytes.
     Rot,
@@ -163,7 +163,7 @@ pub struct Faults {
     pub drift: i32,
     /// Farthest that a clock is wrong, in microseconds.
     pub skew_micros: u64,
-    /// Kills of which the node is told before, so that it gives away what it leads.
+    /// Share of shutdowns that are graceful, so that the node hands over leadership.
     pub announced: Odds,
     /// Nodes that are started again with a broken byte in their log, or broken rows.
     pub rot: Odds,
@@ -175,7 +175,7 @@ pub struct Faults {
 const QUICK_MICROS: u64 = 1_000;
 
 impl Faults {
-    /// What goes wrong in a seed that is narrowed to a scenario.
+    /// The faults of a seed, narrowed to a scenario.
     pub fn new(seed: u64, scenario: &Scenario) -> Self {
         let mut strength = Chance::of(seed, "nodes: strength");
         let mut odds = |max: u64| {
@@ -226,7 +226,7 @@ impl Faults {
         self.means.iter().find(|(it, _)| *it == class).map(|(_, mean)| *mean)
     }
 
-    /// The same, and of each kill the node is told before.
+    /// Makes every shutdown graceful.
     #[must_use]
     pub fn announcing(self) -> Self {
         Self { announced: Odds(1_000_000), ..self }

@@ -32,20 +32,20 @@ use super::machine::Weak;
 use super::matching::Matching;
 use crate::finding::{Finding, Oracle};
 
-/// Names a reign: its term and who leads. In one term there may be several, one after the other.
+/// Names a reign: its term and its leader. One term may have several, one after the other.
 pub(super) type Reign = (u64, u64);
 
-/// An entry begins with who proposed it, and in which term. So does a vote with whom it is for.
+/// An entry begins with its proposer and term; a vote begins likewise with its candidate.
 pub(super) const REIGN_BYTES: usize = 16;
 
-/// Between two looks.
+/// Interval between checks of the invariants.
 const PERIOD: Duration = Duration::from_millis(50);
 
 /// What was seen so far.
 #[derive(Default)]
 pub struct Laws {
     looked: Duration,
-    /// How often members were looked at.
+    /// Number of checks of the members so far.
     looks: u64,
     /// The logs of all nodes: of those that are off, as they were.
     logs: BTreeMap<NodeId, (Appender, u64)>,
@@ -69,12 +69,12 @@ pub struct Laws {
     /// The voters of each group, as applied, by the entry from which on they are: two sets in the middle of
     /// a change.
     voters: BTreeMap<u32, BTreeMap<u64, Vec<BTreeSet<Member>>>>,
-    /// The last term in which somebody led each group.
+    /// The last term in which each group had a leader.
     terms: BTreeMap<u32, u64>,
     lives: u64,
 }
 
-/// An entry that was applied: its place, who proposed it, and a checksum of its bytes.
+/// An applied entry: its index, its proposer, and a checksum of its bytes.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 struct Entry {
     index: u64,
@@ -135,8 +135,8 @@ impl Laws {
         Weak { is_spare, purged: self.committed.keys().find(is_purged).copied() }
     }
 
-    /// The log of a node was broken where it ends: what was written last may be taken for what the disk has
-    /// not finished, and nobody can tell. One node may have that, and all others have what it had.
+    /// The log of a node was broken where it ends: the last write cannot be distinguished from one that the
+    /// disk has not finished. One node may have that, and all others have what it had.
     pub fn forgets(&mut self, node: NodeId) {
         self.said.retain(|(_, member), _| member.node != node.0);
         self.votes.retain(|(_, member), _| member.node != node.0);
@@ -220,7 +220,8 @@ impl Laws {
         let follows = match (&before[..], voters) {
             ([only], [same]) => only == same,
             ([only], [old, _new]) => only == old,
-            // Back, if who leads now wants the old ones: every quorum of either has met one of both.
+            // Back, if the new leader wants the old voters: every quorum of either set has met one
+            // of both.
             ([old, new], [only]) => old == only || new == only,
             (both, others) => both == others,
         };
@@ -246,12 +247,12 @@ impl Laws {
 
     fn see(&mut self, node: NodeId, began: Moment, status: &Status) -> Result<(), Finding> {
         let Status { group, member, term, .. } = *status;
-        let told = |what: &str| format!("{what}: node {}, {status:?}", node.0);
+        let describe = |what: &str| format!("{what}: node {}, {status:?}", node.0);
         let is_ordered = status.purged <= status.snapshot.max(status.applied)
             && status.snapshot <= status.applied
             && status.applied <= status.committed
             && status.committed <= status.last.max(status.snapshot);
-        Oracle::Raft.checks(is_ordered, || told("out of order"))?;
+        Oracle::Raft.checks(is_ordered, || describe("out of order"))?;
         // What is not committed may become something else.
         for (other, index) in status.matched.iter().filter(|(it, _)| *it != member) {
             let index = (*index).min(status.committed);
@@ -266,8 +267,9 @@ impl Laws {
         let log = self.logs.get(&node).filter(|_| is_silent).map(|(log, _)| log.group(group));
         let has = log.map_or(status.vote, |log| stored_vote(&log));
         let vote = self.votes.entry((group, member)).or_default();
-        Oracle::Raft
-            .checks(*vote <= has, || told(&format!("it had voted {vote:?}, and has {has:?}")))?;
+        Oracle::Raft.checks(*vote <= has, || {
+            describe(&format!("it had voted {vote:?}, and has {has:?}"))
+        })?;
         if is_silent {
             return Ok(());
         }
@@ -282,14 +284,14 @@ impl Laws {
         *newest = term.max(*newest);
         if status.leads && term == *newest {
             let gone = status.voters.iter().find(|it| self.is_gone(group, **it));
-            Oracle::Raft.checks(gone.is_none(), || told(&format!("{gone:?} has left")))?;
+            Oracle::Raft.checks(gone.is_none(), || describe(&format!("{gone:?} has left")))?;
         }
         if status.leads {
             let reign = (term, member.id());
             let is_new = self.reigns.insert((group, reign));
             let last = self.committed.get(&group).filter(|it| is_new && it.reign <= reign);
             let is_whole = last.is_none_or(|it| self.may_have(member, group, *it));
-            Oracle::Raft.checks(is_whole, || told(&format!("it leads without {last:?}")))?;
+            Oracle::Raft.checks(is_whole, || describe(&format!("it leads without {last:?}")))?;
         }
         let life = self.logs.get(&node).map_or(0, |(_, life)| *life);
         let (committed, applied) = (status.committed, status.applied);
@@ -301,7 +303,7 @@ impl Laws {
         // What is known to be committed is not stored.
         let is_known = before.began < began || before.committed <= committed;
         let rises = before.term <= term && before.applied <= applied && is_known;
-        Oracle::Raft.checks(rises, || told(&format!("it goes back from {before:?}")))
+        Oracle::Raft.checks(rises, || describe(&format!("it goes back from {before:?}")))
     }
 
     /// Whether a member has left, and forgotten everything.
@@ -314,8 +316,8 @@ impl Laws {
 
     /// An entry was applied somewhere: it has to be in the logs of a quorum.
     ///
-    /// Whoever leads counts those that vote as of this entry, or as of the next change, which it may have begun:
-    /// with two sets that is one of both, and with one set that one and another.
+    /// The leader counts the voters as of this entry, or as of the next change, which it may have begun: with
+    /// two sets that is one of both, and with one set that one and another.
     fn applied(&mut self, applied: Applied) -> Result<(), Finding> {
         let Applied { node, group, index, reign } = applied;
         let Some(reign) = reign else { return Ok(()) };
@@ -339,7 +341,7 @@ impl Laws {
     fn may_have(&self, member: Member, group: u32, entry: Entry) -> bool {
         let Some((log, _)) = self.logs.get(&NodeId(member.node)) else { return true };
         let log = log.group(group);
-        // Whoever has lost its log has begun as somebody else.
+        // A member that has lost its log has restarted under another id.
         if log.damage().is_some() || owner(&log) != Some(member) {
             return true;
         }
@@ -364,7 +366,7 @@ fn ballot_of(bytes: &Bytes) -> Option<Ballot> {
     reign_of(bytes).map(|(term, whom)| (term, whom, is_elected))
 }
 
-/// Who proposed an entry, and in which term.
+/// The proposer and the term of an entry.
 pub(super) fn reign_of(bytes: &Bytes) -> Option<Reign> {
     let number = |from: usize| bytes.get(from..from + 8)?.try_into().ok().map(u64::from_le_bytes);
     number(0).zip(number(8))

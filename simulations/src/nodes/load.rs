@@ -22,10 +22,10 @@ use crate::chance::{Chance, Odds};
 use crate::finding::{Oracle, Wrong};
 use crate::workloads::counter::Counters;
 
-/// How often a call under a key is repeated through other nodes.
+/// Most repeats of a call under a key through other nodes.
 const REPEATS_MAX: u32 = 5;
 
-/// How often a call is made again that certainly had no effect.
+/// Most retries of a call that certainly had no effect.
 const ATTEMPTS_MAX: u32 = 50;
 
 impl World {
@@ -53,10 +53,10 @@ impl World {
         };
         let mut chance = Chance::of(self.parts.plan.seed, &format!("{name} client {client}"));
         let calls = self.parts.plan.calls_max / clients as u64 + 1;
-        let lasting = u64::try_from(self.parts.plan.lasting.as_micros()).expect("seconds");
+        let duration = u64::try_from(self.parts.plan.duration.as_micros()).expect("seconds");
         for _ in 0..calls {
-            let mean = if chance.hits(Odds(400_000)) { 500 } else { lasting / calls };
-            tokio::time::sleep(chance.lasting(10..=10 + 2 * mean)).await;
+            let mean = if chance.hits(Odds(400_000)) { 500 } else { duration / calls };
+            tokio::time::sleep(chance.duration(10..=10 + 2 * mean)).await;
             if self.phase.get() != Phase::Faults {
                 return;
             }
@@ -81,8 +81,8 @@ impl World {
         }
     }
 
-    /// Makes a call until somebody knows what became of it, or nobody ever will: first through the node
-    /// that belongs to a client, if one does.
+    /// Repeats a call until its outcome is known, or can never be: first through the client's own node,
+    /// if it has one.
     async fn call(&self, call: &Call, context: Option<usize>, chance: &mut Chance) -> Done {
         let number = self.counts.calls.get() + 1;
         self.counts.calls.set(number);
@@ -101,7 +101,7 @@ impl World {
             };
             let answer = attempt(&client, call, key.clone()).await;
             if let (Answer::Outcome(_), Some(key)) = (&answer, &key) {
-                self.told(&client, call, key);
+                self.answered(&client, call, key);
             }
             match answer {
                 Answer::Outcome(Outcome::Reply(bytes)) => return Done::Reply(bytes),
@@ -118,17 +118,17 @@ impl World {
                     return Done::Unknown;
                 }
             }
-            tokio::time::sleep(chance.lasting(1_000..=200_000)).await;
+            tokio::time::sleep(chance.duration(1_000..=200_000)).await;
         }
         Done::Unknown
     }
 
-    /// What a client was told has to be stored.
-    fn told(&self, client: &Client, call: &Call, key: &RequestId) {
+    /// Checks that an acknowledged command is stored.
+    fn answered(&self, client: &Client, call: &Call, key: &RequestId) {
         let RequestId::Outside { account, key, .. } = key else { return };
         let row = storage::reply_outside(Slot::of(&call.to.key), *account, key);
         if let Ok(shard) = client.router().roster().shard_for(&call.to) {
-            self.witness.with(|witness| witness.told(shard, &row));
+            self.witness.with(|witness| witness.answered(shard, &row));
         }
     }
 
@@ -174,7 +174,7 @@ pub struct Counts {
     pub messages: Cell<u64>,
     /// Commands and queries of clients.
     pub calls: Cell<u64>,
-    /// Those of which nobody knows whether they had an effect.
+    /// Calls whose outcome is unknown.
     pub unknown: Cell<u64>,
     /// How long the slowest of them took while things went wrong.
     pub slowest: Cell<Duration>,

@@ -9,9 +9,9 @@ use raft::group::Group;
 use super::cluster::{Phase, World};
 use crate::chance::Chance;
 
-/// Between two looks whether a cluster has mended, and how many there are.
+/// Poll interval for the recovery of a cluster, and the number of polls.
 const MENDING_PERIOD: Duration = Duration::from_millis(100);
-const MENDING_LOOKS: u32 = 100;
+const MENDING_POLLS: u32 = 100;
 
 impl World {
     /// A follower loses the end of its log, which it had acknowledged. Others were cut off from the leader while
@@ -25,7 +25,7 @@ impl World {
         if self.phase.get() == Phase::Faults {
             self.lose_tail_alone(chance).await;
         }
-        for _ in 0..MENDING_LOOKS {
+        for _ in 0..MENDING_POLLS {
             if self.phase.get() != Phase::Faults || self.is_mended() {
                 break;
             }
@@ -53,7 +53,7 @@ impl World {
         for other in &others {
             self.parts.net.cut(leader, *other);
         }
-        tokio::time::sleep(chance.lasting(10_000..=400_000)).await;
+        tokio::time::sleep(chance.duration(10_000..=400_000)).await;
         for other in &others {
             self.parts.net.mend(leader, *other);
         }
@@ -63,14 +63,14 @@ impl World {
             self.switch_off(leader).await;
         }
         self.mourn(follower).await;
-        tokio::time::sleep(chance.lasting(1_000..=100_000)).await;
+        tokio::time::sleep(chance.duration(1_000..=100_000)).await;
         self.switch_on(follower).await;
         if leader_dies == 1 {
-            tokio::time::sleep(chance.lasting(1_000..=50_000)).await;
+            tokio::time::sleep(chance.duration(1_000..=50_000)).await;
             self.switch_off(leader).await;
         }
         if leader_dies < 2 {
-            tokio::time::sleep(chance.lasting(500_000..=2_500_000)).await;
+            tokio::time::sleep(chance.duration(500_000..=2_500_000)).await;
             self.switch_on(leader).await;
         }
     }

@@ -44,7 +44,7 @@ pub struct Machine {
     /// The node that runs on it.
     pub node: NodeId,
     folder: MemoryFolder,
-    /// What the disk of the log has in truth, if it lies.
+    /// The real content of the log's disk, if the disk lies.
     truth: Option<MemoryFolder>,
     disk: MemoryDisk,
     /// What its disk holds after a crash; an engine must not be opened twice.
@@ -96,13 +96,13 @@ pub struct Running {
     pub rows: Arc<dyn Engine>,
     /// Whether clients come in no more, because the node is to end.
     pub is_closed: bool,
-    /// What it takes for the time.
+    /// Its clock.
     pub clock: Arc<dyn Clock>,
     /// Its log.
     pub log: Appender,
 }
 
-/// What every node of a world is made of.
+/// Parts that all nodes of a world share.
 pub struct Parts {
     /// When the world began.
     pub began: Instant,
@@ -237,7 +237,7 @@ impl Machine {
             let limit = limit.with(|it| *it);
             chance.with(|chance| {
                 let slow = if chance.below(50) == 0 { 10 } else { 1 };
-                chance.lasting(100..=100 + limit) * slow
+                chance.duration(100..=100 + limit) * slow
             })
         };
         context.spawn(write(writer, submitted, pause, self.excused(on_failure)));
@@ -249,7 +249,7 @@ impl Machine {
         let (disk, is_doomed) = (self.folder.clone(), Arc::clone(&self.is_doomed));
         move |what| {
             if is_doomed.load(Ordering::Relaxed) {
-                // As it should be: what nobody knows to be durable counts for nothing.
+                // Correctly so: data that is not known to be durable does not count.
                 disk.halt();
             } else if !disk.is_halted() {
                 on_failure(what);
@@ -280,8 +280,8 @@ impl Machine {
         Some(running)
     }
 
-    /// The power of its disk fails after so much more was done, if the machine runs: it is to be cut
-    /// then, see [`Machine::is_dark`].
+    /// The power of its disk fails after `after` more operations, if the machine runs: it is to be
+    /// cut then, see [`Machine::is_dark`].
     pub fn darken(&self, after: u64) -> bool {
         if self.running.is_some() {
             self.folder.halt_after(after);
@@ -303,7 +303,7 @@ impl Machine {
         true
     }
 
-    /// The disk of the log lies, if the machine runs: what it is told from now on is gone with the next crash.
+    /// The disk of the log lies, if the machine runs: all writes from now on are lost in the next crash.
     pub fn lie(&mut self) {
         self.truth = self.running.is_some().then(|| self.folder.copy());
     }
@@ -374,7 +374,7 @@ impl Machine {
         };
         let is_end = names.last() == Some(&name) && !is_followed;
         if is_end && !weak.is_spare {
-            // What is broken at the end is forgotten, and somebody else may have to do without it already.
+            // Damage at the end loses entries, and another node may have lost them already.
             return self.rot_rows(None);
         }
         (self.folder, self.is_end_lost) = (broken, is_end);
@@ -386,7 +386,7 @@ impl Machine {
         std::mem::take(&mut self.is_end_lost)
     }
 
-    /// The rows of a group can no longer be read. Yields whether there are any.
+    /// The rows of a group can no longer be read. Returns whether there are any.
     pub fn decay(&self, group: u32) -> bool {
         self.running.is_some() && self.disk.damage(group, "bit rot")
     }
@@ -436,7 +436,7 @@ async fn write(
     }
 }
 
-/// Whether somebody who reads a segment can tell that what is broken there was whole once.
+/// Whether a reader of a segment can detect that the damaged part was once complete.
 fn is_followed(folder: &MemoryFolder, name: &str, at: u64) -> bool {
     wal::record::is_followed(&read(folder, name), usize::try_from(at).expect("within it"))
 }

@@ -13,10 +13,10 @@ use wal::GroupLog;
 use super::laws::{Reign, reign_of};
 use crate::finding::{Finding, Oracle};
 
-/// Entries of a log that are compared again with each look, in case its end was cut off and written anew.
+/// Entries of a log that are compared again in each check, in case its end was truncated and rewritten.
 const AGAIN: u64 = 4;
 
-/// Most bytes of a log that are read with one look. What is left is read with the next.
+/// Most bytes of a log that one check reads. The next check reads the rest.
 const READ_BYTES_MAX: usize = 256 << 10;
 
 /// What logs had so far.

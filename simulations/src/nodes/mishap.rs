@@ -123,7 +123,7 @@ impl World {
         let mut chance = Chance::of(seed, &format!("when: {name}"));
         let mean = u64::try_from(mean.as_micros()).expect("seconds");
         for number in 1.. {
-            tokio::time::sleep(chance.lasting(mean / 4..=mean * 7 / 4)).await;
+            tokio::time::sleep(chance.duration(mean / 4..=mean * 7 / 4)).await;
             if self.phase.get() != Phase::Faults {
                 return;
             }
@@ -171,7 +171,7 @@ impl World {
                     }
                 };
                 suffer(STALL_MICROS);
-                tokio::time::sleep(chance.lasting(1_000..=STALL_MICROS)).await;
+                tokio::time::sleep(chance.duration(1_000..=STALL_MICROS)).await;
                 suffer(self.parts.plan.faults.sync_micros);
             }
             Mishap::Weigh => self.weigh(node, chance).await,
@@ -179,7 +179,7 @@ impl World {
                 // Some programs look at what is free in time; others do not, and write all the same.
                 let is_overrun = chance.flips();
                 self.machines.borrow()[&node].fill(true, is_overrun);
-                tokio::time::sleep(chance.lasting(10_000..=3_000_000)).await;
+                tokio::time::sleep(chance.duration(10_000..=3_000_000)).await;
                 // It may be switched on this moment.
                 if let Some(machine) = self.machines.borrow().get(&node) {
                     machine.fill(false, false);
@@ -193,8 +193,8 @@ impl World {
         }
     }
 
-    /// A node is told that it is to end: clients leave, and then it gives away what it leads. Yields whether it
-    /// has lived to do so.
+    /// Shuts a node down gracefully: clients leave, and then it hands over leadership. Returns whether it
+    /// lived to do so.
     pub(super) async fn announce(&self, node: NodeId) -> bool {
         let close = |machine: &mut Machine| {
             let running = machine.running.as_mut()?;
@@ -230,7 +230,7 @@ impl World {
         self.note("stumble", &[u64::from(group.member().node), u64::from(group.id())], &[]);
         group.stop().await;
         if chance.flips() {
-            tokio::time::sleep(chance.lasting(100..=100_000)).await;
+            tokio::time::sleep(chance.duration(100..=100_000)).await;
             self.kill(NodeId(group.member().node), chance).await;
         }
     }
@@ -257,7 +257,7 @@ impl World {
                 }
             }
         }
-        tokio::time::sleep(chance.lasting(10_000..=6_000_000)).await;
+        tokio::time::sleep(chance.duration(10_000..=6_000_000)).await;
         // Some of them for good, by now.
         if self.phase.get() == Phase::Faults {
             self.parts.net.heal();
@@ -283,12 +283,12 @@ impl World {
                         }
                     }
                 }
-                tokio::time::sleep(chance.lasting(1_000..=800_000)).await;
+                tokio::time::sleep(chance.duration(1_000..=800_000)).await;
             }
         }
     }
 
-    /// Proposes again what a shard has proposed some time ago: nobody may take it twice.
+    /// Proposes an old record of a shard again: it must not be applied twice.
     async fn echo(&self, chance: &mut Chance) {
         let shard = self.any_shard(chance);
         let record = self.witness.with(|witness| witness.any_record(shard, chance));
@@ -298,7 +298,7 @@ impl World {
         }
     }
 
-    /// Gives a node another weight, if somebody takes the order.
+    /// Gives a node another weight, if a node accepts the command.
     async fn weigh(&self, node: NodeId, chance: &mut Chance) {
         let Some(client) = self.any_client(chance) else { return };
         let Some(record) = client.router().roster().nodes.get(&node).cloned() else { return };

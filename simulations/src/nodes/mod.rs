@@ -11,7 +11,7 @@
 //! - [`laws`]: the laws of Raft, looked at from outside; `matching`: one of them
 //! - [`load`]: clients, and what they learn
 //! - [`readers`]: what nodes follow and keep
-//! - [`sockets`]: clients of the gateway, who are connected and come back
+//! - [`sockets`]: clients of the gateway, which connect and reconnect
 //! - [`mishap`]: what goes wrong while the seed says so
 //! - `stillness`: a node that stands still, and goes on
 //! - `power`: power that fails, and what disks hold when it is back
@@ -20,7 +20,7 @@
 //! - [`bustle`]: how busy it is
 //! - [`recorder`]: keeps what happens, to be drawn
 //! - [`cluster`]: all of it
-//! - `survivors`: who goes on when nothing goes wrong any more, and what becomes of the rest
+//! - `survivors`: the nodes that go on after the faults end, and the fate of the rest
 //! - `replicas`: copies that have applied the same are the same
 //! - [`ending`]: what must be true when everything has settled
 //! - [`run`]: a seed from its beginning to its report

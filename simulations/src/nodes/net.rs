@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 use super::faults::Faults;
 use crate::chance::{Chance, Odds};
 
-/// The network between all nodes. Clones are the same.
+/// The network between all nodes. Clones share state.
 #[derive(Clone)]
 pub struct Net(Arc<Inner>);
 
@@ -30,7 +30,7 @@ struct State {
     loss: Odds,
     overtaking: Odds,
     delay_micros: u64,
-    /// Nobody hears the first from the second.
+    /// Directed cuts between pairs of nodes.
     cuts: BTreeSet<(NodeId, NodeId)>,
     /// What is on its way, by the moment of its arrival.
     parcels: BTreeMap<(Instant, u64), Parcel>,
@@ -87,7 +87,7 @@ impl Net {
         });
     }
 
-    /// Nobody hears `to` from `from` any more; the other direction is a cut of its own.
+    /// Drops all messages from `from` to `to`; the other direction is a cut of its own.
     pub fn cut(&self, from: NodeId, to: NodeId) {
         self.0.state.with(|it| it.cuts.insert((from, to)));
     }
@@ -106,7 +106,7 @@ impl Net {
         self.0.state.with(|state| {
             let is_local = from == to;
             let is_lost = state.chance.hits(state.loss) || state.cuts.contains(&(from, to));
-            let delay = state.chance.lasting(100..=100 + state.delay_micros);
+            let delay = state.chance.duration(100..=100 + state.delay_micros);
             if is_lost && !is_local {
                 return;
             }
@@ -124,7 +124,7 @@ impl Net {
         self.0.news.notify_one();
     }
 
-    /// Carries messages to the nodes there are, for ever. `carried` is told of each.
+    /// Delivers messages to the existing nodes, for ever. Calls `carried` for each.
     pub async fn carry(
         &self,
         nodes: &RefCell<BTreeMap<NodeId, Node>>,

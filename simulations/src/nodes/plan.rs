@@ -31,12 +31,12 @@ pub struct Plan {
     /// Bytes of a segment of the log.
     pub segment_bytes: u64,
     /// How long things go wrong.
-    pub lasting: Duration,
+    pub duration: Duration,
     /// What goes wrong.
     pub faults: Faults,
     /// Which workloads run.
     pub workloads: Vec<&'static str>,
-    /// Who is connected, if anybody is.
+    /// Plan of the connected clients, if the seed has any.
     pub sockets: Option<sockets::plan::Plan>,
     /// Commands of one workload while things go wrong, at most.
     pub calls_max: u64,
@@ -50,7 +50,7 @@ pub struct Plan {
     pub pull_above_followers: u64,
     /// A service that is not among those of roost.
     pub guest: Option<Guest>,
-    /// A node that is silent for so long holds nothing any more.
+    /// Silence after which a node's replicas are reassigned.
     pub replace_after: Duration,
     /// Bytes of a log above which it is shortened.
     pub log_bytes_max: u64,
@@ -61,14 +61,14 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// What it is narrowed to, with all that the seed says of workloads, faults, points and knobs.
+    /// A scenario that spells out the workloads, faults, points and knobs that the seed chooses.
     pub fn explicit(&self) -> Scenario {
         Scenario {
             workloads: Some(self.names().into_iter().map(str::to_owned).collect()),
             faults: Some(self.classes().map(str::to_owned).collect()),
             points: Some(self.setting.points.keys().map(|it| it.name().to_owned()).collect()),
             knobs: Some(self.setting.knobs.keys().map(|it| it.name().to_owned()).collect()),
-            lasting: u64::try_from(self.lasting.as_millis()).ok(),
+            lasting: u64::try_from(self.duration.as_millis()).ok(),
             ..self.scenario.clone()
         }
     }
@@ -79,7 +79,7 @@ impl Plan {
         self.faults.classes().map(Class::name).chain(of_sockets)
     }
 
-    /// The same world with something broken on purpose.
+    /// Adds a mutant to the plan.
     #[must_use]
     pub fn with(mut self, mutant: Mutant) -> Self {
         self.setting.mutant = Some(mutant);
@@ -92,7 +92,7 @@ impl Plan {
         Shape { shards, pull_above_followers, guest }
     }
 
-    /// The same world with the workload of a guest, and no other.
+    /// Replaces all workloads with that of a guest.
     #[must_use]
     pub fn of_guest(self, guest: Guest) -> Self {
         Self { workloads: vec![guest.load.name], guest: Some(guest), ..self }
@@ -105,7 +105,7 @@ impl Plan {
     }
 }
 
-/// The workload of those who are connected.
+/// Name of the workload of connected clients.
 pub const SOCKETS: &str = "sockets";
 
 /// What runs here of [`catalogue::FIRST`]. Wake-ups of a minute are left to the world of executors: an hour of
@@ -126,7 +126,7 @@ impl Plan {
         Self::of(seed, &Scenario::default())
     }
 
-    /// What a seed means when it is narrowed to a scenario.
+    /// The plan of a seed, narrowed to a scenario.
     pub fn of(seed: u64, scenario: &Scenario) -> Self {
         let mut chance = Chance::of(seed, "nodes: plan");
         let drawn = *chance.pick(&[1, 2, 3, 3, 3, 3, 3, 4, 5, 6, 7]);
@@ -138,7 +138,7 @@ impl Plan {
         };
         let workloads = catalogue::draw(seed, &mut chance, &FIRST);
         let faults = Faults::new(seed, scenario);
-        let lasting = chance.magnitude(2_000..=30_000);
+        let millis = chance.magnitude(2_000..=30_000);
         let shards = u32::try_from(chance.within(1..=4)).expect("small");
         Self {
             seed,
@@ -148,7 +148,7 @@ impl Plan {
             knobs: knobs(&mut Chance::of(seed, "nodes: knobs")),
             timing: timing(&mut chance),
             segment_bytes: chance.magnitude(4_000..=1_000_000),
-            lasting: Duration::from_millis(scenario.lasting.unwrap_or(lasting)),
+            duration: Duration::from_millis(scenario.lasting.unwrap_or(millis)),
             loses_some: nodes >= 3 && copies >= 3 && faults.has(Class::Lose),
             faults,
             workloads: scenario.workloads(&names(), &workloads),
@@ -172,7 +172,7 @@ impl Plan {
             nodes: scenario.nodes.unwrap_or(3),
             shards: 4,
             copies: 3,
-            lasting: Duration::from_mins(1),
+            duration: Duration::from_mins(1),
             calls_max: 500,
             loses_some: false,
             ..plan

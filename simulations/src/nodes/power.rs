@@ -14,14 +14,14 @@ use super::load::attempt;
 use super::machine::{Failure, Machine};
 use crate::chance::Chance;
 
-/// Between two looks whether a disk has something to do, and how many there are.
+/// Poll interval for pending writes of a disk, and the number of polls.
 const WRITES_PERIOD: Duration = Duration::from_micros(200);
 const WRITES_LOOKS: u32 = 500;
 
-/// Before so many more things that the log does the power fails.
+/// The power fails within this many further operations of the log.
 const WRITES_MAX: u64 = 24;
 
-/// How often somebody is asked to take a node up again whose disk was lost.
+/// Most attempts to rejoin a node whose disk was lost.
 const JOINS_MAX: u32 = 200;
 
 impl World {
@@ -32,7 +32,7 @@ impl World {
             return;
         }
         match chance.below(4) {
-            // Whoever has said farewell goes.
+            // A node that has announced its shutdown goes.
             _ if is_announced => {}
             0 => {}
             1 => self.fail_within_writes(node, chance.below(WRITES_MAX)).await,
@@ -50,7 +50,7 @@ impl World {
             let what = self.machines.borrow_mut().get_mut(&node).map(|it| it.rot(weak));
             self.note("rot", &[u64::from(node.0)], what.unwrap_or_default().as_bytes());
         }
-        tokio::time::sleep(chance.lasting(1_000..=3_000_000)).await;
+        tokio::time::sleep(chance.duration(1_000..=3_000_000)).await;
         self.switch_on(node).await;
     }
 
@@ -89,7 +89,7 @@ impl World {
         self.note_load(node);
         self.counts.kills.set(self.counts.kills.get() + 1);
         self.switch_off(node).await;
-        tokio::time::sleep(chance.lasting(1_000..=1_000_000)).await;
+        tokio::time::sleep(chance.duration(1_000..=1_000_000)).await;
         self.switch_on(node).await;
     }
 
@@ -129,12 +129,12 @@ impl World {
         }
         for node in struck {
             self.mourn(node).await;
-            tokio::time::sleep(chance.lasting(1_000..=1_000_000)).await;
+            tokio::time::sleep(chance.duration(1_000..=1_000_000)).await;
             self.switch_on(node).await;
         }
     }
 
-    /// The disk of a machine is lost. It comes back empty, as a node that nobody knows but by its name.
+    /// The disk of a machine is lost. It comes back empty, as a node that is known only by its name.
     pub(super) async fn wipe(self: &Rc<Self>, node: NodeId, chance: &mut Chance) {
         if !self.may_rot() || !self.running().contains(&node) {
             return;
@@ -144,7 +144,7 @@ impl World {
         self.switch_off(node).await;
         self.machines.borrow_mut().remove(&node);
         self.coming.set(self.coming.get() + 1);
-        tokio::time::sleep(chance.lasting(1_000..=3_000_000)).await;
+        tokio::time::sleep(chance.duration(1_000..=3_000_000)).await;
         let record = NodeRecord { disk: u128::from(chance.draw()), ..record };
         if let Some(number) = self.join(record, chance).await {
             self.note("wiped", &[u64::from(node.0), u64::from(number.0)], &[]);
@@ -171,7 +171,7 @@ impl World {
                 self.switch_on(number).await;
                 return Some(number);
             }
-            tokio::time::sleep(chance.lasting(10_000..=200_000)).await;
+            tokio::time::sleep(chance.duration(10_000..=200_000)).await;
         }
         None
     }

@@ -26,13 +26,13 @@ const COUNTERS: u64 = 3;
 /// How old an answer may be, by the clock of a node that is slow, and a little more.
 const AGE_MAX: Duration = Duration::from_millis(1_050);
 
-/// Of so many events, a reader goes away after one, and comes back.
-const PATIENCE: u64 = 30;
+/// A reader disconnects and comes back after one in this many events.
+const EVENTS_PER_RECONNECT: u64 = 30;
 
 /// What readers of all nodes saw.
 #[derive(Default)]
 pub struct Readers {
-    /// What was read at each position, by whoever came first.
+    /// The item that the first reader saw at each position.
     items: BTreeMap<(u64, Offset), u64>,
     /// How far each node has read.
     positions: BTreeMap<(NodeId, u64), Offset>,
@@ -81,8 +81,8 @@ impl Readers {
         }
     }
 
-    /// Somebody was told a sum that had been asked for then.
-    fn told(&mut self, counter: u64, sum: u64, asked: Time) -> Result<(), String> {
+    /// Checks a sum that was answered to a query sent at `asked`.
+    fn answered(&mut self, counter: u64, sum: u64, asked: Time) -> Result<(), String> {
         self.seen.1 += 1;
         let is_due = |(at, _): &&(Time, u64)| asked.since(*at) > AGE_MAX;
         let added = self.added.get(&counter).into_iter().flatten();
@@ -155,12 +155,12 @@ async fn follow(readers: Arc<Shared<Readers>>, context: NodeContext, client: Cli
                     let result = it.event(node, counter, event);
                     it.note(result);
                 });
-                if chance.below(PATIENCE) == 0 {
+                if chance.below(EVENTS_PER_RECONNECT) == 0 {
                     break;
                 }
             }
         }
-        context.sleep(chance.lasting(1_000..=1_000_000)).await;
+        context.sleep(chance.duration(1_000..=1_000_000)).await;
     }
 }
 
@@ -173,7 +173,7 @@ async fn ask(
 ) {
     let mut chance = Chance::of(context.seed(), "asker");
     loop {
-        context.sleep(chance.lasting(20_000..=500_000)).await;
+        context.sleep(chance.duration(20_000..=500_000)).await;
         let body = Total {}.encoded(entity::Release::NEWEST);
         let to = Address { kind: Counters::TAG, key: counter.to_bytes() };
         let request = Request { to, tag: Total::TAG, body };
@@ -183,7 +183,7 @@ async fn ask(
         if let Answer::Outcome(Outcome::Reply(bytes)) = answer {
             readers.with(|it| {
                 let totals = Totals::decode(&bytes).map_err(|error| error.to_string());
-                let result = totals.and_then(|totals| it.told(counter, totals.sum, asked));
+                let result = totals.and_then(|totals| it.answered(counter, totals.sum, asked));
                 it.note(result);
             });
         }

@@ -12,7 +12,7 @@ use workload::{Call, Done};
 use super::cluster::World;
 use crate::timeline::{Colour, Operation, Timeline};
 
-/// Between two looks at who leads.
+/// Poll interval for the leaders.
 const PERIOD: Duration = Duration::from_millis(5);
 
 /// What is kept so far, if anything is wanted.
@@ -23,7 +23,7 @@ pub struct Recorder(Option<RefCell<Kept>>);
 struct Kept {
     timeline: Timeline,
     looked: Duration,
-    /// Who leads each shard, in which term, and with which activation.
+    /// The leader of each shard, with term and activation.
     leaders: BTreeMap<ShardId, (NodeId, u64, u64)>,
 }
 
@@ -68,7 +68,7 @@ impl World {
         });
     }
 
-    /// Looks at who leads, now and then.
+    /// Polls the leaders for the timeline.
     pub(super) fn draw_leaders(&self) {
         let Some(kept) = &self.recorder.0 else { return };
         let (kept, now) = (&mut *kept.borrow_mut(), self.parts.began.elapsed());

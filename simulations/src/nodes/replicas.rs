@@ -11,7 +11,7 @@ use raft::proposal::Member;
 use super::cluster::World;
 use crate::finding::Oracle;
 
-/// Copies are compared with every so many looks at the laws, of one shard after the other.
+/// Replicas are compared once in this many checks of the invariants, one shard at a time.
 const LOOKS: usize = 5;
 
 impl World {

@@ -44,7 +44,7 @@ pub struct Report {
     pub messages: u64,
     /// Commands and queries of clients.
     pub calls: u64,
-    /// Those of which nobody knows whether they had an effect.
+    /// Calls whose outcome is unknown.
     pub unknown: u64,
     /// How long the slowest call took while things went wrong.
     pub slowest: Duration,
@@ -58,7 +58,7 @@ pub struct Report {
     pub reigns: u64,
     /// How long it took, in seconds of virtual time.
     pub seconds: u64,
-    /// What happened to those who were connected.
+    /// Counts of what happened to connected clients.
     pub sockets: Option<Counts>,
     /// Which workloads ran.
     pub workloads: Vec<&'static str>,
@@ -66,14 +66,14 @@ pub struct Report {
     pub events: BTreeMap<&'static str, u64>,
     /// What was seen of the program.
     pub seen: Seen,
-    /// What happened when, if that was kept.
+    /// The timeline, if it was recorded.
     pub timeline: Timeline,
     /// The first thing that was wrong.
     pub violation: Option<Finding>,
 }
 
-/// How long a seed may take, by the clock of whoever waits. One that does not end turns in circles.
-const PATIENCE: Duration = Duration::from_mins(10);
+/// Wall-clock timeout for one seed. A seed that does not end is in a loop.
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 /// How long after the last fault a client still waits for an answer.
 const ANSWERED_WITHIN: Duration = Duration::from_mins(2);
@@ -95,15 +95,13 @@ pub fn run(plan: Plan, look: Look) -> Report {
         seeded_entropy::seed(seed);
         let _in_force = plan.setting.enforce();
         let ran = catch_unwind(AssertUnwindSafe(|| simulate(plan, look)));
-        // Nobody listens to a seed that took too long.
+        // The receiver is gone if the seed timed out.
         sender.send(ran.map_err(|panic| text(&*panic).to_owned())).ok();
     });
-    let ran = match receiver.recv_timeout(PATIENCE) {
+    let ran = match receiver.recv_timeout(TIMEOUT) {
         Ok(Ok(report)) => return report,
         Ok(Err(panic)) => Oracle::Panic.finds(panic),
-        Err(_) => {
-            Oracle::Patience.finds(format!("it does not end within {} s", PATIENCE.as_secs()))
-        }
+        Err(_) => Oracle::Patience.finds(format!("it does not end within {} s", TIMEOUT.as_secs())),
     };
     Report {
         seed,
@@ -187,7 +185,7 @@ async fn live(world: &Rc<World>) {
             working.push(tokio::task::spawn_local(Rc::clone(world).work(crew, client)));
         }
     }
-    tokio::time::sleep(world.parts.plan.lasting).await;
+    tokio::time::sleep(world.parts.plan.duration).await;
     world.calm_down().await;
     for client in working {
         match tokio::time::timeout(ANSWERED_WITHIN, client).await {

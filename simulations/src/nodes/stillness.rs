@@ -20,7 +20,7 @@ const STEPS_MAX: u64 = 10;
 /// How long it is waited for until a leader has entries on their way, in ticks.
 const ENTRIES_TICKS_MAX: u32 = 200;
 
-/// So long after a machine was suspended, what is under way to it has arrived.
+/// Time after the suspension of a machine within which messages in flight to it have arrived.
 const ARRIVAL: Duration = Duration::from_millis(50);
 
 impl World {
@@ -47,7 +47,7 @@ impl World {
         for other in &others {
             self.parts.net.cut(*other, node);
         }
-        tokio::time::sleep(chance.lasting(10_000..=5_000_000)).await;
+        tokio::time::sleep(chance.duration(10_000..=5_000_000)).await;
         let ticks = if chance.flips() { chance.below(SLOW_TICKS_MAX) } else { 0 };
         let is_newest_first = chance.flips();
         if !is_over() {

@@ -1,4 +1,4 @@
-//! Who goes on when nothing goes wrong any more, and what becomes of the rest.
+//! The nodes that go on after the faults end, and the fate of the rest.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -18,7 +18,7 @@ enum Fate {
     Off,
     /// It stands still.
     Still,
-    /// Nobody hears it, and it hears nobody.
+    /// It is cut off in both directions.
     CutOff,
     /// It hears the others, and they do not hear it.
     Mute,

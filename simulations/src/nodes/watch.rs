@@ -1,4 +1,4 @@
-//! What must be true of every entry that any replica applies.
+//! Invariants of every entry that any replica applies.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -108,8 +108,8 @@ impl Witness {
         Ok(())
     }
 
-    /// A client was told what came of a command under a key: it was durable by then.
-    pub fn told(&mut self, shard: ShardId, key: &Bytes) {
+    /// Checks that the outcome of a command under a key was durable when its client got it.
+    pub fn answered(&mut self, shard: ShardId, key: &Bytes) {
         let is_durable = self.groups.get(&shard.0).is_some_and(|it| it.watch.has_reply(key));
         if !is_durable {
             let what = format!("shard {} told what it had not stored: {key:02x?}", shard.0);

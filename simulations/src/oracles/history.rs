@@ -1,10 +1,10 @@
-//! What clients asked of one thing, and what they were told.
+//! History of the operations on one object, and their answers.
 
 use std::fmt;
 
 use super::specification::Specification;
 
-/// What clients asked of one thing, and what they were told, in the order in which it happened.
+/// The operations on one object and their answers, in the order in which they happened.
 #[derive(Debug)]
 pub struct History<S: Specification> {
     operations: Vec<Operation<S>>,
@@ -12,20 +12,21 @@ pub struct History<S: Specification> {
     moment: u64,
 }
 
-/// What somebody asked, and was told.
+/// One operation and its answer.
 #[derive(Debug)]
 pub struct Operation<S: Specification> {
-    /// Who.
+    /// The client.
     pub client: usize,
     /// What was asked.
     pub asked: S::Operation,
     /// The moment when it was.
     pub begun: u64,
-    /// What was told, and when. None: nobody knows whether it was done, is, or will be.
+    /// The time of the answer, and the answer. `None`: it is unknown whether it took effect, or
+    /// will.
     pub told: Option<(u64, Told<S::Reply>)>,
 }
 
-/// What somebody is told.
+/// An answer to an operation.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Told<R> {
     /// It was done.
@@ -45,27 +46,27 @@ impl<S: Specification> Default for History<S> {
 }
 
 impl<S: Specification> History<S> {
-    /// Somebody asks something.
+    /// Records the start of an operation.
     pub fn begin(&mut self, client: usize, asked: S::Operation) -> Place {
         self.moment += 1;
         self.operations.push(Operation { client, asked, begun: self.moment, told: None });
         Place(self.operations.len() - 1)
     }
 
-    /// Whoever asked is told. Who is told nothing stays in doubt: that ends nothing.
+    /// Records an answer. An operation without one stays in doubt, and never ends.
     pub fn end(&mut self, place: Place, told: Told<S::Reply>) {
         self.moment += 1;
         self.operations[place.0].told = Some((self.moment, told));
     }
 
-    /// What was asked and told, in the order of asking.
+    /// The operations, in the order of their start.
     pub fn operations(&self) -> &[Operation<S>] {
         &self.operations
     }
 }
 
 impl<S: Specification> Operation<S> {
-    /// The moment from which on nobody may see it undone.
+    /// The moment from which every client must see its effect.
     pub fn ended(&self) -> Option<u64> {
         self.told.as_ref().map(|(at, _)| *at)
     }

@@ -65,7 +65,7 @@ pub fn check<S: Specification>(first: &S::State, history: &History<S>) -> Result
     }
 }
 
-/// Most operations that were asked and not told at one moment, of those that were told ever.
+/// Most operations in progress at one moment, of those that were ever answered.
 fn concurrent<S: Specification>(operations: &[Operation<S>]) -> usize {
     let told = operations.iter().filter_map(|it| Some((it.begun, it.ended()?)));
     let told: Vec<_> = told.collect();
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_was_told_of_is_done_late_or_never_and_once() {
+    fn an_unanswered_operation_takes_effect_late_or_never_and_once() {
         let late = || Script::default().may_write(7).writes(1).reads(1).reads(7);
         assert!(late().check().is_ok());
         assert!(Script::default().may_write(7).writes(1).reads(1).check().is_ok());
@@ -176,7 +176,7 @@ mod tests {
         let stale = noise.may_write(3).writes(1).reads(1).writes(2).reads(1).writes(4);
         let Err(Fault::Unordered(window)) = stale.check() else { panic!("nothing is wrong") };
         let asked: Vec<_> = window.operations.iter().map(|it| it.asked).collect();
-        // What says that there was a 1 before may be its write, or who has read it.
+        // The evidence of an earlier 1 may be its write, or a read of it.
         assert_eq!((asked.len(), &asked[1..]), (3, &[Asked::Write(2), Asked::Read][..]));
         let text = window.to_string();
         assert!(text.starts_with("no order from 0 on explains\n  client 1 from "), "{text}");

@@ -2,7 +2,7 @@
 //!
 //! Pure, and of no world: any recorded history of requests and answers can be checked.
 //!
-//! - [`history`]: what clients asked of one thing, and what they were told
+//! - [`history`]: the operations on one object, and their answers
 //! - [`specification`]: what a thing does when it is asked one thing after the other
 //! - [`linear`]: linearizability checker
 //! - `search`: search for an order that explains all answers

@@ -1,8 +1,8 @@
 //! How an order is looked for that explains a history.
 //!
 //! Lowe's variant of Wing and Gong's search: the history is read once, and every *guess* is kept of
-//! what has been done so far. An operation is guessed to have been done only when a client is told
-//! something that it could explain. A guess that another one is as good as is not followed twice.
+//! what has been done so far. An operation is guessed to have been done only when a client gets an
+//! answer that it could explain. A guess that another one is as good as is not followed twice.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,7 +13,7 @@ use super::specification::Specification;
 /// How a search ended before its end.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Stuck {
-    /// Whatever was done before: it does not come to what this operation was told.
+    /// No order of earlier operations explains this operation's answer.
     At(usize),
     /// There are too many guesses.
     Undecided,
@@ -22,15 +22,14 @@ pub(super) enum Stuck {
 /// What may have been done so far.
 struct Guess<S: Specification> {
     state: S::State,
-    /// Operations that are done, and of which nobody has been told yet, but will be.
+    /// Operations that took effect and will be answered later.
     done: Places,
-    /// Operations that are done, and of which nobody will ever be told.
+    /// Operations that took effect and will never be answered.
     doubted: Places,
 }
 
-/// Guesses without those that are no better than another one. What was done without anybody being
-/// told might as well not have been, and be done later: of two guesses that are equal otherwise, the
-/// one is better that assumes less.
+/// Guesses without those that are no better than another one. An unanswered operation might as well
+/// take effect later: of two guesses that are equal otherwise, the one is better that assumes less.
 struct Guesses<S: Specification> {
     doubted: BTreeMap<(Places, S::State), Vec<Places>>,
 }
@@ -38,7 +37,7 @@ struct Guesses<S: Specification> {
 /// A search in the operations of a history, which are in the order of asking.
 pub(super) struct Search<'a, S: Specification> {
     operations: &'a [Operation<S>],
-    /// Those that were asked and not told yet.
+    /// Operations in progress.
     open: Vec<usize>,
     /// How many guesses may still be followed.
     left: &'a mut usize,
@@ -68,7 +67,7 @@ impl<'a, S: Specification> Search<'a, S> {
         Ok(())
     }
 
-    /// Guesses after which an operation has been done, from those before it was told.
+    /// Guesses after an operation has taken effect, from those before its answer.
     fn pass(&mut self, alive: Vec<Guess<S>>, told: usize) -> Result<Vec<Guess<S>>, Stuck> {
         let (mut seen, mut passed) = (Guesses::default(), Guesses::default());
         let mut next: VecDeque<_> = alive.into_iter().filter(|it| seen.insert(it)).collect();
@@ -107,8 +106,8 @@ impl<'a, S: Specification> Search<'a, S> {
         next
     }
 
-    /// The state after an operation, and whether it was refused; none if it does not come to what was
-    /// told.
+    /// The state after an operation, and whether it was refused; `None` if that contradicts its
+    /// answer.
     fn step(&self, before: &S::State, place: usize) -> Option<(S::State, bool)> {
         let Operation { asked, told, .. } = &self.operations[place];
         let mut state = before.clone();
@@ -122,7 +121,7 @@ impl<'a, S: Specification> Search<'a, S> {
     }
 }
 
-/// When operations were asked, and when told.
+/// The moments at which operations began and were answered.
 fn moments<S: Specification>(operations: &[Operation<S>]) -> Vec<(u64, usize, bool)> {
     let begun = operations.iter().enumerate().map(|(place, it)| (it.begun, place, false));
     let ended = operations.iter().enumerate();

@@ -1,14 +1,14 @@
-//! What a thing does when it is asked one thing after the other.
+//! Sequential specification of an object.
 
 use std::fmt::Debug;
 
-/// What a thing does when it is asked one thing after the other.
+/// Sequential specification of an object.
 pub trait Specification {
-    /// What it remembers.
+    /// Its state.
     type State: Clone + Debug + Ord;
-    /// What it can be asked.
+    /// Its operations.
     type Operation: Clone + Debug;
-    /// What it replies.
+    /// Its replies.
     type Reply: Clone + Debug + Eq;
 
     /// Whether an operation changes nothing, whatever the state.

@@ -89,11 +89,11 @@ refusals! {
 }
 
 impl Handle<Deposit> for Vault {
-    fn handle(&mut self, told: Deposit, _: &mut Context<'_, Self>) -> Result<(), DepositError> {
+    fn handle(&mut self, command: Deposit, _: &mut Context<'_, Self>) -> Result<(), DepositError> {
         if !self.is_open {
             return Err(DepositError::Shut);
         }
-        self.money = self.money.saturating_add(told.money);
+        self.money = self.money.saturating_add(command.money);
         Ok(())
     }
 }
@@ -106,8 +106,8 @@ pub struct Return {
 }
 
 impl Handle<Return> for Vault {
-    fn handle(&mut self, told: Return, _: &mut Context<'_, Self>) -> Result<(), Never> {
-        self.money = self.money.saturating_add(told.money);
+    fn handle(&mut self, command: Return, _: &mut Context<'_, Self>) -> Result<(), Never> {
+        self.money = self.money.saturating_add(command.money);
         Ok(())
     }
 }

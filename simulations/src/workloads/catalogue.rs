@@ -24,7 +24,7 @@ use crate::scenario::Scenario;
 pub const FIRST: [&str; 9] =
     ["accounts", "bank", "counter", "feeds", "follows", "letters", "posts", "register", "wakes"];
 
-/// How often the workload of a later service runs among those that a seed draws.
+/// Probability that a seed includes the workload of a later service.
 const LATER: Odds = Odds(100_000);
 
 /// A service that is not among those of roost, with its workload.
@@ -65,7 +65,8 @@ pub fn draw(seed: u64, chance: &mut Chance, first: &[&'static str]) -> Vec<&'sta
     drawn
 }
 
-/// Every entity that a workload uses, with posts of authors above so many followers pulled.
+/// Every entity that a workload uses, with posts of authors above the shape's threshold of
+/// followers pulled.
 ///
 /// # Panics
 ///
@@ -87,7 +88,7 @@ pub fn registry(shape: &Shape) -> Registry {
 }
 
 /// Longer than clients are at work.
-const PATIENCE_MINUTES: u64 = 10;
+const TIMEOUT_MINUTES: u64 = 10;
 
 fn settings(shape: &Shape) -> Settings {
     let mut settings = Settings::default();
@@ -96,8 +97,8 @@ fn settings(shape: &Shape) -> Settings {
     // So that some conversations become large.
     settings.set::<LargeAboveMembers>(4).expect("within the range");
     // Simulations end when no wake-up is left.
-    settings.set::<UploadMinutes>(PATIENCE_MINUTES).expect("within the range");
-    settings.set::<ReportMinutes>(PATIENCE_MINUTES).expect("within the range");
+    settings.set::<UploadMinutes>(TIMEOUT_MINUTES).expect("within the range");
+    settings.set::<ReportMinutes>(TIMEOUT_MINUTES).expect("within the range");
     settings
 }
 

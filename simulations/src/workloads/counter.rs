@@ -32,7 +32,7 @@ impl Entity for Counter {
     type Tables = (Rows<Added>, Items<Log>);
 }
 
-/// How often each operation was counted.
+/// The count of each operation.
 pub enum Added {}
 
 impl Table for Added {

@@ -11,7 +11,7 @@ pub struct Crew {
     pub name: &'static str,
     /// How many clients it has.
     pub clients: usize,
-    /// What it does.
+    /// Its workload.
     pub workload: Box<dyn Workload>,
     /// Its random numbers.
     pub chance: Chance,

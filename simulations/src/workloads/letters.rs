@@ -68,7 +68,7 @@ impl Entity for Listener {
     type Tables = (Rows<Heard>,);
 }
 
-/// How often each thing was heard.
+/// The count of each received message.
 pub enum Heard {}
 
 impl Table for Heard {
@@ -92,7 +92,7 @@ refusals! {
     }
 }
 
-/// What becomes of what somebody is told, by who it is.
+/// Whether a listener refuses its messages.
 fn is_deaf(listener: u64) -> bool {
     listener % 4 == 1
 }
@@ -127,7 +127,7 @@ impl Answer<Recall> for Listener {
     }
 }
 
-/// Tells those who listen and those who do not.
+/// Sends messages to listeners, some of which refuse them.
 #[derive(Debug)]
 pub struct Telling {
     clients: usize,
@@ -135,12 +135,12 @@ pub struct Telling {
     listeners: u64,
     operations: u64,
     pending: PendingOperations<(u64, u64, u64)>,
-    /// Who told what to whom, and what became of it.
+    /// Sender, receiver and fate of each message.
     told: BTreeMap<u64, (u64, u64, Fate)>,
 }
 
 impl Telling {
-    /// Some clients, some listeners, in a cluster of so many shards.
+    /// Some clients and some listeners, in a cluster of `shards` shards.
     pub fn new(chance: &mut Chance, shards: u32) -> Self {
         Self {
             clients: chance.within(1..=6).try_into().expect("a few"),
@@ -152,7 +152,7 @@ impl Telling {
         }
     }
 
-    /// How often each thing became a dead letter.
+    /// The count of dead letters for each message.
     fn letters(&self, view: &mut View<'_>) -> Result<BTreeMap<u64, u64>, String> {
         let mut letters = BTreeMap::new();
         for shard in (0..self.shards).map(ShardId) {

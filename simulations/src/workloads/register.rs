@@ -1,4 +1,4 @@
-//! Registers: some order of what everybody asked explains what everybody was told.
+//! Registers: the history of all operations is linearizable.
 
 use std::collections::BTreeMap;
 
@@ -89,7 +89,7 @@ impl Answer<Look> for Register {
 #[derive(Debug)]
 pub struct Registers {
     clients: usize,
-    /// So many of them only read: whoever waits for a write learns nothing meanwhile.
+    /// Number of clients that only read: a client that waits for a write learns nothing meanwhile.
     readers: usize,
     values: u64,
     known: BTreeMap<u64, Known>,
@@ -108,7 +108,7 @@ struct Operation {
 #[derive(Debug, Default)]
 struct Known {
     history: History<Model>,
-    /// The value that somebody was told of last.
+    /// The value in the latest answer.
     value: u64,
 }
 

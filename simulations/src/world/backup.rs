@@ -18,7 +18,8 @@ pub(super) struct ShardCopy {
     watch: Watch,
 }
 
-/// How far clocks must be past the last command when a restored cluster starts: ids run ahead of them by so much.
+/// How far clocks must be past the last command when a restored cluster starts: ids run ahead of them by up
+/// to this much.
 const CLOCKS_PAST: Duration = Duration::from_millis(AHEAD_MILLIS_MAX);
 
 impl World {

@@ -53,10 +53,10 @@ impl World {
     pub(super) fn plan_think(&mut self, crew: usize, client: usize) {
         let crew_of = &mut self.crews[crew];
         let calls = self.plan.calls_max / crew_of.clients as u64 + 1;
-        let mean = u64::try_from(self.plan.lasting.as_micros()).expect("minutes") / calls;
+        let mean = u64::try_from(self.plan.duration.as_micros()).expect("minutes") / calls;
         // Now and then without a pause: much happens at once.
         let mean = if crew_of.chance.hits(Odds(400_000)) { 500 } else { mean };
-        let at = self.now + crew_of.chance.lasting(10..=10 + 2 * mean);
+        let at = self.now + crew_of.chance.duration(10..=10 + 2 * mean);
         self.agenda.plan(at, Event::Think { crew, client });
     }
 
@@ -96,8 +96,8 @@ impl World {
         let request = Request { to, caller, verb, tag, body, trace: Trace::default() };
         let ticket = id * ATTEMPTS + u64::from(attempt);
         self.send(&Parcel::Request { to: shard as usize, ticket, request });
-        let patience = self.net.lasting(100_000..=2_000_000);
-        self.retry_after(id, attempt, patience);
+        let timeout = self.net.duration(100_000..=2_000_000);
+        self.retry_after(id, attempt, timeout);
     }
 
     fn retry_after(&mut self, call: u64, attempt: u32, delay: Duration) {
@@ -105,7 +105,7 @@ impl World {
         self.agenda.plan(at, Event::Retry { call, attempt });
     }
 
-    /// A call was not answered in time, or told to try again.
+    /// Retries a call that timed out, or was answered with a transient failure.
     pub(super) fn retry(&mut self, id: u64, attempt: u32) {
         let Some(pending) = self.calls.get(&id).filter(|it| it.attempt == attempt) else {
             return;
@@ -134,7 +134,7 @@ impl World {
             Answer::Outcome(Outcome::Reply(bytes)) => self.finish(id, &Done::Reply(bytes)),
             Answer::Outcome(Outcome::Refusal(bytes)) => self.finish(id, &Done::Refusal(bytes)),
             Answer::Failure(Failure::Moved | Failure::Overloaded | Failure::Unknown) => {
-                let delay = self.net.lasting(1_000..=100_000);
+                let delay = self.net.duration(1_000..=100_000);
                 self.retry_after(id, attempt, delay);
             }
             Answer::Failure(Failure::Expired) => self.finish(id, &Done::Unknown),

@@ -43,7 +43,7 @@ pub struct World {
     pub now: Time,
     /// Everything that happened.
     pub trace: Trace,
-    /// The same, to be drawn, if that is wanted.
+    /// The timeline, if it is recorded.
     pub timeline: Option<Timeline>,
     /// When it ends, if it has not before.
     until: Option<Time>,
@@ -156,7 +156,7 @@ impl World {
             }
             self.now = at;
             self.counts.events += 1;
-            let is_late = self.now.since(started) > self.plan.lasting + SETTLING_MAX;
+            let is_late = self.now.since(started) > self.plan.duration + SETTLING_MAX;
             if is_late || self.counts.events > EVENTS_MAX {
                 let what = format!("it does not settle: {}", self.unsettled());
                 return self.blame(Oracle::Settling.finds(what));
@@ -174,9 +174,9 @@ impl World {
         event.note(self.now, &mut self.trace);
         match event {
             Event::Step { shard, seat } => self.step(shard, seat),
-            Event::Told { shard, seat, completion } => {
+            Event::Completed { shard, seat, completion } => {
                 if let Some(life) = self.shards[shard].life(seat) {
-                    life.told.push_back(completion);
+                    life.completions.push_back(completion);
                     self.step_soon(shard);
                 }
             }
@@ -223,8 +223,8 @@ impl World {
         }
     }
 
-    pub(super) fn after(&self, lasting: Duration) -> Time {
-        self.now + lasting
+    pub(super) fn after(&self, duration: Duration) -> Time {
+        self.now + duration
     }
 
     pub(super) fn new_gateway(&mut self) -> Sender {
@@ -278,7 +278,7 @@ impl World {
         self.counts.faults += ends.faults;
         for (delay, completion) in ends.late {
             let at = self.after(delay);
-            self.agenda.plan(at, Event::Told { shard, seat, completion });
+            self.agenda.plan(at, Event::Completed { shard, seat, completion });
         }
         for (delay, ticket) in ends.barriers {
             let at = self.after(delay);
@@ -312,7 +312,7 @@ impl World {
             self.send(&Parcel::Acknowledged { from: shard, to: to.0 as usize, number });
         } else if let Output::Ended = output {
             self.shards[shard].crash(seat);
-            let at = self.now + self.mishap.lasting(100..=200_000);
+            let at = self.now + self.mishap.duration(100..=200_000);
             self.agenda.plan(at, Event::Restart { shard });
         }
     }
@@ -350,7 +350,7 @@ impl World {
     }
 
     fn plan_advance(&mut self, shard: usize) {
-        let at = self.now + self.net.lasting(200..=3_000);
+        let at = self.now + self.net.duration(200..=3_000);
         self.agenda.plan(at, Event::Advance { shard });
     }
 
@@ -367,7 +367,7 @@ impl World {
         (self.phase, self.faults) = (Phase::Faults, self.plan.faults.clone());
         probe::setting::stir(true);
         self.replace_all();
-        let end = self.after(self.plan.lasting);
+        let end = self.after(self.plan.duration);
         self.agenda.plan(end, Event::Recovery);
         for fault in Fault::ALL {
             self.plan_fault(fault);
@@ -423,7 +423,7 @@ impl World {
         }
     }
 
-    /// What is not as it is when everything has settled; empty when all is.
+    /// Describes what has not settled yet; empty when everything has.
     pub(super) fn unsettled(&self) -> String {
         let mut found: Vec<String> = Vec::new();
         for (number, shard) in self.shards.iter().enumerate() {

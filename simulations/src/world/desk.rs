@@ -29,9 +29,9 @@ pub struct Desk<'a> {
     pub watch: &'a mut Watch,
     /// Whose desk it is.
     pub seat: u32,
-    /// What was told late.
-    pub told: &'a mut VecDeque<Completion>,
-    /// Until when it is told nothing: its node stands still.
+    /// Delayed completions.
+    pub completions: &'a mut VecDeque<Completion>,
+    /// Until when it gets no completions: its node is suspended.
     pub still_until: &'a mut Time,
     /// The moment of the world.
     pub now: Time,
@@ -41,14 +41,14 @@ pub struct Desk<'a> {
     pub faults: &'a Faults,
     /// What is broken on purpose.
     pub sabotage: Sabotage,
-    /// What this step came to.
+    /// Results of this step.
     pub ends: &'a mut Ends,
 }
 
 /// What a step leaves behind.
 #[derive(Debug, Default)]
 pub struct Ends {
-    /// What is to be told later.
+    /// Completions to deliver later.
     pub late: Vec<(Duration, Completion)>,
     /// Barriers that are asked for later.
     pub barriers: Vec<(Duration, u64)>,
@@ -92,25 +92,25 @@ impl Desk<'_> {
         }
     }
 
-    /// Reads what is applied now, and tells it later: records that were handed over before are
+    /// Reads what is applied now, and delivers it later: records that were handed over before are
     /// perhaps not in it, and those that follow are not.
     fn read_early(&mut self, ticket: u64, read: impl FnOnce(&dyn Ledger) -> Fetched) {
         let memory = self.memory.get_mut();
         let reads = std::mem::replace(&mut memory.reads, Reads::Warm);
         let rows = read(&memory.seat(self.seat));
         memory.reads = reads;
-        let delay = self.chance.lasting(1..=50_000);
+        let delay = self.chance.duration(1..=50_000);
         self.ends.late.push((delay, Completion::Fetched { ticket, rows }));
     }
 
     /// Makes the record of an old activation one of the current one.
     fn smuggle(&mut self, mut record: Record) {
-        let told = record.fence;
+        let original = record.fence;
         let Fence { activation, sequence } = self.watch.last();
         record.fence = Fence { activation, sequence: sequence + 1 };
         record.time = record.time.max(Time(self.memory.get_mut().time().0 + 1));
         self.memory.get_mut().seat(self.seat).commit(record);
-        self.told.push_back(Completion::Committed { fence: told });
+        self.completions.push_back(Completion::Committed { fence: original });
     }
 }
 
@@ -132,7 +132,7 @@ impl Ledger for Desk<'_> {
             return self.smuggle(record);
         }
         if self.sabotage == Sabotage::CommitInvented && self.chance.hits(Sabotage::ODDS) {
-            self.told.push_back(Completion::Committed { fence: record.fence });
+            self.completions.push_back(Completion::Committed { fence: record.fence });
             return;
         }
         self.memory.get_mut().script([fate]);
@@ -142,7 +142,7 @@ impl Ledger for Desk<'_> {
     fn barrier(&mut self, ticket: u64) {
         self.ends.is_busy = true;
         let delay = Duration::from_micros(self.chance.magnitude(100..=1_000_000));
-        if self.chance.hits(self.faults.told_late) {
+        if self.chance.hits(self.faults.completed_late) {
             self.ends.barriers.push((delay, ticket));
         } else {
             self.memory.get_mut().seat(self.seat).barrier(ticket);
@@ -159,7 +159,7 @@ impl Ledger for Desk<'_> {
 
     fn fetch(&mut self, ticket: u64, want: Want) {
         self.ends.is_busy = true;
-        if self.chance.hits(self.faults.told_late) {
+        if self.chance.hits(self.faults.completed_late) {
             return self.read_early(ticket, |all| match want {
                 Want::Row(key) => Fetched::Row(here(all.get(&key))),
                 Want::Rows(range) => Fetched::Rows(here(all.scan(&range))),
@@ -169,8 +169,8 @@ impl Ledger for Desk<'_> {
     }
 
     fn poll(&mut self) -> Option<Completion> {
-        if let Some(told) = self.told.pop_front() {
-            return Some(told);
+        if let Some(completion) = self.completions.pop_front() {
+            return Some(completion);
         }
         loop {
             let completion = self.memory.get_mut().seat(self.seat).poll()?;
@@ -178,9 +178,9 @@ impl Ledger for Desk<'_> {
                 self.watch.claimed(activation);
             }
             let delay = Duration::from_micros(self.chance.magnitude(100..=1_000_000));
-            let is_late = self.chance.hits(self.faults.told_late);
+            let is_late = self.chance.hits(self.faults.completed_late);
             if is_late && self.chance.flips() {
-                let until = self.now + self.chance.lasting(1_000..=STILL_MICROS_MAX);
+                let until = self.now + self.chance.duration(1_000..=STILL_MICROS_MAX);
                 *self.still_until = until.max(*self.still_until);
             }
             let delay =

@@ -19,8 +19,8 @@ pub enum Event {
         /// Which of its executors.
         seat: u32,
     },
-    /// A ledger tells what ended.
-    Told {
+    /// A ledger delivers a completion.
+    Completed {
         /// Which shard.
         shard: usize,
         /// Which of its executors.
@@ -168,7 +168,7 @@ impl Event {
             Self::Step { shard, seat } => {
                 trace.note(now, "step", &[*shard as u64, u64::from(*seat)], &[]);
             }
-            Self::Told { shard, seat, completion } => {
+            Self::Completed { shard, seat, completion } => {
                 let numbers = [*shard as u64, u64::from(*seat)];
                 trace.note(now, "told", &numbers, format!("{completion:?}").as_bytes());
             }

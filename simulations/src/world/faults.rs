@@ -55,7 +55,7 @@ impl World {
         let mean = u64::try_from(mean.as_micros()).expect("seconds");
         let (name, before) = (fault.class(), self.events.get(fault.class()).copied().unwrap_or(0));
         let mut chance = Chance::of(self.plan.seed, &format!("when: {name} {before}"));
-        let at = self.now + chance.lasting(mean / 4..=mean * 7 / 4);
+        let at = self.now + chance.duration(mean / 4..=mean * 7 / 4);
         self.agenda.plan(at, Event::Fault(fault));
     }
 
@@ -81,7 +81,7 @@ impl World {
             Fault::Crash => self.crash(shard),
             Fault::Takeover => self.take_over(shard),
             Fault::Cut => {
-                self.shards[shard].cut_until = self.now + self.mishap.lasting(1_000..=5_000_000);
+                self.shards[shard].cut_until = self.now + self.mishap.duration(1_000..=5_000_000);
             }
             Fault::GatewayCrash => {
                 let gateway = self.net.index(self.gateways.len());
@@ -101,12 +101,12 @@ impl World {
         let Some(seat) = self.shards[shard].newest() else { return };
         self.shards[shard].crash(seat);
         self.look(shard);
-        let at = self.now + self.mishap.lasting(100..=2_000_000);
+        let at = self.now + self.mishap.duration(100..=2_000_000);
         self.agenda.plan(at, Event::Restart { shard });
     }
 
-    /// Somebody else takes the shard; the one who had it goes on for a while. Half of the time it has stood still
-    /// before, and learns of what it handed over when it has lost the shard already.
+    /// Another executor takes the shard; the old one goes on for a while. Half of the time the old one was
+    /// suspended before, and gets its completions after it has lost the shard.
     fn take_over(&mut self, shard: usize) {
         /// Most executors that do not know that they have lost a shard.
         const LIVES_MAX: usize = 3;
@@ -114,17 +114,17 @@ impl World {
             return;
         }
         if let Some(seat) = self.shards[shard].newest() {
-            let at = self.now + self.mishap.lasting(1_000..=3_000_000);
+            let at = self.now + self.mishap.duration(1_000..=3_000_000);
             self.agenda.plan(at, Event::Stop { shard, seat });
         }
         if self.mishap.flips() {
             return self.begin(shard);
         }
-        let until = self.now + self.mishap.lasting(100_000..=1_000_000);
+        let until = self.now + self.mishap.duration(100_000..=1_000_000);
         if let Some(life) = self.shards[shard].lives.last_mut() {
             life.still_until = until;
         }
-        let at = self.now + self.mishap.lasting(1_000..=100_000);
+        let at = self.now + self.mishap.duration(1_000..=100_000);
         self.agenda.plan(at, Event::Restart { shard });
     }
 

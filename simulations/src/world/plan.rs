@@ -23,7 +23,7 @@ pub struct Plan {
     /// Limits of their executors.
     pub knobs: Knobs,
     /// How long things go wrong.
-    pub lasting: Duration,
+    pub duration: Duration,
     /// What goes wrong.
     pub faults: Faults,
     /// Which workloads run.
@@ -81,8 +81,8 @@ pub struct Faults {
     pub drop_unknown: Odds,
     /// Records before which another executor takes the shard.
     pub rival: Odds,
-    /// Completions that are told later, out of order.
-    pub told_late: Odds,
+    /// Completions that are delivered late, out of order.
+    pub completed_late: Odds,
     /// The order of completions.
     pub telling: Telling,
     /// Mean time between two stops of the whole cluster, at which it is copied or restored.
@@ -95,17 +95,17 @@ impl Plan {
         Self::of(seed, &Scenario::default())
     }
 
-    /// What a seed means when it is narrowed to a scenario.
+    /// The plan of a seed, narrowed to a scenario.
     pub fn of(seed: u64, scenario: &Scenario) -> Self {
         let mut chance = Chance::of(seed, "plan");
         let workloads = catalogue::draw(seed, &mut chance, &catalogue::FIRST);
         let shards = u32::try_from(chance.within(1..=6)).expect("small");
-        let lasting = chance.magnitude(2_000..=240_000);
+        let millis = chance.magnitude(2_000..=240_000);
         Self {
             seed,
             shards: scenario.shards.unwrap_or(shards),
             knobs: knobs(&mut Chance::of(seed, "knobs")),
-            lasting: Duration::from_millis(scenario.lasting.unwrap_or(lasting)),
+            duration: Duration::from_millis(scenario.lasting.unwrap_or(millis)),
             faults: Faults::new(seed, scenario),
             workloads: scenario.workloads(&catalogue::names(), &workloads),
             calls_max: chance.magnitude(20..=240),
@@ -125,25 +125,25 @@ impl Plan {
         Shape { shards, pull_above_followers, guest }
     }
 
-    /// The same with the workload of a guest, and no other.
+    /// Replaces all workloads with that of a guest.
     #[must_use]
     pub fn of_guest(self, guest: Guest) -> Self {
         Self { workloads: vec![guest.load.name], guest: Some(guest), ..self }
     }
 
-    /// What it is narrowed to, with all that the seed says of workloads, faults, points and knobs.
+    /// A scenario that spells out the workloads, faults, points and knobs that the seed chooses.
     pub fn explicit(&self) -> Scenario {
         Scenario {
             workloads: Some(self.workloads.iter().map(|it| (*it).to_owned()).collect()),
             faults: Some(self.faults.on.iter().map(|it| (*it).to_owned()).collect()),
             points: Some(self.setting.points.keys().map(|it| it.name().to_owned()).collect()),
             knobs: Some(self.setting.knobs.keys().map(|it| it.name().to_owned()).collect()),
-            lasting: u64::try_from(self.lasting.as_millis()).ok(),
+            lasting: u64::try_from(self.duration.as_millis()).ok(),
             ..self.scenario.clone()
         }
     }
 
-    /// The same world with something broken on purpose.
+    /// Adds a mutant to the plan.
     #[must_use]
     pub fn with(mut self, mutant: Mutant) -> Self {
         self.setting.mutant = Some(mutant);
@@ -218,7 +218,7 @@ impl Faults {
             commit_unknown: odds(chance, "commit-unknown", 30_000),
             drop_unknown: odds(chance, "drop-unknown", 30_000),
             rival: odds(chance, "rival", 30_000),
-            told_late: odds(chance, "told-late", 300_000),
+            completed_late: odds(chance, "told-late", 300_000),
             telling: if has("reversed") { Telling::Reversed } else { Telling::InOrder },
             restore: mean(chance, RESTORE),
         }

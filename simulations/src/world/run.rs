@@ -31,7 +31,7 @@ pub struct Report {
     pub events: BTreeMap<&'static str, u64>,
     /// What was seen of the program.
     pub seen: Seen,
-    /// What happened when, if that was kept.
+    /// The timeline, if it was recorded.
     pub timeline: Timeline,
     /// The first thing that was wrong.
     pub violation: Option<Finding>,

@@ -40,7 +40,7 @@ impl Sabotage {
         Self::RestoredEarly,
     ];
 
-    /// How often a sabotage of single records happens.
+    /// Probability that a single record is sabotaged.
     pub const ODDS: Odds = Odds(300_000);
 
     /// The scenario in which it does damage: most do in any.

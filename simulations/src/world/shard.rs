@@ -16,7 +16,7 @@ use super::watch::{CommandName, Watch};
 use crate::chance::Chance;
 use crate::finding::Finding;
 
-/// A shard: its history, and who runs it.
+/// A shard: its history and its executors.
 pub struct Shard {
     /// The history.
     pub memory: MemoryShard,
@@ -34,15 +34,15 @@ pub struct Shard {
 pub struct Life {
     /// Its seat at the ledger.
     pub seat: u32,
-    /// What it runs.
+    /// Its executor.
     pub executor: Executor,
     /// How wrong its clock is, in microseconds.
     pub clock_micros: i64,
     /// When it steps next.
     pub step_at: Option<Time>,
-    /// What its ledger told late.
-    pub told: VecDeque<Completion>,
-    /// Until when it is told nothing.
+    /// Delayed completions of its ledger.
+    pub completions: VecDeque<Completion>,
+    /// Until when it gets no completions.
     pub still_until: Time,
     /// How often it got each command.
     received: BTreeMap<CommandName, u32>,
@@ -73,7 +73,7 @@ impl Shard {
             executor: Executor::new(setup),
             clock_micros,
             step_at: None,
-            told: VecDeque::new(),
+            completions: VecDeque::new(),
             still_until: Time::default(),
             received: BTreeMap::new(),
             attempts: BTreeMap::new(),
@@ -99,8 +99,8 @@ impl Shard {
         self.lives.last().map(|life| life.seat)
     }
 
-    /// Whether who took it last has it, and does not stand still: those before may go on for as long as nobody tells
-    /// them.
+    /// Whether the newest executor has the shard and is not suspended: older ones may go on until they learn
+    /// that they lost it.
     pub fn is_led(&self, now: Time) -> bool {
         let newest = self.lives.last();
         newest.is_some_and(|it| it.seat == self.seats && it.still_until <= now)
@@ -123,7 +123,7 @@ impl Shard {
             memory: RefCell::new(memory),
             watch,
             seat,
-            told: &mut life.told,
+            completions: &mut life.completions,
             still_until: &mut life.still_until,
             now,
             chance,
@@ -181,7 +181,7 @@ impl Life {
         /// A node looks at its clock no more often.
         const TICK_MICROS: u64 = 1_000;
         let has_work = self.executor.is_serving() && self.executor.has_work();
-        if has_work || !self.told.is_empty() {
+        if has_work || !self.completions.is_empty() {
             return Some(Time(now.0 + STEP_MICROS));
         }
         let next = self.executor.next_step()?;

@@ -18,7 +18,7 @@ impl World {
             // A second copy comes from somewhere where the first one was stuck.
             let is_late = self.net.hits(if copy == 0 { self.faults.late } else { Odds(200_000) });
             let longest = if is_late { 30_000_000 } else { self.faults.delay_micros };
-            let at = self.now + self.net.lasting(50..=50 + longest);
+            let at = self.now + self.net.duration(50..=50 + longest);
             if !is_cut && !is_lost {
                 self.agenda.plan(at, Event::Arrive(parcel.clone()));
             }

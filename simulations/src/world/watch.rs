@@ -109,7 +109,7 @@ impl Watch {
         writes.iter().try_for_each(|write| self.write(*fence, write))
     }
 
-    /// An activation told a client that a command, which it got once, had no effect.
+    /// An activation answered a client that a command, which it got once, had no effect.
     ///
     /// # Errors
     ///

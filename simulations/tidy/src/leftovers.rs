@@ -1,4 +1,4 @@
-//! What was meant to be gone before anyone else reads it.
+//! Leftovers: things that were meant to be removed before a commit.
 
 use crate::fault::Fault;
 use crate::file::File;

@@ -16,7 +16,7 @@ pub enum TokenKind {
 /// A piece of code.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Token {
-    /// What it is.
+    /// Its kind.
     pub kind: TokenKind,
     /// How it is written.
     pub text: String,

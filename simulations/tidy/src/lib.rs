@@ -8,7 +8,7 @@
 //! - [`mod@file`], [`fault`]: what a check takes and gives
 //! - [`lex`], [`functions`], [`paths`], [`manifest`]: reading Rust and `Cargo.toml`, well enough
 //! - [`contents`], [`size`]: tables of contents hold no code; files and functions are short
-//! - [`layers`], [`purity`]: who may use whom; what has no place in pure code
+//! - [`layers`], [`purity`]: allowed dependencies; calls that pure code must not make
 //! - [`gates`]: versions of others below which a known defect comes back
 //! - [`names`], [`wording`], [`comments`], [`leftovers`]: names, comments, leftovers
 //! - [`services`], [`limits`]: what every service brings; what its contract states

@@ -39,7 +39,7 @@ pub fn diary(file: &File) -> Vec<Fault> {
     faults
 }
 
-/// Finds sentences about nobody in particular.
+/// Finds sentences with a vague subject.
 pub fn vague_subjects(file: &File) -> Vec<Fault> {
     let mut faults = Vec::new();
     for (line, text) in prose(file) {

@@ -1,4 +1,4 @@
-//! What has no place in code that decides.
+//! Calls that pure code must not make.
 
 use crate::fault::Fault;
 use crate::file::File;
@@ -61,8 +61,8 @@ pub fn impurities(file: &File) -> Vec<Fault> {
     faults
 }
 
-/// Finds waits of services and `cluster` that do not say in which order they look: whoever is ready at the same
-/// time as another would be a matter of chance.
+/// Finds waits of services and `cluster` that do not fix their polling order: the winner among branches that
+/// are ready together would be random.
 pub fn unordered_waits(file: &File) -> Vec<Fault> {
     let is_ours = file.path.starts_with("cluster/") || file.path.starts_with(SERVICES);
     if !file.is_rust() || file.is_test() || !is_ours {

@@ -43,7 +43,7 @@ const OF_TREE: [OfTree; 8] = [
     prose::unlinked_pages,
     quotes::quotations,
     services::incomplete_services,
-    services::untold_settings,
+    services::undocumented_settings,
     twins::twins,
     wording::messages,
 ];

@@ -30,15 +30,15 @@ pub fn incomplete_services(files: &[File]) -> Vec<Fault> {
     faults
 }
 
-/// Finds settings of services that operators are not told of.
-pub fn untold_settings(files: &[File]) -> Vec<Fault> {
-    let told = files.iter().find(|it| it.path == SETTINGS).map_or("", |it| &it.text);
+/// Finds settings of services that are not documented for operators.
+pub fn undocumented_settings(files: &[File]) -> Vec<Fault> {
+    let documented = files.iter().find(|it| it.path == SETTINGS).map_or("", |it| &it.text);
     let mut faults = Vec::new();
     for file in files.iter().filter(|it| it.service().is_some()) {
         let declared = file.text.split("impl Setting for ").skip(1);
         // The first text within is its name.
         for name in declared.filter_map(|it| it.split('"').nth(1)) {
-            if !told.contains(&format!("\n\"{name}\" = ")) {
+            if !documented.contains(&format!("\n\"{name}\" = ")) {
                 let what = format!("{SETTINGS} does not have {name}");
                 faults.push(Fault::new(&file.path, 1, "setting", what));
             }
@@ -72,12 +72,13 @@ mod tests {
     }
 
     #[test]
-    fn setting_that_nobody_is_told_of_is_found() {
+    fn undocumented_setting_is_found() {
         let code = "impl Kind for Rooms { const NAME: &str = \"chat.room\"; }\n\
                     impl Setting for Most { const NAME: &str = \"chat.most\"; }";
-        for (told, expected) in [("\n\"chat.most\" = 7\n", 0), ("\n\"chat.room\" = 7\n", 1)] {
-            let files = [File::new("actors/chat/src/chat/api.rs", code), File::new(SETTINGS, told)];
-            assert_eq!(untold_settings(&files).len(), expected, "{told}");
+        for (documented, expected) in [("\n\"chat.most\" = 7\n", 0), ("\n\"chat.room\" = 7\n", 1)] {
+            let files =
+                [File::new("actors/chat/src/chat/api.rs", code), File::new(SETTINGS, documented)];
+            assert_eq!(undocumented_settings(&files).len(), expected, "{documented}");
         }
     }
 

@@ -12,10 +12,10 @@ const PRONOUNS: [&str; 4] = ["anybody", "nobody", "somebody", "whoever"];
 /// First words of module docs that ask instead of naming the module.
 const QUESTIONS: [&str; 8] = ["how", "what", "where", "whether", "which", "who", "whose", "why"];
 
-/// Messages of the product that speak of nobody in particular. This number may only fall.
+/// Allowed messages of the product with a vague subject. This number may only fall.
 const MESSAGES_MAX: usize = 1;
 
-/// Finds module docs that speak of nobody in particular.
+/// Finds module docs with a vague subject.
 pub fn module_pronouns(file: &File) -> Vec<Fault> {
     let found = module_docs(file).filter_map(|(line, text)| Some((line, pronoun(text)?)));
     found.map(|(line, word)| fault(file, line, &format!("`{word}` in module docs"))).collect()
@@ -32,7 +32,7 @@ pub fn module_questions(file: &File) -> Vec<Fault> {
     asked.into_iter().collect()
 }
 
-/// Finds messages of the product that speak of nobody in particular, if there are more than there were.
+/// Finds messages of the product with a vague subject, if there are more than allowed.
 pub fn messages(files: &[File]) -> Vec<Fault> {
     above(MESSAGES_MAX, files.iter().flat_map(message_pronouns).collect())
 }

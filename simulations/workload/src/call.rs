@@ -8,9 +8,9 @@ use entity::{Address, Caller, Command, Data, Key, Kind, Query, Release};
 /// A request of a client.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Call {
-    /// To whom.
+    /// The addressed entity.
     pub to: Address,
-    /// Who asks.
+    /// The caller.
     pub caller: Caller,
     /// Tag of the command or query.
     pub tag: u16,
@@ -27,7 +27,7 @@ pub enum Done {
     Reply(Bytes),
     /// The entity refused: nothing has changed.
     Refusal(Bytes),
-    /// Nobody knows whether it had an effect, has, or will have.
+    /// It is unknown whether it had an effect, or will have.
     Unknown,
 }
 

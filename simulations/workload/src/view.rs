@@ -15,7 +15,7 @@ pub trait Asked {
     /// When it is not.
     fn answer(&mut self, call: Call) -> Result<Outcome, String>;
 
-    /// Whether every wake-up has fired: among whole nodes nobody waits for that.
+    /// Whether every wake-up has fired: simulations of whole nodes do not wait for that.
     fn is_at_rest(&self) -> bool;
 }
 
@@ -30,7 +30,7 @@ impl<'a> View<'a> {
         Self { world }
     }
 
-    /// Whether every wake-up has fired: among whole nodes nobody waits for that.
+    /// Whether every wake-up has fired: simulations of whole nodes do not wait for that.
     pub fn is_at_rest(&self) -> bool {
         self.world.is_at_rest()
     }
@@ -58,10 +58,10 @@ impl<'a> View<'a> {
         of: &<Q::Kind as Kind>::Key,
         query: &Q,
     ) -> Result<Result<Q::Reply, Q::Error>, String> {
-        let told = |error| format!("{of}: {error}");
+        let describe = |error| format!("{of}: {error}");
         match self.world.answer(Call::query(of, query))? {
-            Outcome::Reply(bytes) => Q::Reply::decode(&bytes).map(Ok).map_err(told),
-            Outcome::Refusal(bytes) => Q::Error::decode(&bytes).map(Err).map_err(told),
+            Outcome::Reply(bytes) => Q::Reply::decode(&bytes).map(Ok).map_err(describe),
+            Outcome::Refusal(bytes) => Q::Error::decode(&bytes).map(Err).map_err(describe),
         }
     }
 

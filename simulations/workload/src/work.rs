@@ -87,7 +87,7 @@ pub enum Fate {
     Done,
     /// It was refused, and changed nothing.
     Refused,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
 }
 

@@ -37,7 +37,7 @@ impl Wrong {
         Self { what: what.into(), keys: BTreeSet::from([entity.key.clone()]) }
     }
 
-    /// The same, of some part.
+    /// Prefixes the description with the name of a part.
     #[must_use]
     pub fn of(self, part: &str) -> Self {
         Self { what: format!("{part}: {}", self.what), ..self }

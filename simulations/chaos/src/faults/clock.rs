@@ -6,7 +6,7 @@ use std::time::Duration;
 use hyper::Method;
 use serde_json::json;
 
-use crate::client::{Call, Told};
+use crate::client::{Answer, Call};
 use crate::cluster::{Ground, NODES};
 use crate::error::ChaosError;
 use crate::fault::Fault;
@@ -27,7 +27,7 @@ const CLOCKS: [(&str, &str, Option<i64>); 7] = [
 ];
 
 /// How long a clock is so: libfaketime looks once a second what it is to do.
-const LASTING: Duration = Duration::from_secs(5);
+const DURATION: Duration = Duration::from_secs(5);
 
 /// How exactly the clocks of two nodes are compared, in seconds.
 const EXACT_SECONDS: i64 = 2;
@@ -98,20 +98,20 @@ fn leads(scene: &mut Scene<'_>, node: usize, is_right: bool) -> Result<(), Chaos
     if is_right { scene.settled() } else { Ok(()) }
 }
 
-/// The clock is as it was set, and nobody minds.
+/// Checks that the clock is as it was set, and that the cluster still works.
 fn is_well(scene: &mut Scene<'_>, node: usize, seconds: Option<i64>) -> Result<(), ChaosError> {
-    scene.rest(LASTING)?;
+    scene.rest(DURATION)?;
     let ahead = ahead(scene, node)?;
     if seconds.is_some_and(|it| (it - ahead).abs() > EXACT_SECONDS) {
         return Err(ChaosError::broken(format!("the clock is {ahead} s ahead")));
     }
     scene.served()?;
-    write(scene, node).map_err(|told| ChaosError::broken(format!("{told:?}")))
+    write(scene, node).map_err(|answer| ChaosError::broken(format!("{answer:?}")))
 }
 
 /// Writes without a key, to shards of all nodes. Such a command is named by the node that it is sent to, with
 /// the time that the clock says there.
-fn write(scene: &Scene<'_>, node: usize) -> Result<(), Told> {
+fn write(scene: &Scene<'_>, node: usize) -> Result<(), Answer> {
     for number in 0..WRITES {
         let call = Call {
             method: Method::PUT,
@@ -120,8 +120,8 @@ fn write(scene: &Scene<'_>, node: usize) -> Result<(), Told> {
             body: json!({ "value": "" }),
         };
         match scene.ask(scene.operator.ask(scene.cluster.url(node), &call)) {
-            Told::Done(_) => {}
-            other @ (Told::Again(_) | Told::Refused(..)) => return Err(other),
+            Answer::Done(_) => {}
+            other @ (Answer::Again(_) | Answer::Refused(..)) => return Err(other),
         }
     }
     Ok(())

@@ -10,12 +10,12 @@ use crate::scene::Scene;
 use crate::wires::Lost;
 
 /// How long a cut lasts: more than a node needs to notice it, and to say so.
-const LASTING: Duration = Duration::from_secs(8);
+const DURATION: Duration = Duration::from_secs(8);
 
 /// How long clients take until what they write elsewhere is all that they write.
 const REST: Duration = Duration::from_secs(1);
 
-/// How often what is cut off comes and goes, and how long it takes each time.
+/// Number of times that a cut comes and goes, and the duration of each.
 const FLAPS: usize = 6;
 const FLAP: Duration = Duration::from_secs(1);
 
@@ -48,7 +48,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
         let node = scene.busiest()?;
         scene.phase(name);
         let lost = Lost::new(&ways(node))?;
-        scene.rest(LASTING)?;
+        scene.rest(DURATION)?;
         drop(lost);
         scene.served()?;
     }
@@ -63,7 +63,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     scene.served()?;
     scene.phase("everybody alone");
     let lost = Lost::new(&(1..=NODES).flat_map(from).collect::<Vec<_>>())?;
-    scene.rest(LASTING)?;
+    scene.rest(DURATION)?;
     drop(lost);
     scene.served().map(drop)
 }
@@ -71,7 +71,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
 /// Cuts a node off from all others. It says of itself then that it is of no use.
 fn alone(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
     let lost = Lost::new(&around(node))?;
-    scene.rest(LASTING)?;
+    scene.rest(DURATION)?;
     let url = scene.cluster.url(node);
     let (seen, is_ready) =
         (scene.ask(scene.operator.seen_by(url)), scene.ask(scene.operator.is_ready(url)));

@@ -33,7 +33,7 @@ const MORE_BYTES: u64 = (2 * CLIENTS as u64 + 100) << 20;
 /// What is published again and again meanwhile, in bytes.
 const TEXT_BYTES: usize = 4_000;
 
-/// Between two posts.
+/// Pause between posts.
 const PACE: Duration = Duration::from_millis(50);
 
 /// How many sockets a node has.
@@ -99,7 +99,8 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     Ok(())
 }
 
-/// Follows the feed of somebody, from an address of this machine, and says when the node has begun.
+/// Subscribes to a user's feed from an address of this machine, and returns once the node has
+/// confirmed.
 async fn follow(from: Ipv4Addr, to: SocketAddr, whose: &Person) -> Result<TcpStream, ChaosError> {
     let work = async {
         let socket = TcpSocket::new_v4()?;

@@ -17,7 +17,7 @@ const FILES_MAX: u32 = 256;
 const CONNECTIONS: usize = 600;
 
 /// How long they stay.
-const LASTING: Duration = Duration::from_secs(10);
+const DURATION: Duration = Duration::from_secs(10);
 
 /// How long a connection may take until the system has it.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
@@ -43,11 +43,11 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     let address = scene.cluster.address(node);
     let open = || TcpStream::connect_timeout(&address, CONNECT_MAX).ok();
     let connections: Vec<_> = (0..CONNECTIONS).filter_map(|_| open()).collect();
-    scene.rest(LASTING)?;
+    scene.rest(DURATION)?;
     scene.phase("another one is killed");
     let other = node % NODES + 1;
     scene.cluster.kill(other)?;
-    scene.rest(LASTING)?;
+    scene.rest(DURATION)?;
     scene.note(format!("{} connections", connections.len()));
     if let Some(status) = scene.cluster.ended(node)? {
         return Err(ChaosError::broken(format!("without files node {node} ends with {status}")));

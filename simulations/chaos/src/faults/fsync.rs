@@ -51,7 +51,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     Ok(())
 }
 
-/// Checks that whoever was told of the error has synced nothing since.
+/// Checks that a process that got the error has synced nothing since.
 fn check(file: &Path) -> Result<(), ChaosError> {
     let text = fs::read_to_string(file).map_err(ChaosError::io(file.display().to_string()))?;
     let mut lines = text.lines().skip_while(|it| !it.contains(INJECTED));

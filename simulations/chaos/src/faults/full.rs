@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 
-use crate::client::{Call, Told};
+use crate::client::{Answer, Call};
 use crate::cluster::{Ground, NODES};
 use crate::disk::Disk;
 use crate::error::ChaosError;
@@ -20,12 +20,12 @@ const LEADING_MAX: Duration = Duration::from_secs(10);
 
 /// How long a disk is full, and how long nodes may still end because it was: one that could not store its rows does so
 /// after some seconds.
-const LASTING: Duration = Duration::from_secs(6);
+const DURATION: Duration = Duration::from_secs(6);
 
-/// Between two looks whether a node has ended because of it: it is started again then.
-const LOOK: Duration = Duration::from_secs(1);
+/// Poll interval for nodes that have exited because of the fault; they are restarted.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a node may take to end that was told to.
+/// Timeout for a node's graceful shutdown.
 const END_MAX: Duration = Duration::from_secs(20);
 
 /// How long a node may take to answer reads after it has ended.
@@ -100,21 +100,21 @@ fn read_at(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
             scene.cluster.start(node)?;
         }
         match scene.ask(scene.operator.ask(scene.cluster.url(node), &call)) {
-            Told::Done(_) => Ok(Ok(())),
-            Told::Again(code) if RESTARTING.contains(&code.as_str()) => Ok(Err(code)),
-            told @ (Told::Again(_) | Told::Refused(..)) => {
-                Err(ChaosError::broken(format!("{what}: {told:?}")))
+            Answer::Done(_) => Ok(Ok(())),
+            Answer::Again(code) if RESTARTING.contains(&code.as_str()) => Ok(Err(code)),
+            answer @ (Answer::Again(_) | Answer::Refused(..)) => {
+                Err(ChaosError::broken(format!("{what}: {answer:?}")))
             }
         }
     });
     read.map(drop)
 }
 
-/// Starts nodes again that end, for a while, as whoever runs them does. Yields how many ended.
+/// Restarts nodes that exit, for a while, as a service manager would. Returns how many exited.
 fn keep_running(scene: &mut Scene<'_>) -> Result<usize, ChaosError> {
     let mut ends = 0;
-    for _ in 0..LASTING.as_millis() / LOOK.as_millis() {
-        scene.rest(LOOK)?;
+    for _ in 0..DURATION.as_millis() / POLL_INTERVAL.as_millis() {
+        scene.rest(POLL_INTERVAL)?;
         for node in 1..=NODES {
             if scene.cluster.ended(node)?.is_some() {
                 ends += 1;

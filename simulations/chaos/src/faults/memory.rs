@@ -24,10 +24,10 @@ const BODIES: usize = 4_000;
 const BODY_BYTES: usize = 65_000;
 
 /// How long that goes on.
-const LASTING: Duration = Duration::from_secs(12);
+const DURATION: Duration = Duration::from_secs(12);
 
-/// Between two looks whether the node has ended because of it: it is started again then.
-const LOOK: Duration = Duration::from_millis(500);
+/// Poll interval for whether the node has exited because of the fault; it is restarted then.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// How long a connection may take until the system has it.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
@@ -58,7 +58,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     scene.served()?;
     let address = scene.cluster.address(node);
     let (mut bodies, mut ends, mut most, mut how) = (Vec::new(), 0, 0, String::new());
-    for _ in 0..LASTING.as_millis() / LOOK.as_millis() {
+    for _ in 0..DURATION.as_millis() / POLL_INTERVAL.as_millis() {
         let missing = BODIES - bodies.len().min(BODIES);
         bodies.extend((0..missing.min(BODIES / 10)).filter_map(|_| body(address)));
         most = most.max(scene.cluster.memory_bytes(node, "VmRSS"));
@@ -67,7 +67,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
             how = status.to_string();
             scene.cluster.start_specially(node, &specially)?;
         }
-        scene.rest(LOOK)?;
+        scene.rest(POLL_INTERVAL)?;
     }
     scene.note(format!("{ends} ends ({how}), at most {} MiB", most >> 20));
     drop(bodies);

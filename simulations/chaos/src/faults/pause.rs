@@ -13,7 +13,7 @@ use crate::scene::Scene;
 const PAUSES: [Duration; 3] =
     [Duration::from_secs(1), Duration::from_secs(5), Duration::from_secs(30)];
 
-/// Between two of them.
+/// Time between two suspensions.
 const REST: Duration = Duration::from_secs(3);
 
 pub(super) const PAUSE: Fault = Fault {
@@ -27,14 +27,14 @@ pub(super) const PAUSE: Fault = Fault {
 };
 
 fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
-    for lasting in PAUSES {
+    for duration in PAUSES {
         let node = scene.busiest()?;
-        scene.phase(format!("{} s", lasting.as_secs()));
+        scene.phase(format!("{} s", duration.as_secs()));
         scene.cluster.signal(node, Signal::STOP)?;
-        let rested = scene.rest(lasting);
+        let rested = scene.rest(duration);
         scene.cluster.signal(node, Signal::CONT)?;
         rested?;
-        // It still believes that it leads: whoever asks it must not be told what was true then.
+        // The node still believes that it leads, and must not serve stale reads.
         scene.rest(REST)?;
         scene.served()?;
     }

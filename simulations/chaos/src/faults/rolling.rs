@@ -1,4 +1,4 @@
-//! Every node is told to end, one after the other, as for an upgrade.
+//! Rolling restart: every node shuts down gracefully in turn, as for an upgrade.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::scene::Scene;
 /// How long a node may take to end.
 const END_MAX: Duration = Duration::from_secs(20);
 
-/// Between two nodes.
+/// Pause before the next node.
 const REST: Duration = Duration::from_secs(3);
 
 pub(super) const ROLLING: Fault = Fault {

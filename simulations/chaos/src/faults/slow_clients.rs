@@ -16,9 +16,9 @@ use crate::scene::Scene;
 const CLIENTS: usize = 150;
 
 /// How long they go on.
-const LASTING: Duration = Duration::from_secs(16);
+const DURATION: Duration = Duration::from_secs(16);
 
-/// Between two bytes.
+/// Pause between bytes.
 const PACE: Duration = Duration::from_millis(500);
 
 /// How long a client may take to say what it wants, by the settings of the nodes, with some delay.
@@ -27,10 +27,10 @@ const GREETING_MAX: Duration = Duration::from_secs(13);
 /// How long a connection may take until the system has it.
 const CONNECT_MAX: Duration = Duration::from_secs(5);
 
-/// What a client says that never comes to an end.
+/// A request head that never ends.
 const HEAD: &str = "GET /livez HTTP/1.1\r\nhost: x\r\nx: ";
 
-/// What a client says that wants a socket.
+/// A WebSocket upgrade request.
 pub(super) const UPGRADE: &str = "GET /connection/websocket HTTP/1.1\r\nhost: x\r\nupgrade: websocket\r\n\
                        connection: upgrade\r\nsec-websocket-version: 13\r\n\
                        sec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
@@ -73,7 +73,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
         }
     }
     let (began, mut last) = (Instant::now(), Duration::ZERO);
-    while began.elapsed() < LASTING {
+    while began.elapsed() < DURATION {
         let mut left = Vec::new();
         for client in slow {
             left.extend(client.go_on());

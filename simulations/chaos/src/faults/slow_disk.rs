@@ -10,7 +10,7 @@ use crate::scene::Scene;
 use crate::tracing::Traced;
 
 /// How long the disk is slow.
-const LASTING: Duration = Duration::from_secs(15);
+const DURATION: Duration = Duration::from_secs(15);
 
 /// How long each fsync takes, in microseconds.
 const DELAY_MICROS: u32 = 2_000_000;
@@ -30,9 +30,9 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     let delay = format!("inject=fsync,fdatasync:delay_enter={DELAY_MICROS}");
     let file = scene.cluster.folder().join("trace");
     let traced = Traced::start(scene.cluster.pid(node)?, &file, &[&delay])?;
-    scene.rest(LASTING)?;
+    scene.rest(DURATION)?;
     let leads = scene.leaders()?.into_iter().filter(|it| *it == node).count();
-    scene.note(format!("leads {leads} shards after {} s", LASTING.as_secs()));
+    scene.note(format!("leads {leads} shards after {} s", DURATION.as_secs()));
     drop(traced);
     Ok(())
 }

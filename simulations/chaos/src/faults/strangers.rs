@@ -13,9 +13,9 @@ use crate::scene::Scene;
 use crate::stranger::{Stranger, first_datagram};
 
 /// How long noise goes on.
-const LASTING: Duration = Duration::from_secs(12);
+const DURATION: Duration = Duration::from_secs(12);
 
-/// Between two bursts of it.
+/// Pause between bursts.
 const PACE: Duration = Duration::from_millis(20);
 
 /// Datagrams of a burst to each node that mean nothing: 5,000 per second.
@@ -27,8 +27,8 @@ const HALVES: u32 = 5;
 /// Longest datagram of noise, in bytes.
 const NOISE_BYTES_MAX: u64 = 1_472;
 
-/// How long it may take until a node has said whom it refused: it says so once a second.
-const TOLD_MAX: Duration = Duration::from_secs(15);
+/// Timeout for a node to log a refused peer: it logs refusals once a second.
+const LOG_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How much more memory a node may take.
 const MORE_BYTES: u64 = 64 << 20;
@@ -59,7 +59,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
         (1..=NODES).map(|it| scene.cluster.memory_bytes(it, "VmRSS")).collect::<Vec<_>>()
     };
     let (before, began, mut more) = (memory(scene), Instant::now(), 0);
-    while began.elapsed() < LASTING {
+    while began.elapsed() < DURATION {
         for node in 1..=NODES {
             burst(scene, &first, scene.cluster.peer(node))?;
         }
@@ -80,14 +80,14 @@ fn refused(scene: &mut Scene<'_>, stranger: &Stranger, node: usize) -> Result<()
     let (to, name) = (scene.cluster.peer(node), stranger.address()?.to_string());
     let what = format!("node {node} says that it has refused {name}");
     scene
-        .until(&what, TOLD_MAX, |scene| {
+        .until(&what, LOG_TIMEOUT, |scene| {
             if scene.ask(stranger.stays(to))? {
                 return Err(ChaosError::broken(format!("node {node} has let a stranger in")));
             }
             let log = scene.cluster.log(node);
-            let mut told = log.lines().filter(|it| it.contains("connection refused"));
-            let is_told = told.any(|it| it.contains(&name));
-            Ok(if is_told { Ok(()) } else { Err("it does not".to_owned()) })
+            let mut refusals = log.lines().filter(|it| it.contains("connection refused"));
+            let is_logged = refusals.any(|it| it.contains(&name));
+            Ok(if is_logged { Ok(()) } else { Err("it does not".to_owned()) })
         })
         .map(drop)
 }

@@ -11,7 +11,7 @@ use crate::relay::{FAIR, Weather};
 use crate::scene::Scene;
 
 /// How long each weather lasts.
-const LASTING: Duration = Duration::from_secs(10);
+const DURATION: Duration = Duration::from_secs(10);
 
 /// In a million.
 const PERCENT: u32 = 10_000;
@@ -41,7 +41,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
         let before = scene.terms()?;
         scene.phase(name);
         scene.relays()?.change(weather);
-        scene.rest(LASTING)?;
+        scene.rest(DURATION)?;
         scene.relays()?.change(FAIR);
         scene.served()?;
         let after = scene.terms()?;

@@ -23,7 +23,8 @@ pub(crate) fn longest(operations: &[Operation], load: &Range<Duration>) -> Durat
     gaps.max().unwrap_or_default()
 }
 
-/// What 99 of 100 operations that began within some time did not exceed, with all attempts; none of none.
+/// The p99 latency, retries included, of operations that began within a period; `None` without
+/// operations.
 pub(crate) fn p99(ledger: &Ledger, within: &Range<Duration>) -> Option<Duration> {
     let began = ledger.operations.iter().filter(|it| it.writes().is_some());
     let took = began.map(|it| (it.began, it.ended.saturating_sub(it.began)));

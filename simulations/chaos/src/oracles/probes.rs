@@ -47,7 +47,7 @@ fn writes<'a>(operations: &[&'a Operation]) -> impl Iterator<Item = (&'a Operati
     })
 }
 
-/// Values of which nobody knows whether they were written.
+/// Values whose writes have an unknown outcome.
 fn unknown<'a>(operations: &[&'a Operation]) -> impl Iterator<Item = &'a str> {
     operations.iter().filter_map(|it| match (&it.act, &it.outcome) {
         (Act::Write(value), Outcome::Unknown) => Some(value.as_str()),
@@ -55,7 +55,7 @@ fn unknown<'a>(operations: &[&'a Operation]) -> impl Iterator<Item = &'a str> {
     })
 }
 
-/// Checks that who reads after so many writes reads the value of the last of them.
+/// Checks that a read after N writes returns the value of the Nth.
 fn check_values<'a>(
     operations: &[&'a Operation],
     mut known: BTreeMap<u64, &'a str>,
@@ -77,8 +77,8 @@ fn check_values<'a>(
 
 /// Checks that nothing is older than what was known before it began.
 fn check_order(operations: &[&Operation], verdict: &mut Verdict) {
-    let told = operations.iter().filter_map(|it| Some((*it, it.writes()?)));
-    let mut by_begin: Vec<_> = told.collect();
+    let counted = operations.iter().filter_map(|it| Some((*it, it.writes()?)));
+    let mut by_begin: Vec<_> = counted.collect();
     let mut by_end = by_begin.clone();
     by_begin.sort_by_key(|(it, _)| it.began);
     by_end.sort_by_key(|(it, _)| it.ended);

@@ -2,7 +2,7 @@
 
 use std::ops::AddAssign;
 
-/// Most sentences that are kept: the first ones tell what the others follow from.
+/// Most sentences that are kept: the first ones show the cause of the others.
 const SENTENCES_MAX: usize = 20;
 
 /// What oracles find.

@@ -1,4 +1,4 @@
-//! What users have done, as far as they were told.
+//! Record of the users' actions, as far as they were acknowledged.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,29 +8,29 @@ use serde_json::Value;
 
 use super::deed::Deed;
 
-/// What users have done, as far as they were told.
+/// Record of the users' actions, as far as they were acknowledged.
 #[derive(Debug, Default)]
 pub struct Book {
     /// The account of each user, once there is one.
     pub users: Vec<Option<UserId>>,
-    /// Every post that somebody has begun to publish, by its text.
+    /// Every post that a user has begun to publish, by its text.
     pub posts: BTreeMap<String, Post>,
-    /// Who follows whom from the beginning to the end: follower, author.
+    /// Follows that last for the whole run: follower, author.
     pub steady: BTreeSet<(usize, usize)>,
-    /// Who follows whom as the last thing that was told.
+    /// Follows according to the latest acknowledgements.
     pub follows: BTreeSet<(usize, usize)>,
 }
 
-/// A post that somebody has begun to publish.
+/// A post that a user has begun to publish.
 #[derive(Clone, Debug)]
 pub struct Post {
     /// Whose it is.
     pub author: usize,
     /// The device that published it, and its number among those of the device.
     pub order: (usize, u64),
-    /// Its id, once that was told.
+    /// Its id, once acknowledged.
     pub id: Option<String>,
-    /// When somebody began to delete it.
+    /// When its deletion began.
     pub deleted_from: Option<Time>,
     /// When that was done for certain.
     pub deleted_by: Option<Time>,
@@ -44,7 +44,7 @@ impl Post {
 }
 
 impl Book {
-    /// Somebody begins something.
+    /// Records the start of an action.
     pub fn begin(&mut self, user: usize, order: (usize, u64), deed: &Deed, now: Time) {
         match deed {
             Deed::Publish { body } => {
@@ -64,23 +64,29 @@ impl Book {
         }
     }
 
-    /// Somebody was told that it was done.
+    /// Records the acknowledgement of an action.
     ///
     /// # Errors
     ///
     /// What is wrong with the answer.
-    pub fn end(&mut self, user: usize, deed: &Deed, told: &Value, now: Time) -> Result<(), String> {
+    pub fn end(
+        &mut self,
+        user: usize,
+        deed: &Deed,
+        reply: &Value,
+        now: Time,
+    ) -> Result<(), String> {
         match deed {
             Deed::Register { .. } | Deed::LogIn { .. } => {
-                let found = read(told, "user")?.parse();
-                let found = found.map_err(|error| format!("{error}: {told}"))?;
+                let found = read(reply, "user")?.parse();
+                let found = found.map_err(|error| format!("{error}: {reply}"))?;
                 let known = self.users[user].get_or_insert(found);
                 if *known != found {
                     return Err(format!("{found} is told, and it is {known}"));
                 }
             }
             Deed::Publish { body } => {
-                let id = read(told, "post")?;
+                let id = read(reply, "post")?;
                 let post = self.posts.get_mut(body).ok_or("nobody published it")?;
                 post.id = Some(id.to_owned());
             }
@@ -113,6 +119,6 @@ impl Book {
 }
 
 /// A text in an answer.
-fn read<'a>(told: &'a Value, field: &str) -> Result<&'a str, String> {
-    told[field].as_str().ok_or_else(|| format!("no {field} in {told}"))
+fn read<'a>(reply: &'a Value, field: &str) -> Result<&'a str, String> {
+    reply[field].as_str().ok_or_else(|| format!("no {field} in {reply}"))
 }

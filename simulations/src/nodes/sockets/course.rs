@@ -17,13 +17,13 @@ use crate::nodes::cluster::{Phase, World};
 
 /// How long devices may take to do what they are to do while nothing goes wrong, and to have everything:
 /// some learn only from the silence of their node that nothing more comes from it.
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 
-/// Between two looks whether they have.
+/// Poll interval for whether the devices are done.
 const PERIOD: Duration = Duration::from_millis(100);
 
 impl Sockets {
-    /// Everybody gets an account and is connected, and some follow others, before anything goes wrong.
+    /// Every user gets an account and connects, and some follow others, before any fault.
     pub(in crate::nodes) async fn connect(self: &Rc<Self>, world: &Rc<World>) {
         for number in 0..self.plan.devices.len() {
             let device = Device::new(world, self, number);
@@ -31,11 +31,11 @@ impl Sockets {
         }
         let (firsts, others) = self.plan.devices.split_at(self.plan.users);
         for user in firsts {
-            self.tell(*user, Deed::Register { handle: handle(*user) });
+            self.assign(*user, Deed::Register { handle: handle(*user) });
         }
         self.wait_for(world, firsts.len()).await;
         for (place, user) in others.iter().enumerate() {
-            self.tell(firsts.len() + place, Deed::LogIn { handle: handle(*user) });
+            self.assign(firsts.len() + place, Deed::LogIn { handle: handle(*user) });
         }
         let mut chance = Chance::of(world.parts.plan.seed, "sockets: ground");
         for user in firsts {
@@ -43,7 +43,7 @@ impl Sockets {
                 let id = self.book.borrow().users[*whom];
                 if let Some(id) = id.filter(|_| chance.flips()) {
                     self.book.borrow_mut().steady.insert((*user, *whom));
-                    self.tell(*user, Deed::Follow { whom: *whom, user: id });
+                    self.assign(*user, Deed::Follow { whom: *whom, user: id });
                 }
             }
         }
@@ -58,7 +58,7 @@ impl Sockets {
         let (sockets, world) = (Rc::clone(self), Rc::clone(world));
         spawn_local(async move {
             loop {
-                sleep(chance.lasting(mean / 4..=mean * 7 / 4)).await;
+                sleep(chance.duration(mean / 4..=mean * 7 / 4)).await;
                 if world.phase.get() != Phase::Faults {
                     return;
                 }
@@ -77,7 +77,7 @@ impl Sockets {
         });
     }
 
-    /// Devices end what they have begun, and everybody publishes once more; when all of that has
+    /// Devices end what they have begun, and every user publishes once more; when all of that has
     /// arrived, nothing may be missing anywhere.
     pub(in crate::nodes) async fn judge(&self, world: &Rc<World>) {
         let devices = self.plan.devices.len();
@@ -86,7 +86,7 @@ impl Sockets {
             world.settle().await;
         }
         for user in 0..self.plan.users {
-            self.tell(user, Deed::Publish { body: verdict::last_words(user) });
+            self.assign(user, Deed::Publish { body: verdict::last_words(user) });
         }
         self.wait_for(world, devices).await;
         if !world.is_wrong() {
@@ -118,11 +118,12 @@ impl Sockets {
     }
 
     /// A device is to do something.
-    fn tell(&self, device: usize, deed: Deed) {
+    fn assign(&self, device: usize, deed: Deed) {
         self.todo.borrow_mut()[device].push_back(deed);
     }
 
-    /// Waits until the first so many devices have done what they were to do, and follow everything.
+    /// Waits until the first `devices` devices have done their tasks, and follow all their
+    /// channels.
     async fn wait_for(&self, world: &World, devices: usize) {
         self.idle.borrow_mut().fill(false);
         let are_idle = || self.idle.borrow()[..devices].iter().all(|it| *it);
@@ -130,7 +131,7 @@ impl Sockets {
     }
 
     async fn wait_until(&self, world: &World, otherwise: &str, is_so: impl Fn() -> bool) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         while !is_so() && !world.is_wrong() {
             if Instant::now() > deadline {
                 return world.blame(Oracle::Sockets.finds(otherwise));

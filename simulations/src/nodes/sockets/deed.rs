@@ -33,16 +33,16 @@ pub enum Deed {
         /// Its id.
         post: String,
     },
-    /// Somebody is to be followed.
+    /// Follows a user.
     Follow {
-        /// Whom, by their place among the users.
+        /// The user's index.
         whom: usize,
         /// Their id.
         user: UserId,
     },
-    /// Somebody is to be followed no more.
+    /// Unfollows a user.
     Unfollow {
-        /// Whom, by their place among the users.
+        /// The user's index.
         whom: usize,
         /// Their id.
         user: UserId,
@@ -54,9 +54,9 @@ pub enum Deed {
     },
 }
 
-/// What came of it.
+/// Outcome of an action.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Told {
+pub enum Outcome {
     /// It was done.
     Done(Value),
     /// It is to be asked for again.
@@ -65,7 +65,7 @@ pub enum Told {
     Refused(String),
 }
 
-/// The password of everybody.
+/// The password of all users.
 const PASSWORD: &str = "correct horse";
 
 /// Items of a page.
@@ -124,11 +124,11 @@ impl Deed {
     }
 }
 
-impl Told {
-    /// What an error of a route comes to: those that pass are asked for again.
+impl Outcome {
+    /// The outcome for an error of a route: transient errors are retried.
     pub fn error(status: u64, why: &impl fmt::Display) -> Self {
         match status {
-            // The protocol's own, and HTTP's: nobody knows, too much is asked for, not now, full.
+            // The protocol's own, and HTTP's: timeout, rate limit, unavailable, full.
             100 | 408 | 429 | 503 | 504 | 507 => Self::Again,
             _ => Self::Refused(format!("{status} {why}")),
         }

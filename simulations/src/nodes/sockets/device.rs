@@ -11,7 +11,7 @@ use entity::Time;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::deed::{Deed, Told};
+use super::deed::{Deed, Outcome};
 use super::http;
 use super::pipe::{Nature, Pipe};
 use super::seen::{Look, Position, Seen};
@@ -27,11 +27,11 @@ use crate::nodes::mishap::true_time;
 /// How long a device waits for an answer to a request of HTTP.
 const ANSWER_MAX: Duration = Duration::from_secs(15);
 
-/// How often a device ends its own session, of the times when it does something.
+/// Probability that a device's next action is to log out.
 const LOG_OUTS: Odds = Odds(70_000);
 
-/// How long a node may serve somebody whose session is over: it looks every second, and gives up when nobody
-/// can say for five.
+/// How long a node may serve a client whose session is over: it checks every second, and disconnects when it
+/// cannot verify the session for five.
 const OUT_MAX: Duration = Duration::from_secs(10);
 
 /// The handle of a user.
@@ -47,19 +47,19 @@ pub struct Device {
     /// Whose it is.
     pub(super) user: usize,
     pub(super) chance: Chance,
-    /// Proves who the user is, once that is known.
+    /// The user's token, once known.
     pub(super) token: String,
     /// Since when its session is over, if it is.
     pub(super) out_at: Option<Instant>,
-    /// What it is doing.
+    /// The action in progress.
     pub(super) hand: Option<Hand>,
-    /// What it has done so far.
+    /// Number of actions so far.
     pub(super) deeds: u64,
     /// When it does something again.
     pub(super) next_at: Instant,
-    /// The pages of a look at the whole, so far.
+    /// The pages of a full read, so far.
     pub(super) look: Option<Look>,
-    /// How often it asks whether the node is there; never if it leaves that to the node.
+    /// Ping interval; `None` if the device leaves pings to the node.
     pub(super) ping_period: Option<Duration>,
 }
 
@@ -67,7 +67,7 @@ pub struct Device {
 pub(super) struct Hand {
     pub(super) deed: Deed,
     pub(super) key: String,
-    /// Not before then.
+    /// Earliest time of the next attempt.
     pub(super) at: Instant,
     /// Whether it goes over a connection of its own. A repeat takes the same way.
     pub(super) is_http: bool,
@@ -106,7 +106,7 @@ impl Device {
             }
             let is_hasty = self.phase() != Phase::Faults || self.chance.hits(Odds(800_000));
             let limit = if is_hasty { 200_000 } else { 3_000_000 };
-            sleep(self.chance.lasting(100..=limit)).await;
+            sleep(self.chance.duration(100..=limit)).await;
         }
     }
 
@@ -145,20 +145,20 @@ impl Device {
         self.hand = Some(Hand { deed, key, at: Instant::now(), is_http });
     }
 
-    /// What it does next: what it was told to do, or, while things go wrong, what comes to its mind.
+    /// Its next action: an assigned one or, during faults, a random one.
     fn next(&mut self) -> Option<Deed> {
-        let told = self.with_todo(VecDeque::pop_front);
-        if told.is_some() {
-            return told;
+        let assigned = self.with_todo(VecDeque::pop_front);
+        if assigned.is_some() {
+            return assigned;
         }
         let plan = &self.world.parts.plan;
         let is_done = self.deeds >= self.sockets.plan.deeds_max;
         if self.phase() != Phase::Faults || is_done || Instant::now() < self.next_at {
             return None;
         }
-        let mean = u64::try_from(plan.lasting.as_micros()).expect("seconds");
+        let mean = u64::try_from(plan.duration.as_micros()).expect("seconds");
         let mean = mean / self.sockets.plan.deeds_max;
-        self.next_at = Instant::now() + self.chance.lasting(10..=10 + 2 * mean);
+        self.next_at = Instant::now() + self.chance.duration(10..=10 + 2 * mean);
         Some(self.imagine())
     }
 
@@ -198,31 +198,31 @@ impl Device {
     /// What it has in hand goes over a connection of its own.
     pub(super) async fn exchange(&mut self) {
         let Some(hand) = self.hand.take() else { return };
-        let told = match self.connect() {
-            None => Told::Again,
+        let outcome = match self.connect() {
+            None => Outcome::Again,
             Some((_, pipe)) => {
                 let asked = http::exchange(pipe, &hand.deed, &self.token, &hand.key);
-                timeout(ANSWER_MAX, asked).await.unwrap_or(Told::Again)
+                timeout(ANSWER_MAX, asked).await.unwrap_or(Outcome::Again)
             }
         };
         self.hand = Some(hand);
-        self.told(told);
+        self.conclude(outcome);
     }
 
     /// Learns what came of what it has in hand.
-    pub(super) fn told(&mut self, told: Told) {
+    pub(super) fn conclude(&mut self, outcome: Outcome) {
         let Some(mut hand) = self.hand.take() else { return };
-        match told {
-            Told::Again => {
-                hand.at = Instant::now() + self.chance.lasting(1_000..=500_000);
+        match outcome {
+            Outcome::Again => {
+                hand.at = Instant::now() + self.chance.duration(1_000..=500_000);
                 self.hand = Some(hand);
             }
             // It was asked for before, and that was not answered.
-            Told::Refused(_) if matches!(hand.deed, Deed::LogOut { .. }) => {
+            Outcome::Refused(_) if matches!(hand.deed, Deed::LogOut { .. }) => {
                 self.out_at = Some(Instant::now());
             }
-            Told::Refused(why) => self.blame(&format!("{:?} was refused: {why}", hand.deed)),
-            Told::Done(value) => {
+            Outcome::Refused(why) => self.blame(&format!("{:?} was refused: {why}", hand.deed)),
+            Outcome::Done(value) => {
                 let now = self.now();
                 let ended = {
                     let mut book = self.sockets.book.borrow_mut();
@@ -262,7 +262,7 @@ impl Device {
         self.begin(Deed::LogIn { handle: handle(self.user) });
     }
 
-    /// What a page of the feed shows. Yields where the next one begins, if there is one.
+    /// What a page of the feed shows. Returns where the next one begins, if there is one.
     pub(super) fn looked(&mut self, page: &Value) -> Option<String> {
         let mut look = self.look.take()?;
         look.items.extend(page["items"].as_array().into_iter().flatten().cloned());
@@ -284,7 +284,7 @@ impl Device {
         self.look = Some(Look { offset, at: self.now(), items: Vec::new() });
     }
 
-    /// Where it is in a channel.
+    /// Its position in a channel.
     pub(super) fn position(&self, topic: Topic) -> Option<Position> {
         self.with_seen(topic, |seen| seen.position.clone())
     }

@@ -3,11 +3,11 @@
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::deed::{Deed, Told};
+use super::deed::{Deed, Outcome};
 use super::pipe::Pipe;
 
 /// Asks, and reads the answer. What breaks on the way may have happened or not: it is asked for again.
-pub async fn exchange(mut pipe: Pipe, deed: &Deed, token: &str, key: &str) -> Told {
+pub async fn exchange(mut pipe: Pipe, deed: &Deed, token: &str, key: &str) -> Outcome {
     let (method, path, body) = deed.http();
     let body = body.map(|it| it.to_string()).unwrap_or_default();
     let mut head = vec![format!("{method} {path} HTTP/1.1"), "host: roost".to_owned()];
@@ -29,13 +29,13 @@ pub async fn exchange(mut pipe: Pipe, deed: &Deed, token: &str, key: &str) -> To
         pipe.read_to_end(&mut answer).await
     };
     match exchanged.await {
-        Ok(_bytes) => read(&String::from_utf8_lossy(&answer)).unwrap_or(Told::Again),
-        Err(_broken) => Told::Again,
+        Ok(_bytes) => read(&String::from_utf8_lossy(&answer)).unwrap_or(Outcome::Again),
+        Err(_broken) => Outcome::Again,
     }
 }
 
 /// What a whole answer says; none if its end is missing.
-fn read(answer: &str) -> Option<Told> {
+fn read(answer: &str) -> Option<Outcome> {
     let (head, body) = answer.split_once("\r\n\r\n")?;
     let status: u64 = head.split(' ').nth(1)?.parse().ok()?;
     let length = head.lines().find_map(|it| it.strip_prefix("content-length: "));
@@ -45,7 +45,7 @@ fn read(answer: &str) -> Option<Told> {
     }
     let said = if body.is_empty() { Some(Value::Null) } else { serde_json::from_str(body).ok() };
     Some(match status {
-        200..300 => Told::Done(said?),
-        _ => Told::error(status, &body),
+        200..300 => Outcome::Done(said?),
+        _ => Outcome::error(status, &body),
     })
 }

@@ -9,7 +9,7 @@
 //! - [`door`]: where clients come in: the gateway on a simulated machine
 //! - [`deed`]: what devices ask for; [`http`]: over a connection of its own
 //! - [`topic`]: what they follow; [`seen`]: what one of them has seen of it
-//! - [`book`]: what users have done, as far as they were told
+//! - [`book`]: record of the users' actions, as far as they were acknowledged
 //! - [`device`]: a device; `talk`: one of its connections
 //! - [`state`]: all of them
 //! - [`course`]: their part in the course of a seed

@@ -24,16 +24,16 @@ pub struct Nature {
     pub delay_micros: u64,
     /// Bytes that are on their way or wait to be read, at most.
     pub window: usize,
-    /// Whether nobody hears of it when the client goes away, and when the node does.
+    /// Whether the peer gets no notice when the client goes away, and when the node does.
     pub is_silent: (bool, bool),
 }
 
 /// How a connection breaks.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Fate {
-    /// Nothing arrives any more in this direction; the other one goes on. Nobody is told.
+    /// This direction silently drops all data; the other one goes on.
     Deaf,
-    /// Nothing arrives any more. Nobody is told.
+    /// Both directions silently drop all data.
     Dead,
     /// Both sides find the end, behind what has been sent.
     Closed,
@@ -164,7 +164,7 @@ impl Flow {
         if self.state == State::Open {
             let carried = usize::try_from(self.left).unwrap_or(usize::MAX).min(count);
             let last = self.chunks.back().map_or_else(Instant::now, |(at, _)| *at);
-            let delay = self.chance.lasting(10..=10 + self.delay_micros);
+            let delay = self.chance.duration(10..=10 + self.delay_micros);
             let arrival = last.max(Instant::now() + delay);
             self.chunks.push_back((arrival, Bytes::copy_from_slice(&bytes[..carried])));
             self.left -= carried as u64;
@@ -294,7 +294,7 @@ mod tests {
         for (fate, expected, end, end_back) in cases {
             let nature = Nature { bytes_max: (3, 9), fate, ..Nature::calm() };
             let (mut client, mut node) = pair(nature);
-            // It is told of its own break with the next byte at the earliest.
+            // The writer learns of the break with the next byte at the earliest.
             client.write_all(b"abcd").await.ok();
             let (there, here) = tokio::join!(heard(&mut node), heard(&mut client));
             assert_eq!(there, (expected.to_vec(), end.to_owned()), "{fate:?}");
@@ -308,9 +308,9 @@ mod tests {
         let (mut client, mut node) = pair(nature);
         client.write_all(b"abcd").await.unwrap();
         node.write_all(b"still there").await.unwrap();
-        let mut told = [0; 9];
-        client.read_exact(&mut told).await.unwrap();
-        assert_eq!(&told, b"still the");
+        let mut received = [0; 9];
+        client.read_exact(&mut received).await.unwrap();
+        assert_eq!(&received, b"still the");
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,4 +1,4 @@
-//! What a seed means for those who are connected.
+//! The plan of a seed for connected clients.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::chance::{Chance, Odds};
 use crate::nodes::plan::SOCKETS;
 use crate::scenario::Scenario;
 
-/// How often a seed has sockets.
+/// Probability that a seed has sockets.
 const HOW_OFTEN: Odds = Odds(200_000);
 
 /// The classes of faults of connections, by the names that scenarios have for them.
@@ -46,7 +46,7 @@ pub struct Plan {
 pub struct Faults {
     /// Bytes until a connection breaks, on average, if it does.
     pub cut_bytes: Option<u64>,
-    /// Sides that go away without anybody being told.
+    /// Probability that a side goes away without notice.
     pub silent: Odds,
     /// Longest delay of some bytes, in microseconds.
     pub delay_micros: u64,
@@ -65,7 +65,7 @@ pub struct Faults {
 }
 
 impl Plan {
-    /// What a seed means that is narrowed to a scenario; most have no sockets.
+    /// The plan of a seed, narrowed to a scenario; most seeds have no sockets.
     pub fn new(seed: u64, scenario: &Scenario) -> Option<Self> {
         let mut chance = Chance::of(seed, "sockets: plan");
         let usual = chance.hits(HOW_OFTEN);

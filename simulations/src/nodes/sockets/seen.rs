@@ -1,5 +1,4 @@
-//! What a device has seen of a channel: item after item, or a gap that it was told of and a look at the
-//! whole behind it.
+//! A device's view of a channel: consecutive items, or a reported gap followed by a full read.
 
 use entity::Time;
 use serde_json::Value;
@@ -8,7 +7,7 @@ use workload::holds;
 /// Where a device is in a channel.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Position {
-    /// Of which history.
+    /// Epoch of the channel's history.
     pub epoch: String,
     /// The last item that it has.
     pub offset: u64,
@@ -17,7 +16,7 @@ pub struct Position {
 /// What a device has seen of a channel.
 #[derive(Debug, Default)]
 pub struct Seen {
-    /// Where it is; nowhere before it has followed the channel once.
+    /// Its position; `None` before the first subscription.
     pub position: Option<Position>,
     /// Items without a gap among them.
     pub runs: Vec<Run>,
@@ -54,22 +53,22 @@ pub struct Known<'a> {
     pub epoch: &'a str,
     /// The last item that has committed.
     pub last: u64,
-    /// Most items that whoever comes back gets.
+    /// Most items that a reconnecting client recovers.
     pub recovered_max: u64,
 }
 
-/// What a device is told that follows a channel from now on.
+/// The node's reply to a subscription.
 #[derive(Debug)]
 pub struct Begun {
     /// When it asked.
     pub asked: Time,
-    /// Where it said to be, if it did.
+    /// The position that the device sent, if any.
     pub since: Option<Position>,
-    /// As it was told.
+    /// The position in the reply.
     pub position: Position,
-    /// Whether it was told that this had been asked for.
+    /// Whether the reply says that recovery was requested.
     pub was_recovering: bool,
-    /// Whether it was told to have missed nothing.
+    /// Whether the reply says that nothing was missed.
     pub is_recovered: bool,
     /// What came since, each with its offset.
     pub missed: Vec<(u64, Value)>,
@@ -80,7 +79,7 @@ impl Seen {
     ///
     /// # Errors
     ///
-    /// What is wrong with what it was told.
+    /// Describes what is wrong with the reply.
     pub fn begin(&mut self, begun: Begun, known: Known<'_>) -> Result<(), String> {
         let Begun { asked, since, position, was_recovering, is_recovered, missed } = begun;
         holds(was_recovering == since.is_some(), || format!("{since:?} was not heard"))?;

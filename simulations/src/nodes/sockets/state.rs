@@ -36,27 +36,27 @@ pub struct Sockets {
     pub(super) todo: RefCell<Vec<VecDeque<Deed>>>,
     /// Which of them have done it, and follow everything.
     pub(super) idle: RefCell<Vec<bool>>,
-    /// The history that all positions belong to, once somebody was told.
+    /// The epoch of all positions, once a device has received it.
     pub(super) epoch: RefCell<Option<String>>,
     pub(super) living: RefCell<Vec<JoinHandle<()>>>,
     /// What has committed.
     pub(super) committed: Arc<Shared<Committed>>,
 }
 
-/// The last item of each stream that somebody may follow, as any replica has applied it.
+/// The last item of each stream that devices may follow, as any replica has applied it.
 #[derive(Debug, Default)]
 pub(super) struct Committed(BTreeMap<Vec<u8>, u64>);
 
-/// What happened to those who are connected.
+/// Counts of what happened to connected clients.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub struct Counts {
     /// Connections that were begun.
     pub connections: u64,
     /// Items that came by themselves.
     pub pushed: u64,
-    /// Devices that came back and had missed nothing, or were told what.
+    /// Devices that reconnected and had missed nothing, or recovered it.
     pub recovered: u64,
-    /// Devices that came back and were told of a gap.
+    /// Devices that reconnected and were notified of a gap.
     pub gaps: u64,
     /// Devices that came back with a position that never was.
     pub lies: u64,
@@ -64,7 +64,7 @@ pub struct Counts {
     pub looks: u64,
     /// Connections that were given up because nothing came.
     pub silent: u64,
-    /// Connections that a node ended because nobody read.
+    /// Connections that a node closed because the client did not read.
     pub slow: u64,
     /// Connections that a node ended because it stopped.
     pub stopped: u64,
@@ -86,7 +86,7 @@ impl Counts {
 }
 
 impl Sockets {
-    /// Nobody is there yet.
+    /// Starts without devices.
     pub fn new(plan: Plan) -> Self {
         let (users, devices) = (plan.users, plan.devices.len());
         let book = Book { users: vec![None; users], ..Book::default() };

@@ -14,7 +14,7 @@ use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::{WebSocketStream, client_async};
 use workload::holds;
 
-use super::deed::{Deed, Told};
+use super::deed::{Deed, Outcome};
 use super::device::Device;
 use super::pipe::Pipe;
 use super::seen::{Begun, Known, Position};
@@ -22,7 +22,7 @@ use super::topic::Topic;
 use crate::nodes::cluster::Phase;
 
 /// How long the handshake may take, and a frame until it has left.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long nothing may come from a node that was asked.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
@@ -54,7 +54,7 @@ pub(super) struct Talk {
     leave_at: Option<Instant>,
     hop_at: Option<Instant>,
     stall_at: Option<Instant>,
-    /// What was asked for in vain, and when it is asked for again.
+    /// When a failed read is retried.
     look_at: Instant,
 }
 
@@ -67,7 +67,7 @@ enum Asked {
         since: Option<Position>,
         at: Time,
     },
-    /// To follow a channel no more. What still comes of it is for nobody.
+    /// An unsubscription. Items that still arrive are ignored.
     Left(Topic),
     /// Something that is not wanted any more.
     Nothing,
@@ -99,7 +99,7 @@ impl Talk {
         let mut once = |mean: Option<Duration>| {
             let mean = mean.filter(|_| is_faulty)?;
             let micros = u64::try_from(mean.as_micros()).expect("seconds");
-            Some(now + device.chance.lasting(0..=2 * micros))
+            Some(now + device.chance.duration(0..=2 * micros))
         };
         let (leave_at, hop_at, stall_at) =
             (once(faults.leave), once(faults.hop), once(faults.stall));
@@ -128,7 +128,7 @@ impl Talk {
     /// What the node did wrong.
     pub(super) async fn hold(mut self, device: &mut Device, pipe: Pipe) -> Result<(), String> {
         let request = "ws://roost/connection/websocket";
-        let shaken = timeout(PATIENCE, client_async(request, pipe)).await;
+        let shaken = timeout(TIMEOUT, client_async(request, pipe)).await;
         let Ok(Ok((mut wire, _))) = shaken else { return Ok(()) };
         let Err(end) = self.talk(device, &mut wire).await;
         device.sockets.idle.borrow_mut()[device.number] = false;
@@ -174,7 +174,7 @@ impl Talk {
         let is_due = self.stall_at.is_some_and(|at| at <= Instant::now());
         if is_due && !device.is_out() && device.phase() == Phase::Faults {
             self.stall_at = None;
-            sleep(device.chance.lasting(10_000..=15_000_000)).await;
+            sleep(device.chance.duration(10_000..=15_000_000)).await;
             self.heard = Instant::now();
         }
     }
@@ -186,7 +186,7 @@ impl Talk {
             device.sockets.count(|it| it.silent += 1);
             return Err(End::Over);
         }
-        // Whoever has learned who it is comes back as that.
+        // A device that has received its token reconnects with it.
         let is_somebody_else = self.is_nobody && !device.token.is_empty();
         let is_leaving =
             device.phase() == Phase::Faults && self.leave_at.is_some_and(|at| at <= now);
@@ -217,8 +217,8 @@ impl Talk {
         let is_free = device.hand.is_none() && device.look.is_none() && device.out_at.is_none();
         let is_following = device.token.is_empty() || self.live.len() == Topic::ALL.len();
         let sees = !device.with_seen(Topic::Feed, |it| it.is_blind);
-        let is_told = device.sockets.todo.borrow()[device.number].is_empty();
-        is_free && is_following && sees && is_told
+        let has_no_orders = device.sockets.todo.borrow()[device.number].is_empty();
+        is_free && is_following && sees && has_no_orders
     }
 
     /// Leaves a channel, if that is to be done now, whether it is followed by now or not.
@@ -310,7 +310,7 @@ impl Talk {
         let lines: Vec<String> = lines.iter().map(Value::to_string).collect();
         let frame = lines.join("\n");
         device.world.note("said", &[device.number as u64], frame.as_bytes());
-        let sent = timeout(PATIENCE, wire.send(Message::text(frame))).await;
+        let sent = timeout(TIMEOUT, wire.send(Message::text(frame))).await;
         sent.map_err(|_late| End::Over)?.map_err(|_broken| End::Over)
     }
 
@@ -335,7 +335,7 @@ impl Talk {
         later.fold(tick, Instant::min)
     }
 
-    /// Learns what a message says. Yields what is to be said to it.
+    /// Learns what a message says. Returns what is to be said to it.
     fn heard(&mut self, device: &mut Device, message: &Message) -> Result<Vec<Value>, End> {
         self.heard = Instant::now();
         let frame = match message {
@@ -366,7 +366,8 @@ impl Talk {
             3_008 => it.slow += 1,
             _ => {}
         });
-        // Nobody may be told to stay away who did nothing wrong; one that took too long did.
+        // A client must not be barred from reconnecting unless it did wrong; taking too long is
+        // wrong.
         let is_late = code == 3_502 && self.opened.elapsed() >= Duration::from_secs(10);
         match code {
             0 | 1_000..=1_011 | 3_000..3_500 => End::Over,
@@ -376,7 +377,7 @@ impl Talk {
         }
     }
 
-    /// Learns what a line says. Yields what is to be said to it.
+    /// Learns what a line says. Returns what is to be said to it.
     fn learn(&mut self, device: &mut Device, said: &Value) -> Result<Option<Value>, String> {
         if said.as_object().is_some_and(serde_json::Map::is_empty) {
             return Ok(Some(json!({})));
@@ -385,7 +386,7 @@ impl Talk {
             return self.pushed(device, &said["push"]).map(|()| None);
         };
         let asked = self.asked.remove(&id).ok_or("nobody asked")?;
-        let error = said.get("error").map(|it| Told::error(code(it), it));
+        let error = said.get("error").map(|it| Outcome::error(code(it), it));
         match asked {
             Asked::Connect => {
                 let is_welcome = said["connect"]["client"].is_string();
@@ -396,28 +397,29 @@ impl Talk {
             Asked::Topic { topic, since, at } => {
                 match error {
                     None => self.begin(device, topic, since, at, &said["subscribe"])?,
-                    Some(Told::Done(_) | Told::Refused(_)) if !device.is_out() => {
+                    Some(Outcome::Done(_) | Outcome::Refused(_)) if !device.is_out() => {
                         return Err("not followed".to_owned());
                     }
                     Some(_) => {
-                        let at = Instant::now() + device.chance.lasting(1_000..=500_000);
+                        let at = Instant::now() + device.chance.duration(1_000..=500_000);
                         self.again.insert(topic, at);
                     }
                 }
                 Ok(None)
             }
             Asked::Deed { .. } => {
-                device.told(error.unwrap_or_else(|| Told::Done(said["rpc"]["data"].clone())));
+                device
+                    .conclude(error.unwrap_or_else(|| Outcome::Done(said["rpc"]["data"].clone())));
                 Ok(None)
             }
             Asked::Look { .. } => match error {
                 None => Ok(device.looked(&said["rpc"]["data"]).map(|next| self.page(Some(next)))),
-                Some(Told::Done(_) | Told::Refused(_)) if !device.is_out() => {
+                Some(Outcome::Done(_) | Outcome::Refused(_)) if !device.is_out() => {
                     Err("no feed".to_owned())
                 }
                 Some(_) => {
                     device.look = None;
-                    self.look_at = Instant::now() + device.chance.lasting(1_000..=500_000);
+                    self.look_at = Instant::now() + device.chance.duration(1_000..=500_000);
                     Ok(None)
                 }
             },

@@ -15,7 +15,7 @@ use entity::{Address, Key, Kind, Stream};
 pub enum Topic {
     /// What is new for the user.
     Feed,
-    /// Whom the user begins and ceases to follow.
+    /// The user's follows and unfollows.
     Follows,
     /// What the next user publishes and deletes.
     Posts,
@@ -25,7 +25,7 @@ impl Topic {
     /// All of them.
     pub const ALL: [Self; 3] = [Self::Feed, Self::Follows, Self::Posts];
 
-    /// Whose channel the devices of a user follow, of so many users.
+    /// The user whose channel the devices of `user` follow, among `users` users.
     pub fn owner(self, user: usize, users: usize) -> usize {
         match self {
             Self::Feed | Self::Follows => user,
@@ -33,7 +33,7 @@ impl Topic {
         }
     }
 
-    /// What clients call that of a user.
+    /// Name of a user's channel.
     pub fn channel(self, owner: UserId) -> String {
         match self {
             Self::Feed => format!("feed:{owner}"),

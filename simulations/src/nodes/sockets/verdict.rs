@@ -24,7 +24,7 @@ const AGE_MAX: Duration = Duration::from_millis(1_050);
 /// Items that are read at once.
 const PAGE_ITEMS: usize = 1_000;
 
-/// How often a stream is read again that nobody reads out.
+/// Most attempts to read a stream.
 const ATTEMPTS_MAX: u32 = 50;
 
 /// What streams hold when everything has settled.
@@ -32,7 +32,7 @@ const ATTEMPTS_MAX: u32 = 50;
 pub struct Truth {
     /// What has come into the feed of each user, in order.
     feeds: Vec<Vec<FeedItem>>,
-    /// Whom each user has begun and ceased to follow, in order.
+    /// Each user's follows and unfollows, in order.
     follows: Vec<Vec<FollowsEvent>>,
     /// What each user has published and deleted, in order.
     posts: Vec<Vec<PostChange>>,
@@ -41,7 +41,7 @@ pub struct Truth {
 /// A post that came, or that went.
 type Change = (String, bool);
 
-/// The post that everybody publishes when nothing goes wrong any more.
+/// The post that each user publishes after the faults have ended.
 pub fn last_words(user: usize) -> String {
     format!("the last words of {user}")
 }
@@ -144,7 +144,7 @@ pub fn judge(sockets: &Sockets, truth: &Truth) -> Result<(), String> {
     Ok(())
 }
 
-/// Posts by their ids. All have one: whoever publishes asks until it is told.
+/// Posts by their ids. All have one: publishers retry until they get an answer.
 fn by_id(book: &Book) -> Result<BTreeMap<&str, (&str, &Post)>, String> {
     let mut posts = BTreeMap::new();
     for (body, post) in &book.posts {
@@ -163,9 +163,9 @@ struct Court<'a> {
 }
 
 impl Court<'_> {
-    /// A feed holds every post of whom the user followed throughout, and the user's own, once and in the
-    /// order of publishing, and that it was withdrawn, once, behind it; and what everybody said last if
-    /// it is of somebody who is followed.
+    /// Checks a feed: it holds the user's own posts and those of authors followed throughout, once and
+    /// in the order of publishing, each withdrawal once behind its post, and the last post of every
+    /// followed author.
     fn feed(&self, user: usize) -> Result<(), String> {
         let items = &self.truth.feeds[user];
         for author in 0..self.book.users.len() {
@@ -227,7 +227,7 @@ impl Court<'_> {
                 Topic::Posts => {
                     let owner = topic.owner(user, self.truth.posts.len());
                     let change = self.truth.posts[owner].get(place);
-                    change.is_some_and(|it| self.may_tell(it, item, *asked))
+                    change.is_some_and(|it| self.may_report(it, item, *asked))
                 }
             };
             holds(is_right, || format!("{item} came as number {}", offset + 1))?;
@@ -250,7 +250,7 @@ impl Court<'_> {
     }
 
     /// Whether a change of an author's posts may be shown like this.
-    fn may_tell(&self, change: &PostChange, shown: &Value, asked: Option<Time>) -> bool {
+    fn may_report(&self, change: &PostChange, shown: &Value, asked: Option<Time>) -> bool {
         let (id, is_gone) = posted(change);
         let gone = json!({ "withdrawn": { "post": id } });
         let Some((body, written)) = self.posts.get(&*id) else { return false };
@@ -343,7 +343,7 @@ fn posted(change: &PostChange) -> Change {
     }
 }
 
-/// Whether a post may be shown to somebody who asked then: what is shown is at most a second old.
+/// Whether a post may be shown to a request sent at `asked`: answers are at most a second old.
 fn may_be_there(post: &Post, asked: Option<Time>) -> bool {
     let deleted = post.deleted_by.zip(asked);
     deleted.is_none_or(|(by, asked)| asked.since(by) <= AGE_MAX)
