@@ -34,29 +34,29 @@ struct Ends {
 /// The end is looked for in the file itself: descriptions are wrong, missing, or older than the end of the upload.
 pub(crate) fn count_frames(source: &mut Source, track: &Track, rate: Rate) -> Result<u64, Failure> {
     let length = source.input.duration();
-    let is_told = length != AV_NOPTS_VALUE && !foreign::is_length_guessed(&source.input);
-    let told = is_told.then_some(length);
-    if told.is_some_and(is_too_long) {
+    let is_declared = length != AV_NOPTS_VALUE && !foreign::is_length_guessed(&source.input);
+    let declared = is_declared.then_some(length);
+    if declared.is_some_and(is_too_long) {
         return Err(Refusal::TooLong.into());
     }
-    if let Some(length) = told {
+    if let Some(length) = declared {
         let last = length.rescale(TIME_BASE, track.time_base);
         source.seek(track, track.starts_at.saturating_add(last))?;
     }
-    let end = end(read_ends(source, track, frame_length(rate))?, told)?;
+    let end = end(read_ends(source, track, frame_length(rate))?, declared)?;
     let frames = end.rescale(TIME_BASE, frame_length(rate)).max(1);
     Ok(frames.unsigned_abs())
 }
 
 /// When the video ends, in microseconds.
-fn end(found: Ends, told: Option<i64>) -> Result<i64, Refusal> {
+fn end(found: Ends, declared: Option<i64>) -> Result<i64, Refusal> {
     let Ends { picture, sound, captions } = found;
     let last = picture.max(sound).max(captions);
-    if let Some(told) = told
-        && last.saturating_add(MISSING_MAX.min(told / 4)) < told
+    if let Some(declared) = declared
+        && last.saturating_add(MISSING_MAX.min(declared / 4)) < declared
     {
         let seconds = |it: i64| it.max(0).unsigned_abs() / SECOND.unsigned_abs();
-        return Err(Refusal::EndsEarly(seconds(last), seconds(told)));
+        return Err(Refusal::EndsEarly(seconds(last), seconds(declared)));
     }
     let end = if sound - picture > STILL_MIN { sound } else { picture };
     if is_too_long(end) { Err(Refusal::TooLong) } else { Ok(end) }
@@ -116,9 +116,9 @@ mod tests {
             (at(1, 1, 0), Some(2), Err(Refusal::EndsEarly(1, 2))),
             (at(20_000, 0, 0), None, Err(Refusal::TooLong)),
         ];
-        for (found, told, expected) in cases {
-            let told = told.map(|it: i64| it * SECOND);
-            assert_eq!(end(found, told), expected.map(|it: i64| it * SECOND), "{found:?}");
+        for (found, declared, expected) in cases {
+            let declared = declared.map(|it: i64| it * SECOND);
+            assert_eq!(end(found, declared), expected.map(|it: i64| it * SECOND), "{found:?}");
         }
     }
 }

@@ -95,15 +95,16 @@ fn tracks(
         let parameters = it.parameters();
         parameters.medium() == medium && is_usable(parameters.id())
     });
-    let told =
+    let metadata =
         |stream: usize, name| foreign::tag(&source.input, stream, name).filter(|it| !it.is_empty());
     streams
         .take(TRACKS_MAX)
         .map(|it| ProbedTrack {
             stream: u32::try_from(it.index()).unwrap_or(u32::MAX),
-            language: told(it.index(), c"language")
+            language: metadata(it.index(), c"language")
                 .filter(|it| it.len() <= LANGUAGE_BYTES_MAX && it != "und"),
-            title: told(it.index(), c"title").map(|it| it.chars().take(TITLE_CHARS_MAX).collect()),
+            title: metadata(it.index(), c"title")
+                .map(|it| it.chars().take(TITLE_CHARS_MAX).collect()),
         })
         .collect()
 }

@@ -114,7 +114,7 @@ async fn panics_and_hangs_cost_an_attempt_and_the_next_one_has_the_checkpoint() 
                     }
                     2 => std::future::pending().await,
                     _ if job.checkpoint.as_deref() == Some("half") && job.is_last => Ok(()),
-                    _ => Err(Failure::Hopeless(format!("{job:?}"))),
+                    _ => Err(Failure::Permanent(format!("{job:?}"))),
                 }
             }
         });
@@ -164,7 +164,7 @@ async fn long_jobs_fit_into_commands_and_replies() {
                     Err(Failure::retry("e".repeat(2 * ERROR_BYTES_MAX)))
                 }
                 _ if job.checkpoint.is_some_and(|it| it.len() == CHECKPOINT_BYTES_MAX) => Ok(()),
-                _ => Err(Failure::Hopeless("the checkpoint is gone".to_owned())),
+                _ => Err(Failure::Permanent("the checkpoint is gone".to_owned())),
             }
         });
     let pool = pool(&rig, worker);

@@ -20,7 +20,7 @@ const FRAME_LASTS: Duration = Duration::from_millis(100);
 /// A frame as it is shown.
 pub(crate) struct Shown {
     pub(crate) canvas: Canvas,
-    pub(crate) lasting: Duration,
+    pub(crate) duration: Duration,
 }
 
 /// How many frames a file has, and how many pixels all of them.
@@ -114,8 +114,8 @@ pub(crate) fn decode(
 
 fn shown(frame: Frame) -> Shown {
     let said = Duration::from(frame.delay());
-    let lasting = if said < FRAME_LASTS_MIN { FRAME_LASTS } else { said };
-    Shown { canvas: Canvas::new(DynamicImage::from(frame.into_buffer())), lasting }
+    let duration = if said < FRAME_LASTS_MIN { FRAME_LASTS } else { said };
+    Shown { canvas: Canvas::new(DynamicImage::from(frame.into_buffer())), duration }
 }
 
 #[cfg(test)]

@@ -198,8 +198,8 @@ impl<'a> Picture<'a> {
                 colours.apply(&mut canvas);
             }
             match &mut animation {
-                Some(animation) => animation.push(canvas, frame.lasting)?,
-                None => animation = Some(Animation::new(canvas, frame.lasting)),
+                Some(animation) => animation.push(canvas, frame.duration)?,
+                None => animation = Some(Animation::new(canvas, frame.duration)),
             }
         }
         animation.ok_or_else(|| ImageError::damaged("no complete frame"))?.finish()

@@ -19,7 +19,7 @@ const STILL_EFFORT: i32 = 3;
 const FRAME_EFFORT: i32 = 1;
 
 /// Longest time that a frame is shown. Source: a field of 24 bits, in milliseconds.
-const LASTING_MILLIS_MAX: u32 = (1 << 24) - 1;
+const DURATION_MILLIS_MAX: u32 = (1 << 24) - 1;
 
 /// Encodes a still picture.
 pub(crate) fn still(canvas: &Canvas) -> Result<Vec<u8>, ImageError> {
@@ -52,22 +52,22 @@ pub(crate) struct Animation {
 
 impl Animation {
     /// Begins with the first frame.
-    pub(crate) fn new(first: Canvas, lasting: Duration) -> Self {
+    pub(crate) fn new(first: Canvas, duration: Duration) -> Self {
         let whole = Area { left: 0, top: 0, width: first.width, height: first.height };
         let has_alpha = first.channels == Channels::Rgba;
-        Self { last: first, open: (whole, lasting), has_alpha, chunks: Vec::new() }
+        Self { last: first, open: (whole, duration), has_alpha, chunks: Vec::new() }
     }
 
     /// Appends a frame of the same size. One that changes nothing makes the one before last longer.
-    pub(crate) fn push(&mut self, next: Canvas, lasting: Duration) -> Result<(), ImageError> {
+    pub(crate) fn push(&mut self, next: Canvas, duration: Duration) -> Result<(), ImageError> {
         let Some(changed) = changed(&self.last, &next) else {
-            self.open.1 += lasting;
+            self.open.1 += duration;
             return Ok(());
         };
         self.write()?;
         self.has_alpha |= next.channels == Channels::Rgba;
         self.last = next;
-        self.open = (changed, lasting);
+        self.open = (changed, duration);
         Ok(())
     }
 
@@ -91,8 +91,9 @@ impl Animation {
     fn write(&mut self) -> Result<(), ImageError> {
         /// It replaces what was there, instead of being mixed with it.
         const REPLACES: u8 = 0x02;
-        let (area, lasting) = self.open;
-        let millis = u32::try_from(lasting.as_millis()).unwrap_or(u32::MAX).min(LASTING_MILLIS_MAX);
+        let (area, duration) = self.open;
+        let millis =
+            u32::try_from(duration.as_millis()).unwrap_or(u32::MAX).min(DURATION_MILLIS_MAX);
         let mut frame = Vec::new();
         for value in [area.left / 2, area.top / 2, area.width - 1, area.height - 1, millis] {
             frame.extend(three_bytes(value));

@@ -207,9 +207,9 @@ fn animations_become_animated_webp() {
     assert!(decoder.has_animation());
     let shown = decoder.into_frames().collect_frames().unwrap();
     assert_eq!(shown.len(), 6);
-    let lasting: Vec<u128> =
+    let duration: Vec<u128> =
         shown.iter().map(|it| Duration::from(it.delay()).as_millis()).collect();
-    assert_eq!(lasting, [80, 80, 160, 80, 80, 80]);
+    assert_eq!(duration, [80, 80, 160, 80, 80, 80]);
     for (at, frame) in (0..).zip(&shown) {
         assert_eq!(frame.buffer().dimensions(), (40, 25));
         assert!(frame.buffer().get_pixel(at * 5 + 2, 12)[3] > 240, "frame {at}");

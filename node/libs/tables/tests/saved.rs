@@ -48,7 +48,7 @@ fn any_encoding_is_read() {
 }
 
 #[test]
-fn code_pages_are_told_apart() {
+fn code_pages_are_distinguished() {
     for (saved, texts) in [
         (EUC_KR, ["안녕, 세상", "오늘은 맑음"]),
         (SHIFT_JIS, ["こんにちは、世界", "表示ソフト"]),

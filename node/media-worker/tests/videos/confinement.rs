@@ -25,10 +25,10 @@ fn a_process_that_works_gets_at_nothing() {
     let mut process =
         start(&clip.path, &Order::Sound(SoundOrder { stream: 1, segment_seconds: 4 }));
     // It waits, because nobody reads what it writes.
-    let mut told = String::new();
+    let mut status = String::new();
     for _ in 0..1_000 {
-        told = fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap();
-        if told.contains("State:\tS") && told.contains("NoNewPrivs:\t1") {
+        status = fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap();
+        if status.contains("State:\tS") && status.contains("NoNewPrivs:\t1") {
             break;
         }
         std::thread::sleep(std::time::Duration::from_millis(10));
@@ -36,9 +36,9 @@ fn a_process_that_works_gets_at_nothing() {
     let limits = fs::read_to_string(format!("/proc/{}/limits", process.id())).unwrap();
     process.kill().unwrap();
     process.wait().unwrap();
-    assert!(told.contains("NoNewPrivs:\t1") && told.contains("Threads:\t1\n"), "{told}");
+    assert!(status.contains("NoNewPrivs:\t1") && status.contains("Threads:\t1\n"), "{status}");
     let is_filtered = !checked.unconfined.iter().any(|it| it == "seccomp");
-    assert_eq!(told.contains("Seccomp:\t2"), is_filtered, "{told}");
+    assert_eq!(status.contains("Seccomp:\t2"), is_filtered, "{status}");
     let is_limited = |name: &str| {
         let line = limits.lines().find(|it| it.starts_with(name)).unwrap();
         !line.contains("unlimited")

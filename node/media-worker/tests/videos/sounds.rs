@@ -60,8 +60,8 @@ fn each_track_is_in_step() {
     for name in ["tracks.mkv", "tracks.mp4"] {
         let Some(clip) = Clip::make(name, &arguments) else { return };
         let sounds = probe(&clip.path).sounds;
-        let told = |it: usize| (sounds[it].stream, sounds[it].language.as_deref());
-        assert_eq!((told(0), told(1)), ((1, None), (2, Some("kor"))));
+        let described = |it: usize| (sounds[it].stream, sounds[it].language.as_deref());
+        assert_eq!((described(0), described(1)), ((1, None), (2, Some("kor"))));
         check(&clip.path, 1, &[0, 10, 20, 30]);
         check(&clip.path, 2, &[7, 17, 27]);
     }

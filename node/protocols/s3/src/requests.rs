@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn requests_are_told_apart() {
+    fn requests_are_distinguished() {
         let signed = |service| {
             format!("{ALGORITHM} Credential=a/20260131/b/{service}/aws4_request, Signature=c")
         };

@@ -357,7 +357,7 @@ impl Cluster {
             threads: self.threads.into(),
             in_flight: if self.idle { 0 } else { self.in_flight },
             entities: self.entities,
-            lasting: Duration::from_secs(self.seconds),
+            duration: Duration::from_secs(self.seconds),
             timing,
             is_quic: self.quic,
             folder: self.folder.clone(),

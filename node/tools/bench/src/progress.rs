@@ -58,15 +58,15 @@ impl Progress {
     }
 
     /// Sleeps, and shows for how long still.
-    pub(super) async fn sleep(&self, what: impl Into<Cow<'static, str>>, lasting: Duration) {
+    pub(super) async fn sleep(&self, what: impl Into<Cow<'static, str>>, duration: Duration) {
         if self.line.is_hidden() {
-            return sleep(lasting).await;
+            return sleep(duration).await;
         }
         let millis = |it: Duration| u64::try_from(it.as_millis()).unwrap_or(u64::MAX);
         let began = Instant::now();
-        self.start(TIMED, what.into(), millis(lasting));
-        while began.elapsed() < lasting {
-            sleep_until((Instant::now() + DRAWN_EVERY).min(began + lasting)).await;
+        self.start(TIMED, what.into(), millis(duration));
+        while began.elapsed() < duration {
+            sleep_until((Instant::now() + DRAWN_EVERY).min(began + duration)).await;
             self.line.set_position(millis(began.elapsed()));
         }
     }

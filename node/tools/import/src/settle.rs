@@ -46,13 +46,13 @@ async fn wait(site: &Site, author: usize, expected: u64) -> Result<(), ImportErr
         key: String::new(),
         body: None,
     };
-    let patience = Instant::now() + SETTLING_MAX;
+    let deadline = Instant::now() + SETTLING_MAX;
     loop {
         let known = site.api.send(&call).await?["followers"].as_u64().unwrap_or_default();
         if known >= expected {
             return Ok(());
         }
-        if Instant::now() > patience {
+        if Instant::now() > deadline {
             let author = handle(site.plan.graph.people[author]);
             return Err(ImportError::Unsettled { author, known, expected });
         }

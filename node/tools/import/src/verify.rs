@@ -18,7 +18,7 @@ use super::plan::{Phase, Plan};
 use super::progress::Progress;
 
 /// How long nothing may come into a feed that lacks something: deliveries may be under way.
-const PATIENCE: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Before a feed is read again.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -105,14 +105,14 @@ async fn examine(
     person: usize,
 ) -> Result<(u64, Differences), ImportError> {
     let right = expected.feed(person);
-    let (mut posts, mut patience) = (0, Instant::now() + PATIENCE);
+    let (mut posts, mut deadline) = (0, Instant::now() + IDLE_TIMEOUT);
     loop {
         let found = read(site, person).await?;
         let differences = compare(&right, &found);
         if found.len() as u64 > posts {
-            (posts, patience) = (found.len() as u64, Instant::now() + PATIENCE);
+            (posts, deadline) = (found.len() as u64, Instant::now() + IDLE_TIMEOUT);
         }
-        if differences.missing == 0 || Instant::now() > patience {
+        if differences.missing == 0 || Instant::now() > deadline {
             return Ok((posts, differences));
         }
         sleep(PAUSE).await;

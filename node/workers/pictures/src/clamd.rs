@@ -12,7 +12,7 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio::time::timeout;
 
 /// Longest time until clamd has taken and scanned a file: it takes a gigabyte in some seconds, and unpacks archives.
-const LASTING_MAX: Duration = Duration::from_mins(10);
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Most bytes of an answer: a line with the name of a signature.
 const ANSWER_BYTES_MAX: u64 = 4_096;
@@ -85,7 +85,7 @@ impl Clamd {
             }
         };
         let late = |_| io::Error::new(io::ErrorKind::TimedOut, "clamd does not answer");
-        timeout(LASTING_MAX, scanning).await.map_err(late)?
+        timeout(TIMEOUT, scanning).await.map_err(late)?
     }
 }
 

@@ -33,11 +33,11 @@ const AT_ONCE: u32 = 4;
 /// Pictures that a node decodes at once. The largest takes 450 MB meanwhile, and a processor.
 const DECODED_AT_ONCE: usize = 1;
 
-/// How long all sizes of a picture may take. Those that wait for their turn meanwhile stay within [`LASTING_MAX`].
+/// How long all sizes of a picture may take. Those that wait for their turn meanwhile stay within [`TIMEOUT`].
 const DECODING_MAX: Duration = Duration::from_mins(3);
 
 /// How long an attempt may take: longer than clamd may take for a file.
-const LASTING_MAX: Duration = Duration::from_mins(15);
+const TIMEOUT: Duration = Duration::from_mins(15);
 
 /// Attempts at a file before its job is a dead letter. They take more than an hour: so long clamd may be away.
 const ATTEMPTS_MAX: u32 = 12;
@@ -54,7 +54,7 @@ pub fn worker(storage: FileStorage, scanner: Option<Clamd>) -> Worker {
     let attempts_max = Some(ATTEMPTS_MAX);
     let settings = QueueSettings { attempts_max, backoff, ..QueueSettings::default() };
     let mut worker = Worker::new(queue(), run);
-    (worker.settings, worker.at_once, worker.lasting_max) = (settings, AT_ONCE, LASTING_MAX);
+    (worker.settings, worker.at_once, worker.lasting_max) = (settings, AT_ONCE, TIMEOUT);
     worker
 }
 

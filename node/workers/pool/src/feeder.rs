@@ -52,8 +52,8 @@ impl Feeder {
     pub(crate) async fn feed(mut self) -> Result<(), String> {
         let context = self.client.router().peers().context().clone();
         while !*self.draining.borrow_and_update() {
-            let is_told = self.partition.is_ready.swap(false, Ordering::AcqRel);
-            if !is_told {
+            let is_notified = self.partition.is_ready.swap(false, Ordering::AcqRel);
+            if !is_notified {
                 tokio::select! {
                     biased;
                     () = self.partition.ready.notified() => continue,
@@ -62,10 +62,10 @@ impl Feeder {
                 }
             }
             let Ok(first) = Arc::clone(&self.capacity).acquire_owned().await else { break };
-            if !self.is_led_here() && is_told {
+            if !self.is_led_here() && is_notified {
                 context.sleep(HEAD_START).await;
             }
-            match self.take(first, is_told).await {
+            match self.take(first, is_notified).await {
                 Ok(true) => self.partition.wake(),
                 Ok(false) => {}
                 Err(failure) => {
@@ -85,10 +85,10 @@ impl Feeder {
     }
 
     /// Takes some jobs. Yields whether there may be more.
-    async fn take(&self, first: OwnedSemaphorePermit, is_told: bool) -> Result<bool, NoAnswer> {
+    async fn take(&self, first: OwnedSemaphorePermit, is_notified: bool) -> Result<bool, NoAnswer> {
         let id = &self.partition.id;
         // A command costs a record, even if there is nothing to take.
-        if !(is_told && self.is_led_here()) {
+        if !(is_notified && self.is_led_here()) {
             let view = ask(&self.client, id, &ReadPartition {}).await?;
             if view.is_ok_and(|it| it.is_paused || it.counts.ready == 0) {
                 return Ok(false);
@@ -125,15 +125,15 @@ impl Feeder {
         }
         let handle = JobHandle { partition, lease, client: self.client.clone() };
         let (worker, partition) = (Arc::clone(&self.worker), Arc::clone(&self.partition));
-        let lasting = context.true_time(worker.lasting_max);
+        let time_limit = context.true_time(worker.lasting_max);
         let work = async move {
             let job = async { (worker.run)(Job::of(taken), handle).await };
-            let ended = timeout(lasting, AssertUnwindSafe(job).catch_unwind()).await;
+            let ended = timeout(time_limit, AssertUnwindSafe(job).catch_unwind()).await;
             let ending = match ended {
                 Ok(Ok(Ok(()))) => Ending::Done,
                 Ok(Ok(Err(failure))) => failed(failure),
                 Ok(Err(panic)) => failed(Failure::retry(format!("panic: {}", text(&*panic)))),
-                Err(_late) => failed(Failure::retry(format!("not done within {lasting:?}"))),
+                Err(_late) => failed(Failure::retry(format!("not done within {time_limit:?}"))),
             };
             partition.end(lease, ending);
             drop(permit);
@@ -159,7 +159,7 @@ fn failed(failure: Failure) -> Ending {
         error
     };
     match failure {
-        Failure::Hopeless(error) => Ending::Hopeless(cut(error)),
+        Failure::Permanent(error) => Ending::Hopeless(cut(error)),
         Failure::Retry { error, after } => {
             let seconds = |it: Duration| u32::try_from(it.as_secs()).unwrap_or(u32::MAX);
             Ending::Failed(FailedAttempt { error: cut(error), retry_seconds: after.map(seconds) })

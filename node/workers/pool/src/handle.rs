@@ -29,7 +29,7 @@ impl JobHandle {
         let bytes = checkpoint.len();
         if bytes > CHECKPOINT_BYTES_MAX {
             let most = format!("use at most {CHECKPOINT_BYTES_MAX}");
-            return Err(Failure::Hopeless(format!("the checkpoint has {bytes} bytes; {most}")));
+            return Err(Failure::Permanent(format!("the checkpoint has {bytes} bytes; {most}")));
         }
         let saved = self.partition.save(self.lease, checkpoint).await;
         saved.map_err(|_ended| Failure::retry("the lease has ended"))

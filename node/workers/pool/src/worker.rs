@@ -12,7 +12,7 @@ use serde_json::Error;
 use crate::handle::JobHandle;
 
 /// How long a job may run unless its worker says otherwise. One that hangs costs an attempt.
-const LASTING_MAX: Duration = Duration::from_hours(1);
+const TIMEOUT: Duration = Duration::from_hours(1);
 
 /// Jobs of a queue that run at once on a node, unless the worker says otherwise.
 const AT_ONCE: u32 = 16;
@@ -45,7 +45,7 @@ impl Worker {
     {
         let run = Arc::new(move |job, handle| Box::pin(run(job, handle)) as Pin<Box<_>>);
         let settings = QueueSettings::default();
-        Self { queue, settings, at_once: AT_ONCE, lasting_max: LASTING_MAX, run }
+        Self { queue, settings, at_once: AT_ONCE, lasting_max: TIMEOUT, run }
     }
 }
 
@@ -80,10 +80,10 @@ impl Job {
     ///
     /// # Errors
     ///
-    /// [`Failure::Hopeless`]
+    /// [`Failure::Permanent`]
     pub fn read<T: serde::de::DeserializeOwned>(&self) -> Result<T, Failure> {
-        let hopeless = |error: Error| Failure::Hopeless(format!("the payload: {error}"));
-        serde_json::from_str(&self.payload).map_err(hopeless)
+        let permanent = |error: Error| Failure::Permanent(format!("the payload: {error}"));
+        serde_json::from_str(&self.payload).map_err(permanent)
     }
 
     /// The idempotency key of what the job does to the world: another attempt has the same.
@@ -103,7 +103,7 @@ pub enum Failure {
         after: Option<Duration>,
     },
     /// No attempt can succeed.
-    Hopeless(String),
+    Permanent(String),
 }
 
 impl Failure {

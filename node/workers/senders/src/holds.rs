@@ -29,14 +29,14 @@ impl Holds {
     }
 
     /// Sends nothing to the service for a while. Yields whether it got something until now.
-    pub(crate) fn hold(&self, service: &str, lasting: Duration) -> bool {
+    pub(crate) fn hold(&self, service: &str, duration: Duration) -> bool {
         let now = Instant::now();
         self.0.with(|holds| {
             holds.retain(|_, until| *until > now);
             if holds.len() >= SERVICES_MAX {
                 holds.pop_first();
             }
-            holds.insert(service.to_owned(), now + lasting).is_none()
+            holds.insert(service.to_owned(), now + duration).is_none()
         })
     }
 

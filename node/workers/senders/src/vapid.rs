@@ -19,7 +19,7 @@ use crate::jwt::SigningKey;
 use crate::settings::{SettingError, Settings, read_key};
 
 /// How long a token is valid. Push services accept 24 hours by their clocks.
-const TOKEN_LASTING: Duration = Duration::from_hours(20);
+const TOKEN_TTL: Duration = Duration::from_hours(20);
 
 /// After how long a new one is made.
 const TOKEN_USED_MAX: Duration = Duration::from_hours(12);
@@ -69,7 +69,7 @@ impl Vapid {
         if let Some((header, _)) = known {
             return header;
         }
-        let expires = (now + TOKEN_LASTING).micros() / 1_000_000;
+        let expires = (now + TOKEN_TTL).micros() / 1_000_000;
         let mut claims = json!({ "aud": origin, "exp": expires });
         if let Some(subject) = &self.subject {
             claims["sub"] = subject.as_str().into();

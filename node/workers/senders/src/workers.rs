@@ -22,7 +22,7 @@ use crate::senders::{CHANNELS, Senders};
 const AT_ONCE: u32 = 256;
 
 /// How long an attempt may take: longer than all steps of a mail.
-const LASTING_MAX: Duration = Duration::from_mins(5);
+const TIMEOUT: Duration = Duration::from_mins(5);
 
 /// What an attempt leaves to the next one.
 #[derive(Debug, Deserialize, Serialize)]
@@ -48,7 +48,7 @@ pub fn workers(senders: &Senders) -> Vec<Worker> {
         let backoff = Backoff { first_seconds: 5, max_seconds: 600 };
         let settings = QueueSettings { attempts_max: None, backoff, ..QueueSettings::default() };
         let mut worker = Worker::new(channel.queue(), run);
-        (worker.settings, worker.at_once, worker.lasting_max) = (settings, at_once, LASTING_MAX);
+        (worker.settings, worker.at_once, worker.lasting_max) = (settings, at_once, TIMEOUT);
         worker
     };
     CHANNELS.map(worker).into()
@@ -60,7 +60,7 @@ async fn run(senders: &Senders, job: &Job, handle: &JobHandle) -> Result<(), Fai
         let why =
             "the channel has no settings on this node: see [notifications] in the configuration";
         report(&delivery, failed(why), handle.client()).await?;
-        return Err(Failure::Hopeless(why.to_owned()));
+        return Err(Failure::Permanent(why.to_owned()));
     }
     let before = job.checkpoint.as_deref().map(serde_json::from_str).transpose()?;
     // Devices show a message that comes again in the place of the first one. A mail would be there twice.

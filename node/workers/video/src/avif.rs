@@ -19,12 +19,12 @@ const ENCODED_BYTES_MAX: usize = 16 << 20;
 /// # Errors
 ///
 /// The process does not start, fails, or takes longer than it may.
-pub async fn encode(program: &Path, pixels: &Pixels, lasting_max: Duration) -> io::Result<Vec<u8>> {
+pub async fn encode(program: &Path, pixels: &Pixels, timeout: Duration) -> io::Result<Vec<u8>> {
     let mut file = File::from(memfd_create("pixels", MemfdFlags::CLOEXEC)?);
     file.write_all(&pixels.rgb)?;
     file.rewind()?;
     let order = Order::Avif { width: pixels.width, height: pixels.height };
-    let mut process = Process::start(program, &serde_json::to_string(&order)?, file, lasting_max)?;
+    let mut process = Process::start(program, &serde_json::to_string(&order)?, file, timeout)?;
     let encoded = read(&mut process).await;
     encoded.map_err(|error| io::Error::other(format!("{error}; it said {:?}", process.said())))
 }

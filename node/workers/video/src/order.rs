@@ -6,10 +6,10 @@ use files::videos::api::{Plan, Rate, SEGMENT_SECONDS, TaskId, frames_of_chunk};
 use transcode::{EncodeOrder, Order, PicturesOrder, SoundOrder};
 
 /// What every process may take, however short the video is.
-const LASTING_MIN: Duration = Duration::from_mins(2);
+const TIMEOUT_MIN: Duration = Duration::from_mins(2);
 
 /// What no process may take longer than, however long the video is.
-pub(crate) const LASTING_MAX: Duration = Duration::from_hours(4);
+pub(crate) const TIMEOUT_MAX: Duration = Duration::from_hours(4);
 
 /// How much longer than a chunk its encoding may take. On a processor that has nothing else to do it takes about as long
 /// for the largest rendition.
@@ -44,7 +44,7 @@ const PREVIEW_PERIOD_MS: u64 = 2_000;
 pub(crate) struct Limited {
     pub(crate) order: Order,
     /// How long the process may take.
-    pub(crate) lasting_max: Duration,
+    pub(crate) timeout: Duration,
     /// How much it may write.
     pub(crate) bytes_max: u64,
 }
@@ -52,14 +52,14 @@ pub(crate) struct Limited {
 /// The order for a task. None if the plan has no such task.
 pub(crate) fn order(task: TaskId, plan: Option<&Plan>) -> Option<Limited> {
     if task == TaskId::Probe {
-        return Some(Limited { order: Order::Probe, lasting_max: LASTING_MIN, bytes_max: 0 });
+        return Some(Limited { order: Order::Probe, timeout: TIMEOUT_MIN, bytes_max: 0 });
     }
     let plan = plan?;
     let whole = Duration::from_millis(plan.source.duration_ms);
     let reading = whole * READING_FACTOR;
-    let limited = |order, lasting, bytes| Limited {
+    let limited = |order, duration, bytes| Limited {
         order,
-        lasting_max: (LASTING_MIN + lasting).min(LASTING_MAX),
+        timeout: (TIMEOUT_MIN + duration).min(TIMEOUT_MAX),
         bytes_max: WRITTEN_BYTES_MIN + bytes,
     };
     Some(match task {
@@ -72,10 +72,10 @@ pub(crate) fn order(task: TaskId, plan: Option<&Plan>) -> Option<Limited> {
         }
         TaskId::Encode(rendition, chunk) => {
             let order = encoding(plan, rendition, chunk)?;
-            let lasting = chunk_lasting(plan);
+            let duration = chunk_duration(plan);
             // Twice what the encoder is allowed over some seconds.
-            let bytes = lasting.as_secs() * u64::from(order.bits_per_second_max) / 8 * 2;
-            limited(Order::Encode(order), lasting * ENCODING_FACTOR, bytes)
+            let bytes = duration.as_secs() * u64::from(order.bits_per_second_max) / 8 * 2;
+            limited(Order::Encode(order), duration * ENCODING_FACTOR, bytes)
         }
         TaskId::Captions(track) => {
             let stream = plan.source.captions.get(usize::from(track))?.stream;
@@ -101,7 +101,7 @@ fn encoding(plan: &Plan, rendition: u8, chunk: u16) -> Option<EncodeOrder> {
 }
 
 /// How long a chunk is at most, in whole seconds.
-fn chunk_lasting(plan: &Plan) -> Duration {
+fn chunk_duration(plan: &Plan) -> Duration {
     let frames = u64::from(plan.segment_frames) * u64::from(plan.chunk_segments);
     let Rate { frames: per, seconds } = plan.source.rate;
     Duration::from_secs((frames * u64::from(seconds)).div_ceil(per.max(1).into()))
@@ -162,7 +162,7 @@ mod tests {
     fn limits_grow_with_what_is_read() {
         let limits = |task, seconds: u64| {
             let limited = order(task, Some(&Plan::of(source(seconds * 1_000)))).unwrap();
-            (limited.lasting_max.as_secs(), limited.bytes_max >> 20)
+            (limited.timeout.as_secs(), limited.bytes_max >> 20)
         };
         assert_eq!(limits(TaskId::Probe, 60), (120, 0));
         assert_eq!(limits(TaskId::Encode(0, 0), 60), (480, 10));

@@ -41,9 +41,9 @@ impl<P: FnMut(u16) + Send> Output<P> {
         file: File,
         progress: P,
     ) -> Result<Self, ProcessError> {
-        let Limited { order, lasting_max, bytes_max } = limited;
+        let Limited { order, timeout, bytes_max } = limited;
         let argument = serde_json::to_string(&order).expect("an order has string keys only");
-        let process = Process::start(program, &argument, file, lasting_max);
+        let process = Process::start(program, &argument, file, timeout);
         let process = process.map_err(ProcessError::System)?;
         let written = Written::default();
         Ok(Self { process, order, bytes_max, progress, written, ended: None })
@@ -118,8 +118,8 @@ mod tests {
         let opened = File::open(&place).unwrap();
         fs::remove_file(place).unwrap();
         let order = Order::Captions { stream: 2 };
-        let lasting_max = Duration::from_secs(if file == "hang" { 1 } else { 60 });
-        let limited = Limited { order, lasting_max, bytes_max: 1_000 };
+        let timeout = Duration::from_secs(if file == "hang" { 1 } else { 60 });
+        let limited = Limited { order, timeout, bytes_max: 1_000 };
         Output::start(Path::new(program), limited, opened, |_| {})
     }
 

@@ -50,7 +50,7 @@ impl Process {
         program: &Path,
         argument: &str,
         file: impl Into<Stdio>,
-        lasting_max: Duration,
+        timeout: Duration,
     ) -> io::Result<Self> {
         let mut child = Command::new(program)
             .arg(argument)
@@ -66,7 +66,7 @@ impl Process {
         setpriority_process(group.0, getpriority_process(None)?.max(NICENESS))?;
         let output = BufReader::new(child.stdout.take().expect("it is piped"));
         let said = Said { from: child.stderr.take(), last: Vec::new() };
-        Ok(Self { group, child, output, said, deadline: Box::pin(sleep(lasting_max)) })
+        Ok(Self { group, child, output, said, deadline: Box::pin(sleep(timeout)) })
     }
 
     /// Reads the next frame.

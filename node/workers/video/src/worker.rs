@@ -26,7 +26,7 @@ use tokio::time::sleep;
 
 use crate::copies::{Copies, Source};
 use crate::failure::AttemptError;
-use crate::order::{LASTING_MAX, Limited, order};
+use crate::order::{Limited, TIMEOUT_MAX, order};
 use crate::outcome::failed;
 use crate::output::Output;
 use crate::process::ProcessError;
@@ -69,7 +69,7 @@ pub(crate) fn worker(videos: VideoWorker, at_once: u32) -> Worker {
     let settings = QueueSettings { backoff, ..QueueSettings::default() };
     let mut worker = Worker::new(queue(), run);
     (worker.settings, worker.at_once) = (settings, at_once);
-    worker.lasting_max = COPYING_MAX + LASTING_MAX;
+    worker.lasting_max = COPYING_MAX + TIMEOUT_MAX;
     worker
 }
 
@@ -87,8 +87,8 @@ impl VideoWorker {
             }
         };
         let Err(error) = self.attempt(video, task, &handle).await else { return Ok(()) };
-        let is_hopeless = error.is_of_file() && job.attempt >= FILE_ATTEMPTS_MAX;
-        if job.is_last || is_hopeless {
+        let is_permanent = error.is_of_file() && job.attempt >= FILE_ATTEMPTS_MAX;
+        if job.is_last || is_permanent {
             tracing::warn!(video = %video.video, ?task, %error, "video task failed for good");
             note(video.video, task, failed(error.advice().to_owned()), None, &handle).await?;
             return Ok(());

@@ -27,7 +27,7 @@ pub(crate) fn answer(
     if !matches!(handling, Handling::Forwarded { is_collapsed: false, .. }) {
         headers.insert(AGE, entry.freshness.age_seconds(now).into());
     }
-    handling.tell(&mut headers);
+    handling.add_to(&mut headers);
     if entry.status == StatusCode::OK && is_not_modified(&request.headers, &entry.headers) {
         headers.remove(CONTENT_LENGTH);
         return Some(respond(StatusCode::NOT_MODIFIED, headers, empty()));

@@ -18,7 +18,7 @@ use super::index::Tier;
 use super::recording::Recording;
 use super::serving::{Origin, Shared};
 use super::track::{Content, Track};
-use crate::rules::freshness::{Exchange, Freshness, Trouble};
+use crate::rules::freshness::{Exchange, Freshness, OriginFailure};
 use crate::rules::headers::remove_of_connection;
 use crate::rules::storing::storable;
 use crate::rules::tags::tags;
@@ -84,7 +84,7 @@ impl Fetch {
         let response = match (self.asked.origin)(request).await {
             Ok(response) => response,
             Err(error) => {
-                let fallback = self.fallback(Trouble::Unreachable);
+                let fallback = self.fallback(OriginFailure::Unreachable);
                 return self.land(fallback.unwrap_or(Landing::Failed(error)), None);
             }
         };
@@ -97,7 +97,7 @@ impl Fetch {
             return self.refresh(&stale, &head.headers, exchange, purge_count);
         }
         if matches!(head.status.as_u16(), 500 | 502 | 503 | 504)
-            && let Some(fallback) = self.fallback(Trouble::ServerError)
+            && let Some(fallback) = self.fallback(OriginFailure::ServerError)
         {
             return self.land(fallback, None);
         }
@@ -114,10 +114,10 @@ impl Fetch {
         recording.run(body).await;
     }
 
-    /// The stale response, if it may be served in this trouble.
-    fn fallback(&self, trouble: Trouble) -> Option<Landing> {
+    /// The stale response, if it may be served after this failure.
+    fn fallback(&self, failure: OriginFailure) -> Option<Landing> {
         let now = (self.shared.clock)();
-        let stale = self.stale.as_ref().filter(|it| it.freshness.serves_in(trouble, now))?;
+        let stale = self.stale.as_ref().filter(|it| it.freshness.serves_in(failure, now))?;
         Some(Landing::Fallback(Arc::clone(stale)))
     }
 

@@ -213,6 +213,6 @@ fn not_stored(why: Forwarded) -> Response<Body> {
     let mut response = Response::new(empty());
     *response.status_mut() = StatusCode::GATEWAY_TIMEOUT;
     let handling = Handling::Forwarded { why, is_stored: false, is_collapsed: false };
-    handling.tell(response.headers_mut());
+    handling.add_to(response.headers_mut());
     response
 }

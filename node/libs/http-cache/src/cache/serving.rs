@@ -147,7 +147,7 @@ impl Cache {
         self.0.counters.count(Traffic::Bypass);
         remove_of_connection(response.headers_mut());
         let handling = Handling::Forwarded { why, is_stored: false, is_collapsed: false };
-        handling.tell(response.headers_mut());
+        handling.add_to(response.headers_mut());
         response
     }
 }

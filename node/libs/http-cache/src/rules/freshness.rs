@@ -47,7 +47,7 @@ pub struct Freshness {
 
 /// Why the origin has no new response.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Trouble {
+pub enum OriginFailure {
     /// No answer.
     Unreachable,
     /// Status 500, 502, 503 or 504.
@@ -120,10 +120,10 @@ impl Freshness {
     }
 
     /// Whether it may be served instead of an error.
-    pub fn serves_in(&self, trouble: Trouble, now: SystemTime) -> bool {
-        let default = match trouble {
-            Trouble::Unreachable => UNREACHABLE_SECONDS,
-            Trouble::ServerError => 0,
+    pub fn serves_in(&self, failure: OriginFailure, now: SystemTime) -> bool {
+        let default = match failure {
+            OriginFailure::Unreachable => UNREACHABLE_SECONDS,
+            OriginFailure::ServerError => 0,
         };
         let seconds = self.if_error_seconds.unwrap_or(default);
         seconds > 0 && self.is_stale_within(seconds, now)
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn lifetimes_and_ages_are_told() {
+    fn lifetimes_and_ages_are_computed() {
         const SOON: &str = "Sun, 06 Nov 1994 08:50:37 GMT";
         const PAST: &str = "Sun, 06 Nov 1994 08:48:37 GMT";
         const DAYS_AGO: &str = "Thu, 27 Oct 1994 08:49:37 GMT";
@@ -228,8 +228,8 @@ mod tests {
             let found = [
                 is_fresh,
                 is_fresh || found.serves_while_revalidating(now),
-                is_fresh || found.serves_in(Trouble::Unreachable, now),
-                is_fresh || found.serves_in(Trouble::ServerError, now),
+                is_fresh || found.serves_in(OriginFailure::Unreachable, now),
+                is_fresh || found.serves_in(OriginFailure::ServerError, now),
             ];
             assert_eq!(found, expected, "{text} after {after} s");
         }

@@ -47,7 +47,7 @@ impl Handling {
     /// # Panics
     ///
     /// Never: it is ASCII.
-    pub fn tell(self, headers: &mut HeaderMap) {
+    pub fn add_to(self, headers: &mut HeaderMap) {
         let value = HeaderValue::from_str(&self.to_string()).expect("it is ASCII");
         headers.append(CACHE_STATUS, value);
     }
@@ -94,7 +94,7 @@ mod tests {
         ];
         for (handling, expected) in cases {
             let mut headers = HeaderMap::new();
-            handling.tell(&mut headers);
+            handling.add_to(&mut headers);
             assert_eq!(headers[CACHE_STATUS], expected);
         }
     }

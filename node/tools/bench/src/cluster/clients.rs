@@ -36,7 +36,7 @@ impl Crew {
         number: u64,
         client: Client,
         context: NodeContext,
-        told: UnboundedSender<Vec<Duration>>,
+        latencies: UnboundedSender<Vec<Duration>>,
     ) {
         let (mut entity, mut lasted) = (number % self.entities, Vec::new());
         while !self.is_over.load(Ordering::Relaxed) {
@@ -51,7 +51,7 @@ impl Crew {
             entity = (entity + self.clients) % self.entities;
         }
         // Nobody listens when the bench ends early.
-        told.send(lasted).ok();
+        latencies.send(lasted).ok();
     }
 }
 

@@ -35,7 +35,7 @@ pub struct Load {
     /// Entities that commands go to.
     pub entities: u64,
     /// How long is measured.
-    pub lasting: Duration,
+    pub duration: Duration,
     /// Time and sizes of the groups.
     pub timing: Timing,
     /// Whether messages go over QUIC and not through queues.
@@ -53,7 +53,7 @@ impl Default for Load {
             threads: 1,
             in_flight: 512,
             entities: 10_000,
-            lasting: Duration::from_secs(10),
+            duration: Duration::from_secs(10),
             timing: Timing::default(),
             is_quic: false,
             folder: None,
@@ -119,7 +119,7 @@ struct Spent {
 
 fn measure(load: &Load, tally: &Tally) -> Spent {
     let before = (Used::by_process(), tally.counts());
-    sleep(load.lasting);
+    sleep(load.duration);
     let used = Used::by_process().since(before.0);
     Spent { used, counts: tally.counts() - before.1 }
 }
@@ -151,15 +151,16 @@ fn drive(load: &Load, nodes: &Nodes, tally: &Arc<Tally>) -> Vec<Figure> {
         is_measured: AtomicBool::new(false),
         is_over: AtomicBool::new(false),
     });
-    let (told, mut heard) = unbounded_channel();
+    let (latencies, mut heard) = unbounded_channel();
     let places = nodes.running.iter().zip(&nodes.clients).cycle();
     for (number, (running, client)) in (0..load.in_flight).zip(places) {
         let _entered = running.handle().enter();
         let context = running.context();
-        let work = Arc::clone(&crew).work(number, client.clone(), context.clone(), told.clone());
+        let work =
+            Arc::clone(&crew).work(number, client.clone(), context.clone(), latencies.clone());
         context.spawn(work);
     }
-    drop(told);
+    drop(latencies);
     sleep(WARM_UP);
     crew.is_measured.store(true, Ordering::Relaxed);
     let spent = measure(load, tally);

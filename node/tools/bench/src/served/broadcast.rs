@@ -73,7 +73,7 @@ impl Broadcast {
             case: "",
             rate: Some(self.rate),
             in_flight: IN_FLIGHT,
-            lasting: Duration::from_secs(self.seconds),
+            duration: Duration::from_secs(self.seconds),
         };
         let authors = vec![Author { voice, reach: count as u64 }];
         publishing.measure(&cluster, authors, audience, progress).await

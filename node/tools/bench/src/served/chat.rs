@@ -80,7 +80,7 @@ impl Chat {
             case: "",
             rate: Some(self.rate),
             in_flight: IN_FLIGHT.into(),
-            lasting: Duration::from_secs(self.seconds),
+            duration: Duration::from_secs(self.seconds),
         };
         publishing.measure(&cluster, authors, audience, progress).await
     }

@@ -18,7 +18,7 @@ use super::pace::Pace;
 use super::socket::Socket;
 use super::spawned::Spawned;
 use super::target::{Cluster, ServedError, Target};
-use super::way::{NO_ANSWER, Told, Way, Wire, Write};
+use super::way::{NO_ANSWER, Outcome, Way, Wire, Write};
 use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
 
@@ -158,12 +158,12 @@ impl Durable {
 
     async fn measure(&self, subject: Subject<'_>) -> Vec<Figure> {
         let Subject { wire, routing, map, ways, used, progress } = subject;
-        let (case, lasting) = (self.case(wire, routing), Duration::from_secs(self.seconds));
+        let (case, duration) = (self.case(wire, routing), Duration::from_secs(self.seconds));
         let crew = Arc::new(Crew {
             map: map.cloned(),
             routing,
             value: "v".repeat(self.value_bytes.into()).into(),
-            pace: Pace::new(self.rate, WARM_UP, lasting),
+            pace: Pace::new(self.rate, WARM_UP, duration),
         });
         let mut clients = JoinSet::new();
         for (node, way) in ways {
@@ -171,7 +171,7 @@ impl Durable {
         }
         progress.sleep(format!("{case}: warming up"), WARM_UP).await;
         let (before, cores) = (used(), Cores::now());
-        progress.sleep(format!("{case}: measuring"), lasting).await;
+        progress.sleep(format!("{case}: measuring"), duration).await;
         let stolen = Cores::now().stolen_since(cores);
         let spent = before.zip(used()).map(|(before, after)| after.since(before).cpu);
         progress.begin(format!("{case}: waiting for the last answers"));
@@ -243,12 +243,12 @@ impl Crew {
         while let Some(due) = self.pace.due().await {
             let write =
                 Write { probe: self.probe(node), value: self.value.clone(), key: String::new() };
-            let told = way.write(&write).await;
+            let outcome = way.write(&write).await;
             let ended = Instant::now();
-            let is_done = matches!(told, Told::Done(_));
+            let is_done = matches!(outcome, Outcome::Done(_));
             seen.done += u64::from(is_done && measured.contains(&ended));
             if self.pace.counts(due, ended) {
-                seen.hear(told, ended - due);
+                seen.hear(outcome, ended - due);
             }
         }
         seen
@@ -272,10 +272,10 @@ impl Crew {
 
 impl Seen {
     /// Takes in what came of a command that counts.
-    fn hear(&mut self, told: Told, took: Duration) {
-        match told {
-            Told::Done(_) => self.took.push(took),
-            Told::Again(code) | Told::Refused(code) => {
+    fn hear(&mut self, outcome: Outcome, took: Duration) {
+        match outcome {
+            Outcome::Done(_) => self.took.push(took),
+            Outcome::Again(code) | Outcome::Refused(code) => {
                 if code == NO_ANSWER {
                     self.took.push(took);
                 }

@@ -8,7 +8,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic_prost::ProstCodec;
 
 use super::target::ServedError;
-use super::way::{ANSWER_MAX, Told, Write};
+use super::way::{ANSWER_MAX, Outcome, Write};
 
 /// A way to all members in turn. Clones share its connections.
 #[derive(Clone)]
@@ -38,19 +38,19 @@ impl Etcd {
     }
 
     /// Sends a write, and waits for the answer. How often the probe was written etcd does not tell.
-    pub(super) async fn write(&mut self, write: &Write) -> Told {
+    pub(super) async fn write(&mut self, write: &Write) -> Outcome {
         let put = Put {
             key: format!("probe/{}", write.probe).into_bytes(),
             value: write.value.as_bytes().to_vec(),
         };
         if let Err(error) = self.0.ready().await {
-            return Told::Again(error.to_string());
+            return Outcome::Again(error.to_string());
         }
         let path = PathAndQuery::from_static("/etcdserverpb.KV/Put");
         let answer = self.0.unary(Request::new(put), path, ProstCodec::<Put, Done>::default());
         match answer.await {
-            Ok(_) => Told::Done(0),
-            Err(status) => Told::Again(status.code().to_string()),
+            Ok(_) => Outcome::Done(0),
+            Err(status) => Outcome::Again(status.code().to_string()),
         }
     }
 }

@@ -17,7 +17,7 @@ use super::map::{Map, Until};
 use super::nodes::{Nodes, PAUSE};
 use super::spawned::Spawned;
 use super::target::{Cluster, ServedError, Target};
-use super::way::{Told, Write};
+use super::way::{Outcome, Write};
 use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
 
@@ -158,8 +158,8 @@ impl Crew {
             let (write, began) = (seen.next(), Instant::now());
             let counted = loop {
                 turn += 1;
-                let told = self.nodes.attempt(&mut ways, turn, &write).await;
-                if let Ok(counted) = seen.hear(told) {
+                let outcome = self.nodes.attempt(&mut ways, turn, &write).await;
+                if let Ok(counted) = seen.hear(outcome) {
                     break counted;
                 }
                 if self.is_over.load(Ordering::Relaxed) {
@@ -208,11 +208,11 @@ impl Seen {
     }
 
     /// Takes in what came of an attempt: what the probe counts, or the code if it was not done.
-    fn hear(&mut self, told: Told) -> Result<u64, String> {
-        let (counts, code) = match told {
-            Told::Done(counted) => return Ok(counted),
-            Told::Again(code) => (&mut self.errors, code),
-            Told::Refused(code) => (&mut self.refused, code),
+    fn hear(&mut self, outcome: Outcome) -> Result<u64, String> {
+        let (counts, code) = match outcome {
+            Outcome::Done(counted) => return Ok(counted),
+            Outcome::Again(code) => (&mut self.errors, code),
+            Outcome::Refused(code) => (&mut self.refused, code),
         };
         *counts.entry(code.clone()).or_default() += 1;
         Err(code)
@@ -294,11 +294,11 @@ mod tests {
 
         let mut seen = [Seen::new(ShardId(1), 1), Seen::new(ShardId(1), 2)];
         for it in &mut seen {
-            assert_eq!(it.hear(Told::Again("timeout".to_owned())), Err("timeout".to_owned()));
+            assert_eq!(it.hear(Outcome::Again("timeout".to_owned())), Err("timeout".to_owned()));
         }
-        assert!(seen[0].hear(Told::Again("shard_moved".to_owned())).is_err());
-        assert!(seen[1].hear(Told::Refused("forbidden".to_owned())).is_err());
-        let told = figures(&[], &seen).unwrap();
+        assert!(seen[0].hear(Outcome::Again("shard_moved".to_owned())).is_err());
+        assert!(seen[1].hear(Outcome::Refused("forbidden".to_owned())).is_err());
+        let outcome = figures(&[], &seen).unwrap();
         let cases = [
             ("errors", "", 3.0),
             ("errors", "shard_moved", 1.0),
@@ -307,7 +307,7 @@ mod tests {
             ("refused", "forbidden", 1.0),
         ];
         for (metric, case, expected) in cases {
-            assert_eq!(value(&told, metric, case), Some(expected), "{metric} {case}");
+            assert_eq!(value(&outcome, metric, case), Some(expected), "{metric} {case}");
         }
     }
 
@@ -317,7 +317,7 @@ mod tests {
         for (counted, lost, duplicates) in [(1, 0, 0), (1, 1, 0), (5, 1, 2)] {
             let write = seen.next();
             assert_eq!(write.key, format!("7-{}", seen.acknowledged.len() + 1));
-            assert_eq!(seen.hear(Told::Done(counted)), Ok(counted));
+            assert_eq!(seen.hear(Outcome::Done(counted)), Ok(counted));
             seen.check(counted);
             seen.acknowledged.push((Instant::now(), Instant::now()));
             assert_eq!((seen.lost, seen.duplicates), (lost, duplicates));

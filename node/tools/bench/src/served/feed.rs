@@ -63,7 +63,7 @@ impl Feed {
             case: if self.half { "reached" } else { "" },
             rate: self.rate,
             in_flight: self.in_flight,
-            lasting: Duration::from_secs(self.seconds),
+            duration: Duration::from_secs(self.seconds),
         };
         let mut figures = publish(&publishing, &cluster, &people, progress).await?;
         if self.half {

@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::way::{ANSWER_MAX, NO_ANSWER, Told, Write, done, judge};
+use super::way::{ANSWER_MAX, NO_ANSWER, Outcome, Write, done, judge};
 
 /// A connection to one node, made anew when it breaks.
 pub(super) struct Http {
@@ -33,18 +33,18 @@ impl Http {
     }
 
     /// Sends a write, and waits for the answer.
-    pub(super) async fn write(&mut self, write: &Write) -> Told {
-        let told = match timeout(ANSWER_MAX, self.attempt(write)).await {
-            Ok(told) => told,
+    pub(super) async fn write(&mut self, write: &Write) -> Outcome {
+        let outcome = match timeout(ANSWER_MAX, self.attempt(write)).await {
+            Ok(outcome) => outcome,
             Err(_late) => Err(NO_ANSWER.to_owned()),
         };
-        told.unwrap_or_else(|code| {
+        outcome.unwrap_or_else(|code| {
             self.open = None;
-            Told::Again(code)
+            Outcome::Again(code)
         })
     }
 
-    async fn attempt(&mut self, write: &Write) -> Result<Told, String> {
+    async fn attempt(&mut self, write: &Write) -> Result<Outcome, String> {
         let request = self.request(write);
         let mut open = match self.open.take() {
             Some(open) => open,
@@ -57,7 +57,7 @@ impl Http {
         let body = answer.into_body().collect().await.map_err(broken)?.to_bytes();
         self.open = Some(open);
         let Ok(body) = serde_json::from_slice::<Value>(&body) else {
-            return Ok(Told::Refused(format!("not_json_{status}")));
+            return Ok(Outcome::Refused(format!("not_json_{status}")));
         };
         Ok(if status == StatusCode::OK {
             done(&body)

@@ -29,13 +29,13 @@ const FEWER: u64 = 1_000;
 const PRODUCERS: u64 = 6;
 
 /// Between two looks.
-const LOOK: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How long it is waited for something that should come at once.
-const LOOKS_MAX: usize = 15_000;
+const POLLS_MAX: usize = 15_000;
 
 /// The same for millions of jobs: looks get rarer by then, and cost nothing.
-const LASTING_MAX: Duration = Duration::from_hours(1);
+const TIMEOUT: Duration = Duration::from_hours(1);
 
 /// Measures jobs in a cluster: each is enqueued by a command of its own, and leased and finished in batches.
 #[derive(Args, Clone, Debug)]
@@ -173,10 +173,10 @@ impl Queue {
         self.produce(payload).await?;
         let begun = Instant::now();
         while self.done().await? < all {
-            if begun.elapsed() > LASTING_MAX {
-                return Err(ServedError::Other(format!("not done within {LASTING_MAX:?}")));
+            if begun.elapsed() > TIMEOUT {
+                return Err(ServedError::Other(format!("not done within {TIMEOUT:?}")));
             }
-            sleep(LOOK.max(begun.elapsed() / 100)).await;
+            sleep(POLL_INTERVAL.max(begun.elapsed() / 100)).await;
         }
         Ok(())
     }
@@ -191,11 +191,11 @@ impl Queue {
 
     /// Waits until so many jobs were ever done.
     async fn wait_for(&self, all: u64) -> Result<(), ServedError> {
-        for _ in 0..LOOKS_MAX {
+        for _ in 0..POLLS_MAX {
             if self.done().await? >= all {
                 return Ok(());
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         Err(ServedError::Other(format!("{} of {all} jobs are done", self.done().await?)))
     }
@@ -203,14 +203,14 @@ impl Queue {
     /// Enqueues a job, and yields after what time it has begun, as it says in its first checkpoint.
     async fn start_one(&self) -> Result<Duration, ServedError> {
         let job = self.enqueue(json!({ "steps": 2, "step_millis": 100 })).await?;
-        for _ in 0..LOOKS_MAX {
+        for _ in 0..POLLS_MAX {
             let view = self.send(Method::GET, &format!("queues/{QUEUE}/jobs/{job}"), None).await?;
             if let Some(checkpoint) = view["checkpoint"].as_str() {
                 let checkpoint: Value = serde_json::from_str(checkpoint)?;
                 let micros = checkpoint["waited_micros"].as_u64().unwrap_or_default();
                 return Ok(Duration::from_micros(micros));
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         Err(ServedError::Other(format!("the job {job} does not begin")))
     }

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::pace::Pace;
 use super::socket::Socket;
 use super::target::{Cluster, ServedError, Target};
-use super::way::Told;
+use super::way::Outcome;
 use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
 
@@ -133,16 +133,16 @@ impl Limits {
             let socket = Socket::open(url, &cluster.token, None).await;
             sockets.push(socket.map_err(ServedError::Other)?);
         }
-        let lasting = Duration::from_secs(self.windows * self.window);
+        let duration = Duration::from_secs(self.windows * self.window);
         let warm_up = Duration::from_secs(2 * self.window);
-        let pace = Arc::new(Pace::new(Some(self.rate), warm_up, lasting));
+        let pace = Arc::new(Pace::new(Some(self.rate), warm_up, duration));
         let mut clients = JoinSet::new();
         for client in 0..IN_FLIGHT {
             let socket = sockets[spread.node(client, sockets.len())].clone();
             clients.spawn(work(Arc::clone(&pace), socket));
         }
         progress.sleep(format!("{case}: warming up"), warm_up).await;
-        progress.sleep(format!("{case}: measuring"), lasting).await;
+        progress.sleep(format!("{case}: measuring"), duration).await;
         let all = pace.join(clients).await;
         let late = pace.missed().count() as u64;
         if late > 0 {
@@ -200,14 +200,14 @@ async fn work(pace: Arc<Pace>, socket: Socket) -> Seen {
     // By when they were answered: what a slow machine sends late is late here as well.
     let measured = pace.measured();
     while pace.due().await.is_some() {
-        let told = socket.read(world::chance() % PROBES).await;
+        let outcome = socket.read(world::chance() % PROBES).await;
         if !measured.contains(&Instant::now()) {
             continue;
         }
-        match told {
-            Told::Done(_) => seen.passed += 1,
-            Told::Again(code) if code == REFUSED => seen.refused += 1,
-            Told::Again(_) | Told::Refused(_) => {
+        match outcome {
+            Outcome::Done(_) => seen.passed += 1,
+            Outcome::Again(code) if code == REFUSED => seen.refused += 1,
+            Outcome::Again(_) | Outcome::Refused(_) => {
                 seen.errors += 1;
                 // A connection that has broken answers at once.
                 sleep(Duration::from_millis(10)).await;

@@ -15,7 +15,7 @@ use tokio::time::sleep;
 use super::target::ServedError;
 
 /// How often it is asked until all shards serve.
-const LOOKS_MAX: u32 = 300;
+const POLLS_MAX: u32 = 300;
 
 /// Between two looks.
 const PERIOD: Duration = Duration::from_millis(100);
@@ -60,7 +60,7 @@ impl Map {
         until: Until,
     ) -> Result<Self, ServedError> {
         let mut last = String::new();
-        for _ in 0..LOOKS_MAX {
+        for _ in 0..POLLS_MAX {
             match Self::look(urls, token, until).await? {
                 Ok(map) => return Ok(map),
                 Err(why) => last = why,

@@ -11,11 +11,11 @@ use tokio::time::sleep;
 
 use super::etcd::Etcd;
 use super::target::ServedError;
-use super::way::{Told, Write};
+use super::way::{Outcome, Write};
 use crate::scratch::Scratch;
 
 /// How often a cluster is tried until it takes a write.
-const LOOKS_MAX: u32 = 300;
+const POLLS_MAX: u32 = 300;
 
 /// Between two tries.
 const PERIOD: Duration = Duration::from_millis(100);
@@ -62,8 +62,8 @@ impl Members {
     async fn settle(&self) -> Result<(), ServedError> {
         let mut etcd = Etcd::new(&self.urls)?;
         let write = Write { probe: 0, value: "".into(), key: String::new() };
-        for _ in 0..LOOKS_MAX {
-            if matches!(etcd.write(&write).await, Told::Done(_)) {
+        for _ in 0..POLLS_MAX {
+            if matches!(etcd.write(&write).await, Outcome::Done(_)) {
                 return Ok(());
             }
             sleep(PERIOD).await;

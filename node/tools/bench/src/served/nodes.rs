@@ -7,10 +7,10 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::http::Http;
-use super::way::{NO_ANSWER, Told, Way, Write};
+use super::way::{NO_ANSWER, Outcome, Way, Write};
 
 /// How long a client waits for an answer before it asks another node, under the same key.
-const PATIENCE: Duration = Duration::from_millis(250);
+const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Pause of a client before it tries again.
 pub(super) const PAUSE: Duration = Duration::from_millis(10);
@@ -31,20 +31,20 @@ impl Nodes {
         ways: &mut BTreeMap<String, Way>,
         turn: u64,
         write: &Write,
-    ) -> Told {
+    ) -> Outcome {
         let url = {
             let urls = self.urls.borrow();
             let at = turn.checked_rem(urls.len() as u64).and_then(|it| usize::try_from(it).ok());
             at.and_then(|at| urls.get(at)).cloned()
         };
-        let Some(url) = url else { return Told::Again("no_node".to_owned()) };
+        let Some(url) = url else { return Outcome::Again("no_node".to_owned()) };
         let new = || Way::Http(Http::new(&url, &self.token));
         let way = ways.entry(url.clone()).or_insert_with(new);
-        match timeout(PATIENCE, way.write(write)).await {
-            Ok(told) => told,
+        match timeout(ATTEMPT_TIMEOUT, way.write(write)).await {
+            Ok(outcome) => outcome,
             Err(_late) => {
                 ways.remove(&url);
-                Told::Again(NO_ANSWER.to_owned())
+                Outcome::Again(NO_ANSWER.to_owned())
             }
         }
     }

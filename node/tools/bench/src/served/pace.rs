@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 /// How long commands are still sent in the end that were due when nobody was free to send them.
-const PATIENCE: Duration = Duration::from_secs(30);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// When commands are due. With a rate each takes from then, whoever sends it and when.
 #[derive(Debug)]
@@ -77,8 +77,8 @@ impl Pace {
     /// Waits for those who send, and a bounded time for them to send all that was due. Yields what each
     /// has seen.
     pub(super) async fn join<T: 'static>(&self, mut clients: JoinSet<T>) -> Vec<T> {
-        let (patience, mut all) = (Instant::now() + PATIENCE, Vec::new());
-        while let Ok(Some(one)) = timeout_at(patience, clients.join_next()).await {
+        let (deadline, mut all) = (Instant::now() + DRAIN_TIMEOUT, Vec::new());
+        while let Ok(Some(one)) = timeout_at(deadline, clients.join_next()).await {
             all.push(one.expect("a panic has been told already"));
         }
         self.is_over.store(true, Ordering::Relaxed);

@@ -31,7 +31,7 @@ const WARM_UP: Duration = Duration::from_secs(8);
 const REST_MAX: Duration = Duration::from_mins(1);
 
 /// Between two looks whether all have come.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Posts per second: how many were due while it was measured.
 pub(super) const POSTS: &str = "posts";
@@ -55,7 +55,7 @@ pub(super) struct Publishing {
     pub(super) rate: Option<u64>,
     /// Who publish, each one post after the other.
     pub(super) in_flight: u64,
-    pub(super) lasting: Duration,
+    pub(super) duration: Duration,
 }
 
 /// What all who publish have in common.
@@ -119,7 +119,7 @@ impl Publishing {
             nonce: world::chance(),
             authors,
             numbers: AtomicU64::new(0),
-            pace: Pace::new(self.rate, WARM_UP, self.lasting),
+            pace: Pace::new(self.rate, WARM_UP, self.duration),
         });
         let mut publishing = JoinSet::new();
         for _ in 0..self.in_flight {
@@ -128,7 +128,7 @@ impl Publishing {
         let used = || cluster.spawned.as_ref().map(Spawned::used);
         progress.sleep("warming up", WARM_UP).await;
         let (before, count) = (used(), audience.received());
-        progress.sleep("measuring", self.lasting).await;
+        progress.sleep("measuring", self.duration).await;
         let count = audience.received() - count;
         let cpu = before.zip(used()).map(|(before, after)| after.since(before).cpu);
         progress.begin("waiting until everything has arrived");
@@ -137,9 +137,9 @@ impl Publishing {
             posts.extend(part?);
         }
         let expected: u64 = posts.iter().map(|it| it.reach).sum();
-        let patience = Instant::now() + REST_MAX;
-        while audience.received() < expected && Instant::now() < patience {
-            sleep(LOOK).await;
+        let deadline = Instant::now() + REST_MAX;
+        while audience.received() < expected && Instant::now() < deadline {
+            sleep(POLL_INTERVAL).await;
         }
         let (during, missed) = (crew.pace.measured(), crew.pace.missed().count() as u64);
         drop(crew);
@@ -161,7 +161,7 @@ impl Publishing {
             }
         }
         let (took, took_since) = (took.sorted(), took_since.sorted());
-        let lasted = self.lasting.as_secs_f64();
+        let lasted = self.duration.as_secs_f64();
         let sum = |of: fn(&Received) -> u64| all.iter().map(of).sum::<u64>();
         let expected: u64 = posts.iter().map(|it| it.reach).sum();
         let lost = expected.saturating_sub(sum(|it| it.posts.len() as u64));

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::tungstenite::Message;
 
 use super::socket::Refused;
-use super::way::{ANSWER_MAX, NO_ANSWER, Told};
+use super::way::{ANSWER_MAX, NO_ANSWER, Outcome};
 use super::wire::{WebSocket, connect};
 
 /// Most posts that wait to be sent on a socket.
@@ -30,7 +30,7 @@ pub(super) struct Reader {
     wire: WebSocket,
     position: u64,
     /// Who waits for what became of a post, by the number of the command.
-    waiting: BTreeMap<u64, oneshot::Sender<Told>>,
+    waiting: BTreeMap<u64, oneshot::Sender<Outcome>>,
     /// Number of the last command.
     last: u64,
 }
@@ -46,7 +46,7 @@ pub(super) struct Voice {
 /// A post, and who waits for what becomes of it.
 pub(super) struct Said {
     rpc: Value,
-    asks: oneshot::Sender<Told>,
+    asks: oneshot::Sender<Outcome>,
 }
 
 /// What has come.
@@ -122,16 +122,16 @@ impl Voice {
         let mut last = String::new();
         for _ in 0..TRIES_MAX {
             match self.attempt(body, key).await {
-                Told::Done(_) => return Ok(()),
-                Told::Again(why) => last = why,
-                Told::Refused(why) => return Err(format!("a post is refused: {why}")),
+                Outcome::Done(_) => return Ok(()),
+                Outcome::Again(why) => last = why,
+                Outcome::Refused(why) => return Err(format!("a post is refused: {why}")),
             }
             sleep(PAUSE).await;
         }
         Err(format!("a post is not taken: {last}"))
     }
 
-    async fn attempt(&self, body: &str, key: &str) -> Told {
+    async fn attempt(&self, body: &str, key: &str) -> Outcome {
         let (method, data) = match &self.conversation {
             None => ("Publish", json!({ "body": body, "idempotency_key": key })),
             Some(it) => {
@@ -139,13 +139,13 @@ impl Voice {
             }
         };
         let rpc = json!({ "method": method, "data": data });
-        let (asks, told) = oneshot::channel();
+        let (asks, outcome) = oneshot::channel();
         // The answer of a reader who has gone never comes.
         self.says.send(Said { rpc, asks }).await.ok();
-        match timeout(ANSWER_MAX, told).await {
-            Ok(Ok(told)) => told,
-            Ok(Err(_gone)) => Told::Refused("connection_broken".to_owned()),
-            Err(_late) => Told::Again(NO_ANSWER.to_owned()),
+        match timeout(ANSWER_MAX, outcome).await {
+            Ok(Ok(outcome)) => outcome,
+            Ok(Err(_gone)) => Outcome::Refused("connection_broken".to_owned()),
+            Err(_late) => Outcome::Again(NO_ANSWER.to_owned()),
         }
     }
 }
@@ -220,7 +220,7 @@ impl Reader {
         };
         if let Some(asks) = id.and_then(|id| self.waiting.remove(&id)) {
             // Whoever asked may have given up.
-            asks.send(error.map_or(Told::Done(0), |it| it.told())).ok();
+            asks.send(error.map_or(Outcome::Done(0), |it| it.outcome())).ok();
         }
         let Some(Push { r#pub: Publication { offset, data } }) = push else { return false };
         if offset <= self.position {

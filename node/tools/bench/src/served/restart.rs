@@ -20,7 +20,7 @@ use super::nodes::{Nodes, PAUSE};
 use super::pace::Pace;
 use super::spawned::Spawned;
 use super::target::{ServedError, Target};
-use super::way::{Told, Way, Write};
+use super::way::{Outcome, Way, Write};
 use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
 
@@ -43,10 +43,10 @@ const FAILOVER: Duration = Duration::from_secs(3);
 const AFTER: Duration = Duration::from_secs(10);
 
 /// Longest that a node may take: a minute more than is ever reported as good.
-const LASTING_MAX: Duration = Duration::from_mins(5);
+const TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Between two looks at the copies.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Kills nodes that hold much data, of a cluster that is started for this, one after the other, while commands come at
 /// a fixed rate.
@@ -99,8 +99,8 @@ impl Restart {
         let (urls, heard) = watch::channel(spawned.urls());
         let nodes = Nodes { token: cluster.token.clone(), urls: heard };
         fill(&nodes, self.data * 1_024 * 1_024, progress).await?;
-        let lasting = WARM_UP + (CALM + LASTING_MAX) * self.kills;
-        let pace = Arc::new(Pace::new(Some(self.rate), WARM_UP, lasting));
+        let duration = WARM_UP + (CALM + TIMEOUT) * self.kills;
+        let pace = Arc::new(Pace::new(Some(self.rate), WARM_UP, duration));
         let mut clients = JoinSet::new();
         for _ in 0..CLIENTS {
             clients.spawn(work(nodes.clone(), Arc::clone(&pace)));
@@ -151,7 +151,7 @@ async fn fill(nodes: &Nodes, bytes: u64, progress: &Progress) -> Result<(), Serv
     clients.join_all().await.into_iter().collect()
 }
 
-/// Sends a write to one node after the other until it is done, or has not been for [`LASTING_MAX`].
+/// Sends a write to one node after the other until it is done, or has not been for [`TIMEOUT`].
 async fn until_done(
     nodes: &Nodes,
     ways: &mut BTreeMap<String, Way>,
@@ -161,13 +161,13 @@ async fn until_done(
     let (began, mut turn) = (Instant::now(), first);
     loop {
         match nodes.attempt(ways, turn, write).await {
-            Told::Done(_) => return Ok(()),
-            Told::Again(code) if began.elapsed() > LASTING_MAX => {
-                let what = format!("a write is not done after {LASTING_MAX:?}: {code}");
+            Outcome::Done(_) => return Ok(()),
+            Outcome::Again(code) if began.elapsed() > TIMEOUT => {
+                let what = format!("a write is not done after {TIMEOUT:?}: {code}");
                 return Err(ServedError::Other(what));
             }
-            Told::Again(_) => sleep(PAUSE).await,
-            Told::Refused(code) => {
+            Outcome::Again(_) => sleep(PAUSE).await,
+            Outcome::Refused(code) => {
                 return Err(ServedError::Other(format!("a write was refused: {code}")));
             }
         }
@@ -203,15 +203,15 @@ async fn restart(
     let back = Instant::now();
     urls.send_replace(spawned.urls());
     let goal = Copies::ask(&spawned.urls(), &nodes.token).await?.led;
-    while killed.elapsed() < LASTING_MAX {
+    while killed.elapsed() < TIMEOUT {
         let copies = Copies::ask(&spawned.urls(), &nodes.token).await?;
         let is_there = |(shard, applied): (&u32, &u64)| copies.has(node, *shard, *applied);
         if goal.iter().all(is_there) {
             return Ok(Times { killed, back, caught_up: Instant::now() });
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
-    Err(ServedError::Other(format!("node {name} does not catch up within {LASTING_MAX:?}")))
+    Err(ServedError::Other(format!("node {name} does not catch up within {TIMEOUT:?}")))
 }
 
 fn figures(kills: &[Times], done: &[Done], used: u64) -> Vec<Figure> {

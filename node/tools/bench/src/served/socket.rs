@@ -16,7 +16,7 @@ use tokio_rustls::TlsConnector;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
-use super::way::{ANSWER_MAX, NO_ANSWER, Told, Write, done, judge};
+use super::way::{ANSWER_MAX, NO_ANSWER, Outcome, Write, done, judge};
 use super::wire::{connect, connect_securely};
 
 /// What a node asks with whether a client is there, and what it is answered with.
@@ -29,7 +29,7 @@ const WAITING_MAX: usize = 4_096;
 const COMMANDS_MAX: usize = 64;
 
 /// A request to a probe, and who waits for its answer.
-type Asked = (Request, oneshot::Sender<Told>);
+type Asked = (Request, oneshot::Sender<Outcome>);
 
 /// A request to a probe.
 enum Request {
@@ -76,24 +76,24 @@ impl Socket {
     }
 
     /// Sends a write, and waits for the answer.
-    pub(super) async fn write(&self, write: &Write) -> Told {
+    pub(super) async fn write(&self, write: &Write) -> Outcome {
         self.ask(Request::Write(write.clone())).await
     }
 
     /// Asks how often a probe was written, and waits for the answer.
-    pub(super) async fn read(&self, probe: u64) -> Told {
+    pub(super) async fn read(&self, probe: u64) -> Outcome {
         self.ask(Request::Read(probe)).await
     }
 
-    async fn ask(&self, request: Request) -> Told {
-        let (sender, told) = oneshot::channel();
+    async fn ask(&self, request: Request) -> Outcome {
+        let (sender, outcome) = oneshot::channel();
         if self.requests.send((request, sender)).await.is_err() {
-            return Told::Again("no_connection".to_owned());
+            return Outcome::Again("no_connection".to_owned());
         }
-        match timeout(ANSWER_MAX, told).await {
-            Ok(Ok(told)) => told,
-            Ok(Err(_)) => Told::Again("connection_broken".to_owned()),
-            Err(_late) => Told::Again(NO_ANSWER.to_owned()),
+        match timeout(ANSWER_MAX, outcome).await {
+            Ok(Ok(outcome)) => outcome,
+            Ok(Err(_)) => Outcome::Again("connection_broken".to_owned()),
+            Err(_late) => Outcome::Again(NO_ANSWER.to_owned()),
         }
     }
 }
@@ -187,7 +187,7 @@ pub(super) struct Refused<'a> {
 
 impl Refused<'_> {
     /// Its message begins with a code.
-    pub(super) fn told(&self) -> Told {
+    pub(super) fn outcome(&self) -> Outcome {
         judge(self.message.split(':').next().unwrap_or_default())
     }
 }
@@ -209,17 +209,17 @@ fn command(id: u64, request: &Request) -> String {
 /// Gives each reply to whoever waits for it.
 fn hear(
     frame: &str,
-    waiting: &mut BTreeMap<u64, oneshot::Sender<Told>>,
+    waiting: &mut BTreeMap<u64, oneshot::Sender<Outcome>>,
 ) -> Result<(), serde_json::Error> {
     for line in frame.lines() {
         let Reply { id, rpc, error } = serde_json::from_str(line)?;
         let Some(asks) = id.and_then(|id| waiting.remove(&id)) else { continue };
-        let told = match error {
-            Some(refused) => refused.told(),
+        let outcome = match error {
+            Some(refused) => refused.outcome(),
             None => done(&rpc.map_or(Value::Null, |it| it.data)),
         };
         // Whoever asked may have given up.
-        asks.send(told).ok();
+        asks.send(outcome).ok();
     }
     Ok(())
 }

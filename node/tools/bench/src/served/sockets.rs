@@ -12,7 +12,7 @@ use super::latency::Latencies;
 use super::socket::Socket;
 use super::spawned::Spawned;
 use super::target::{Cluster, ServedError, Target};
-use super::way::{Told, Write};
+use super::way::{Outcome, Write};
 use super::wire::trust;
 use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
@@ -140,7 +140,7 @@ async fn lost(sockets: Vec<Socket>, progress: &Progress) -> u64 {
     let mut lost = 0;
     for (probe, socket) in (0..).zip(sockets) {
         let write = Write { probe, value: "".into(), key: String::new() };
-        if !matches!(socket.write(&write).await, Told::Done(_)) {
+        if !matches!(socket.write(&write).await, Outcome::Done(_)) {
             lost += 1;
         }
         progress.advance();

@@ -22,7 +22,7 @@ use crate::progress::Progress;
 use crate::scratch::Scratch;
 
 /// Between two looks at a video.
-const LOOK: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Frames per second of the clip.
 const RATE: u32 = 30;
@@ -123,7 +123,7 @@ impl Uploader {
         let video = String::from_utf8_lossy(&said(&mut put).await?.stdout).trim().to_owned();
         let mut playable = None;
         loop {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
             let Some(watched) = self.look(&video).await? else { continue };
             if watched.is_playable {
                 playable.get_or_insert(began.elapsed());

@@ -38,7 +38,7 @@ pub(super) struct Write {
 
 /// What came of it.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub(super) enum Told {
+pub(super) enum Outcome {
     /// It is done: so often the probe has been written.
     Done(u64),
     /// It may be tried again; by its code whether it may have happened is known.
@@ -60,7 +60,7 @@ pub(super) enum Way {
 
 impl Way {
     /// Sends a write, and waits for the answer.
-    pub(super) async fn write(&mut self, write: &Write) -> Told {
+    pub(super) async fn write(&mut self, write: &Write) -> Outcome {
         match self {
             Self::Etcd(etcd) => etcd.write(write).await,
             Self::Http(http) => http.write(write).await,
@@ -70,18 +70,18 @@ impl Way {
 }
 
 /// Judges an answer by its code.
-pub(super) fn judge(code: &str) -> Told {
+pub(super) fn judge(code: &str) -> Outcome {
     if PASSING.contains(&code) {
-        Told::Again(code.to_owned())
+        Outcome::Again(code.to_owned())
     } else {
-        Told::Refused(code.to_owned())
+        Outcome::Refused(code.to_owned())
     }
 }
 
 /// What a write was answered with, or a read.
-pub(super) fn done(reply: &Value) -> Told {
+pub(super) fn done(reply: &Value) -> Outcome {
     reply
         .as_u64()
         .or_else(|| reply["writes"].as_u64())
-        .map_or_else(|| Told::Refused(reply.to_string()), Told::Done)
+        .map_or_else(|| Outcome::Refused(reply.to_string()), Outcome::Done)
 }

@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use crate::rig::{file, message, outcome, ports, python};
 
 /// How long the server may take where nothing is wrong: other tests run beside it.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A mail server, and channels that use it.
 struct Post {
@@ -35,7 +35,7 @@ fn settings(port: u16) -> Settings {
 impl Post {
     /// None where there is no mail server.
     async fn open(arguments: &[String], set: impl FnOnce(Settings) -> Settings) -> Option<Self> {
-        let ports = Ports { deadline: PATIENCE, ..ports() };
+        let ports = Ports { deadline: TIMEOUT, ..ports() };
         Self::open_with(arguments, set, &ports).await
     }
 
@@ -63,7 +63,7 @@ impl Post {
 
     /// The next mail that has arrived.
     async fn mail(&mut self) -> Value {
-        let line = timeout(PATIENCE, self.mails.next_line()).await.expect("a mail comes");
+        let line = timeout(TIMEOUT, self.mails.next_line()).await.expect("a mail comes");
         serde_json::from_str(&line.expect("well-formed").expect("it runs")).expect("well-formed")
     }
 }
