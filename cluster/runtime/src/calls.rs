@@ -25,7 +25,7 @@ pub async fn call<C: Command>(
 ///
 /// # Errors
 ///
-/// As [`call`].
+/// See [`call`].
 pub async fn ask<Q: Query>(
     client: &Client,
     of: &<Q::Kind as Kind>::Key,
@@ -40,7 +40,7 @@ pub async fn ask<Q: Query>(
 ///
 /// # Errors
 ///
-/// As [`call`], for the first that has not answered.
+/// See [`call`]; the first failure is returned.
 pub async fn ask_recent<Q: Query>(
     client: &Client,
     asked: impl IntoIterator<Item = (<Q::Kind as Kind>::Key, Q)>,

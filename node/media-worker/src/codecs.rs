@@ -98,7 +98,7 @@ pub(crate) fn encoder(name: &'static str) -> Result<Codec, Failure> {
     encoder::find_by_name(name).ok_or(Failure::NoEncoder(name))
 }
 
-/// What the libraries lack of that without which most videos could not be processed.
+/// Essential codecs and formats that the libraries lack.
 pub(crate) fn missing() -> Vec<&'static str> {
     let encoders = [H264, AAC, JPEG].into_iter().filter(|it| encoder::find_by_name(it).is_none());
     let decoders = USUAL_DECODERS.into_iter().filter(|it| decoder::find_by_name(it).is_none());

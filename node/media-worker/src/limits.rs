@@ -33,7 +33,7 @@ pub(crate) const ADDRESS_BYTES_MAX: u64 = 2 << 30;
 /// Longest time that a process may compute, in seconds. A chunk takes minutes, if its pictures are large.
 pub(crate) const CPU_SECONDS_MAX: u64 = 60 * 60;
 
-/// Places in one file that cannot be read. After so many the rest is not tried.
+/// Most unreadable places in one file. After them the rest is not tried.
 pub(crate) const READ_ERRORS_MAX: u32 = 10_000;
 
 /// How much of a file is read to find out what its tracks are, in bytes.

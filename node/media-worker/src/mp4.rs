@@ -33,7 +33,7 @@ pub(crate) struct Mp4 {
 struct Pipe(Sender<Vec<u8>>);
 
 impl Mp4 {
-    /// Begins a track with what `encoder` makes, with so many ticks per second.
+    /// Begins a track for the output of `encoder`, with `timescale` ticks per second.
     pub(crate) fn begin(encoder: &codec::Context, timescale: u32) -> Result<Self, Failure> {
         let failed = |it| Failure::Library("writing MP4", it);
         let (sender, written) = mpsc::channel();
@@ -68,7 +68,7 @@ impl Mp4 {
         Ok(())
     }
 
-    /// Ends a segment of so many ticks.
+    /// Ends a segment of `ticks` ticks.
     pub(crate) fn end_segment(&mut self, ticks: u32, out: &mut dyn Write) -> Result<(), Failure> {
         foreign::end_fragment(&mut self.output)
             .map_err(|it| Failure::Library("writing MP4", it))?;

@@ -73,7 +73,7 @@ pub(crate) fn pictures(
 }
 
 impl Pictures {
-    /// What is shown so many milliseconds after the beginning, or a little later. At the end, the last picture.
+    /// The picture at `milliseconds` after the beginning, or a little later. At the end, the last picture.
     fn at(&mut self, milliseconds: i64) -> Result<&frame::Video, Failure> {
         let far = DECODED_SECONDS_MAX.rescale((1, 1), self.track.time_base);
         let after = milliseconds.rescale((1, 1_000), self.track.time_base);

@@ -71,7 +71,7 @@ fn carry_out(order: &str) -> Result<(), Failure> {
 
 fn start() -> Result<(), Failure> {
     ffmpeg_next::init().map_err(|it| Failure::Library("starting", it))?;
-    // What it says of damaged files is in no language that people read.
+    // The libraries' messages about damaged files are of no use to readers.
     log::set_level(log::Level::Fatal);
     Ok(())
 }

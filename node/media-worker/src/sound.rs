@@ -1,4 +1,4 @@
-//! Encodes a sound track, all of it in one go: wherever an encoder begins anew, it can be heard.
+//! Encodes a sound track in one pass: every restart of an encoder is audible.
 
 use std::io::Write;
 

@@ -64,7 +64,7 @@ impl Source {
         Ok(Self { file, input, only: None, errors: 0 })
     }
 
-    /// Begins anew, at the first packet.
+    /// Restarts at the first packet.
     pub(crate) fn reopen(&mut self) -> Result<(), Failure> {
         let only = self.only;
         *self = Self::open(Arc::clone(&self.file))?;

@@ -32,7 +32,7 @@ pub const STORE_NOT_SHARED: ProblemClass =
 pub const CONTENT_INCOMPLETE: ProblemClass =
     ProblemClass { status: 400, code: "content_incomplete" };
 
-/// Stores and reads objects. Clones are the same.
+/// Stores and reads objects. Clones share state.
 #[derive(Clone)]
 pub struct ObjectClient {
     pub(crate) client: Client,
@@ -138,7 +138,7 @@ impl ObjectClient {
     ///
     /// # Errors
     ///
-    /// As [`ObjectClient::call`].
+    /// See [`ObjectClient::call`].
     pub async fn ask<Q: Query<Kind = Storages>>(
         &self,
         owner: StorageId,
@@ -152,7 +152,7 @@ impl ObjectClient {
     ///
     /// # Errors
     ///
-    /// As [`ObjectClient::call`].
+    /// See [`ObjectClient::call`].
     pub async fn ask_recent<Q: Query<Kind = Storages>>(
         &self,
         owner: StorageId,
@@ -193,7 +193,7 @@ impl ObjectClient {
     ///
     /// # Errors
     ///
-    /// As [`ObjectClient::receive`].
+    /// See [`ObjectClient::receive`].
     pub async fn receive_blob(
         &self,
         owner: StorageId,
@@ -256,7 +256,7 @@ impl ObjectClient {
     ///
     /// # Errors
     ///
-    /// As [`ObjectClient::call`].
+    /// See [`ObjectClient::call`].
     pub async fn commit<C: Command<Kind = Storages>>(
         &self,
         owner: StorageId,

@@ -17,7 +17,7 @@ const PART_BYTES: usize = 8 << 20;
 /// Parts on their way at once.
 const PARTS_AHEAD: usize = 2;
 
-/// Where the blob store says which cold storage belongs to it, and since when.
+/// File in the blob store that names its cold storage, and since when it has one.
 const COLD_ID: &str = "cold-store-id";
 
 /// Cold storage, and what goes there.
@@ -201,7 +201,7 @@ mod tests {
         store.list(Duration::ZERO).try_collect::<Vec<_>>().await.unwrap().len()
     }
 
-    /// Ends work after so many steps, as a crash would. Whether it was done before.
+    /// Cancels `work` after `steps` steps, as a crash would. Returns whether it finished before.
     async fn is_done_in(steps: usize, work: impl Future<Output = io::Result<()>>) -> bool {
         let (mut work, mut left) = (pin!(work), steps);
         let step = poll_fn(|cx| {

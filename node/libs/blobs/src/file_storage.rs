@@ -15,7 +15,7 @@ use futures::Stream;
 
 use crate::{ByteStream, ObjectClient, Received};
 
-/// Stores and reads the objects of files. Clones are the same.
+/// Stores and reads the objects of files. Clones share state.
 #[derive(Clone, Debug)]
 pub struct FileStorage {
     objects: ObjectClient,

@@ -24,7 +24,7 @@ pub(crate) fn compress_always(frame: &[u8]) -> Vec<u8> {
     lz4_flex::compress(frame)
 }
 
-/// Restores a frame that had so many bytes.
+/// Decompresses a frame whose original size was `bytes`.
 pub(crate) fn restore(packed: &[u8], bytes: usize) -> io::Result<Vec<u8>> {
     let damaged = || io::Error::new(io::ErrorKind::InvalidData, "a frame of a blob is damaged");
     let frame = lz4_flex::decompress(packed, bytes).map_err(|_damage| damaged())?;
@@ -44,7 +44,7 @@ pub(crate) fn index_bytes(size: u64) -> u64 {
 /// A frame that a range needs.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Frame {
-    /// Where it is in the blob.
+    /// Its range in the blob.
     pub(crate) stored: Range<u64>,
     /// How many bytes it has when it is restored.
     pub(crate) bytes: usize,

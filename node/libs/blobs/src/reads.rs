@@ -13,7 +13,7 @@ use tokio::time::sleep;
 
 use crate::client::ObjectClient;
 
-/// How often notes are sent. Few blobs are read that were not noted before.
+/// Interval for reporting reads. Few blobs are read that were not noted before.
 const PERIOD: Duration = Duration::from_secs(5);
 
 /// A blob is noted again when such a part of the time has passed after which it would be cold.
@@ -22,7 +22,7 @@ const NOTED_PART: u32 = 7;
 /// Most blobs that a node remembers as noted: about 10 MB. Reads of others are not noted until there is room.
 const NOTED_MAX: usize = 100_000;
 
-/// Reads that are to be noted. Clones are the same.
+/// Reads that are to be noted. Clones share state.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ReadLog(Arc<Shared<Reads>>);
 
@@ -67,8 +67,8 @@ impl ObjectClient {
     }
 }
 
-/// Tells storages which blobs were read, for as long as the node runs. What is lost makes a blob cold too early, which only
-/// makes it slower.
+/// Reports to storages which blobs were read, for as long as the node runs. A lost report makes a blob cold
+/// too early, which only makes it slower.
 pub async fn note_reads(objects: ObjectClient) {
     while objects.store.cold().is_some() {
         sleep(PERIOD).await;

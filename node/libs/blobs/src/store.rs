@@ -26,7 +26,7 @@ const REMOVALS_MAX: usize = 16;
 /// Where all blobs are.
 const ROOT: &str = "blobs";
 
-/// Bytes under generated names. Clones are the same.
+/// Bytes under generated names. Clones share state.
 #[derive(Clone)]
 pub struct BlobStore {
     pub(crate) store: Arc<dyn ObjectStore>,
@@ -94,7 +94,7 @@ impl BlobStore {
         Self { store, cold: None, what: what.into() }
     }
 
-    /// The same with cold storage.
+    /// Adds cold storage.
     #[must_use]
     pub fn with_cold(self, cold: Cold) -> Self {
         Self { cold: Some(Arc::new(cold)), ..self }

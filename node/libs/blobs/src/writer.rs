@@ -28,7 +28,7 @@ pub struct BlobWriter {
 
 #[derive(Debug)]
 enum State {
-    /// Not more than a frame has come.
+    /// At most one frame has arrived.
     First {
         pieces: Vec<Bytes>,
         bytes: usize,

@@ -130,7 +130,7 @@ impl<'a> Picture<'a> {
         Ok(Self { facts, still, animation })
     }
 
-    /// What it is.
+    /// The properties of the picture.
     pub fn facts(&self) -> &Facts {
         &self.facts
     }

@@ -196,7 +196,7 @@ fn transparency_is_kept_in_webp_and_white_in_jpeg() {
 #[test]
 fn animations_become_animated_webp() {
     let mut frames = moving(6);
-    // The same again: the frame before lasts longer.
+    // A repeated frame extends the duration of the one before.
     frames.insert(3, frames[2].clone());
     let file = gif(&frames, Duration::from_millis(80));
     let picture = Picture::read(&file).unwrap();

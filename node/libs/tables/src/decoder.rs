@@ -13,7 +13,8 @@ const BLOCK_BYTES: usize = 64 * 1024;
 /// Bytes from which an encoding is detected, from the block with the first one that is not ASCII on.
 const SAMPLE_BYTES: usize = 512 * 1024;
 
-/// Bytes that tell UTF-16 without a mark: short, since texts below the header may have no ASCII.
+/// Bytes that identify UTF-16 without a mark: short, since texts below the header may have no
+/// ASCII.
 const HEADER_BYTES: usize = 16;
 
 /// Text of a file, as it is decoded.

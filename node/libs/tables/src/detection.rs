@@ -1,8 +1,8 @@
 //! Detection of an encoding that is not marked, from a sample of the bytes.
 //!
 //! Valid UTF-8 is UTF-8. Otherwise it is a code page of Windows, as spreadsheets save, and `chardetng`
-//! tells which one. It answers always, and may be wrong about a few letters: below some number of them
-//! the encoding counts as unclear.
+//! detects which one. It answers always, and may be wrong about a few letters: below some number of
+//! them the encoding counts as unclear.
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{

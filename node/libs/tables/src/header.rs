@@ -15,7 +15,7 @@ const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 /// Rows among which the header is searched: titles and notes above a table are few.
 const HEADER_ROWS_MAX: usize = 12;
 
-/// Tells the separator by the names that the header must have.
+/// Detects the separator from the names that the header must have.
 pub(crate) fn separator<R: Read>(lines: &mut Lines<R>, columns: &[&str]) -> Result<u8, TableError> {
     let text = lines.peek();
     // Spreadsheets write and read such a line above the header.

@@ -134,7 +134,8 @@ impl<R: Read> Lines<R> {
     }
 }
 
-/// The place behind the first line end from `from` on. A CR at the end of a text that goes on is none yet.
+/// The place behind the first line end from `from` on. A CR at the end of a text that goes on does not
+/// count yet.
 fn line_end(text: &str, from: usize, is_whole: bool) -> Option<usize> {
     let bytes = text.as_bytes();
     let at = from + memchr2(b'\r', b'\n', &bytes[from..])?;

@@ -143,7 +143,7 @@ impl Row {
         end.map(|it| &text[it + 1..])
     }
 
-    /// The same for a field whose first quote was read. Without a last one it stays open.
+    /// Adds a field whose opening quote was read. Without a closing quote it stays open.
     fn add_quoted<'a>(&mut self, text: &'a str, separator: u8) -> Result<Option<&'a str>, Problem> {
         let mut rest = text;
         while let Some(quote) = memchr(b'"', rest.as_bytes()) {
@@ -212,7 +212,7 @@ mod tests {
         }
     }
 
-    /// The same rows as `csv` has them. It keeps blanks beside quotes, and rows of blanks.
+    /// The rows as the `csv` crate parses them. It keeps blanks beside quotes, and rows of blanks.
     fn rows_of_csv(text: &str) -> Vec<String> {
         let mut options = csv::ReaderBuilder::new();
         let mut reader = options.has_headers(false).flexible(true).from_reader(text.as_bytes());

@@ -67,7 +67,7 @@ pub fn read_frame(from: &mut impl Read) -> io::Result<Option<Frame>> {
 ///
 /// # Errors
 ///
-/// It is none.
+/// When the bytes are not a valid frame.
 pub fn decode(kind: u8, content: Vec<u8>) -> io::Result<Frame> {
     match kind {
         DATA => Ok(Frame::Data(content)),

@@ -104,6 +104,6 @@ pub struct Checked {
     pub version: String,
     /// Why it cannot work here, such as a missing encoder.
     pub missing: Option<String>,
-    /// What the kernel does not allow of what confines it: `namespaces`, `seccomp`, `landlock`.
+    /// Sandbox features that the kernel does not allow: `namespaces`, `seccomp`, `landlock`.
     pub unconfined: Vec<String>,
 }

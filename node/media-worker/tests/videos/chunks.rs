@@ -2,7 +2,8 @@
 
 use crate::rig::{BITS_PER_SECOND_MAX, Clip, Joined, decode, numbered};
 
-/// Encodes a file in chunks of two segments, each of so many frames, and checks which pictures it shows.
+/// Encodes a file in chunks of two segments, each of `segment_frames` frames, and checks which pictures
+/// it shows.
 #[track_caller]
 fn check(clip: &Clip, segment_frames: u32, expected: impl Iterator<Item = u32>) -> Joined {
     let joined = Joined::encode(&clip.path, segment_frames, 2);

@@ -24,7 +24,7 @@ fn a_process_that_works_gets_at_nothing() {
     let Some(clip) = Clip::make("confined.mp4", &arguments) else { return };
     let mut process =
         start(&clip.path, &Order::Sound(SoundOrder { stream: 1, segment_seconds: 4 }));
-    // It waits, because nobody reads what it writes.
+    // It blocks, because its output is not read.
     let mut status = String::new();
     for _ in 0..1_000 {
         status = fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap();

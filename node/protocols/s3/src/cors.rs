@@ -21,7 +21,7 @@ pub(crate) struct CrossOrigin {
     /// Headers that the page wants to send, in lower case.
     headers: Vec<String>,
     pub(crate) is_preflight: bool,
-    /// Who has signed it.
+    /// The access key that signed it.
     pub(crate) access_key: String,
     pub(crate) bucket: String,
 }

@@ -4,7 +4,7 @@ use entity::Problem;
 use http::StatusCode;
 use s3s::{S3Error, S3ErrorCode};
 
-/// What a client is told of a problem.
+/// The S3 error for a problem.
 pub(crate) fn failed(problem: Problem) -> S3Error {
     let mut error = S3Error::with_message(code(&problem), problem.detail);
     if problem.class.code == "storage_quota" {
@@ -14,7 +14,7 @@ pub(crate) fn failed(problem: Problem) -> S3Error {
     error
 }
 
-/// What a client is told that reads a part behind the last one.
+/// The S3 error for reading a part after the last one.
 pub(crate) fn no_part(last: usize) -> S3Error {
     let code = S3ErrorCode::Custom("InvalidPartNumber".into());
     let mut error = S3Error::with_message(code, format!("The last part of the object is {last}."));

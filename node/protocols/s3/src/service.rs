@@ -19,7 +19,7 @@ use crate::cors::CrossOrigin;
 /// Finds the account that a token of a session belongs to: it can be used as an access key id, and as its secret.
 pub type Tokens = Arc<dyn Fn(String) -> BoxFuture<'static, Result<UserId, Problem>> + Send + Sync>;
 
-/// Serves requests of S3. Clones are the same.
+/// Serves requests of S3. Clones share state.
 #[derive(Clone)]
 pub struct Service {
     inner: S3Service,
@@ -34,7 +34,7 @@ impl fmt::Debug for Service {
 }
 
 impl Service {
-    /// Serves the objects of all accounts, each to those who have one of its keys.
+    /// Serves the objects of all accounts, each to the holders of its keys.
     pub fn new(objects: ObjectClient, tokens: Tokens) -> Self {
         let gate = Gate::new(objects.clone(), Arc::clone(&tokens));
         let mut builder = S3ServiceBuilder::new(Backend { objects: objects.clone() });

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::errors::{ATTRIBUTE_NAME, ATTRIBUTE_VALUE};
 use crate::names::{Site, find, is_fifo, of_arn};
 
-/// Seconds that a queue keeps messages when it is not told: four days. Source: the defaults of SQS.
+/// Default retention of messages, in seconds: four days. Source: the defaults of SQS.
 const RETENTION_SECONDS: u32 = 345_600;
 
 const CONTENT_DEDUPLICATION: &str = "ContentBasedDeduplication";
@@ -48,7 +48,7 @@ impl Attributes {
         Self { settings: view.settings.clone(), labels: view.labels.iter().cloned().collect() }
     }
 
-    /// Seconds that a call waits for messages when it is not told.
+    /// Default time that a call waits for messages, in seconds.
     pub(crate) fn wait_seconds(&self) -> u32 {
         self.label(WAIT).unwrap_or(0)
     }

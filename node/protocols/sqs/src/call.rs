@@ -33,7 +33,7 @@ pub trait Call: Send + Sync {
 pub struct Reply {
     /// The body.
     pub body: Value,
-    /// What the client wants to wait for before it is told so.
+    /// What the client wants to wait for before it gets this answer.
     pub wait: Option<Wait>,
 }
 

@@ -13,7 +13,7 @@ pub(crate) const BATCH_IDS: ProblemClass = class(400, "BatchEntryIdsNotDistinct"
 pub(crate) const BATCH_LENGTH: ProblemClass = class(400, "BatchRequestTooLong");
 /// A batch has no entry.
 pub(crate) const BATCH_EMPTY: ProblemClass = class(400, "EmptyBatchRequest");
-/// The id of an entry of a batch is none.
+/// The id of a batch entry is invalid.
 pub(crate) const BATCH_ID: ProblemClass = class(400, "InvalidBatchEntryId");
 /// A batch has too many entries.
 pub(crate) const BATCH_COUNT: ProblemClass = class(400, "TooManyEntriesInBatchRequest");
@@ -43,7 +43,7 @@ pub(crate) const QUEUE_EXISTS: ProblemClass = class(400, "QueueNameExists");
 pub(crate) const NO_RECEIPT: ProblemClass = class(400, "ReceiptHandleIsInvalid");
 /// The ARN names no queue of the caller.
 pub(crate) const NO_RESOURCE: ProblemClass = class(400, "ResourceNotFoundException");
-/// The call is none that is served.
+/// The operation is not supported.
 pub(crate) const UNSUPPORTED: ProblemClass = class(400, "UnsupportedOperation");
 /// The request was signed too long ago, or in the future.
 pub(crate) const EXPIRED: ProblemClass = class(400, "RequestExpired");
@@ -100,7 +100,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// What a client is told of a problem with the call that `target` names.
+    /// The SQS error for a problem with the call that `target` names.
     pub fn of(problem: &Problem, target: &str) -> Self {
         let is_long = problem.class.code == "body_too_large" && target.ends_with("Batch");
         let known = if is_long { BATCH_LENGTH } else { known(problem.class) };

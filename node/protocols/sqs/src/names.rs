@@ -14,7 +14,7 @@ const ARN: &str = "arn:aws:sqs:";
 pub struct Site {
     /// Scheme, host and port.
     pub origin: String,
-    /// The region that the client has been told.
+    /// The region that the client is configured with.
     pub region: String,
 }
 

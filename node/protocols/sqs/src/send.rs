@@ -162,7 +162,7 @@ impl Message {
         Ok(Some(Unique { key, seconds: DEDUPLICATED_SECONDS }))
     }
 
-    /// What the sender is told.
+    /// The reply to the sender.
     fn sent(&self, queue: &QueueId, job: EnqueuedJob) -> Value {
         json!({
             "MessageId": message_id(job.job),

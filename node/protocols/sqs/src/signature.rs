@@ -94,7 +94,7 @@ impl Signature {
             return Err(EXPIRED.because(detail));
         }
         let expected = self.expected(headers, body);
-        // Digests: the time tells nothing about the signature.
+        // Compare digests, so that timing reveals nothing about the signature.
         if same(&sha256(expected.as_bytes()), &sha256(self.digits.as_bytes())) {
             return Ok(());
         }

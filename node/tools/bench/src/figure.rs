@@ -9,16 +9,16 @@ use serde::Serialize;
 pub struct Figure {
     /// Which bench measured it.
     pub bench: &'static str,
-    /// What it tells: `rate`, `p50_ms`, `p99_ms`, `p999_ms`, `errors`, `lost`, `duplicates`,
+    /// Name of the metric: `rate`, `p50_ms`, `p99_ms`, `p999_ms`, `errors`, `lost`, `duplicates`,
     /// `bytes_per_socket` and `cpu_us_per_op` mean the same in every bench that has them, and so does
-    /// `stolen`: the time of this machine's cores that its host gave to others. What else one tells has a
-    /// name of its own.
+    /// `stolen`: the time of this machine's cores that its host gave to others. Other metrics have names
+    /// of their own.
     pub metric: &'static str,
     /// How much.
     pub value: f64,
     /// In what unit.
     pub unit: &'static str,
-    /// Of which of several cases; empty if there is one.
+    /// Name of the case; empty if there is only one.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub case: String,
 }

@@ -7,11 +7,10 @@ use std::time::Duration;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// Between two drawings of something that only takes time.
+/// Redraw interval of a timed step.
 const DRAWN_EVERY: Duration = Duration::from_millis(200);
 
-/// How something looks whose end nobody knows, something of several items, and something that only takes
-/// time.
+/// Templates for an open-ended step, a step with items, and a timed step.
 const OPEN: &str = "{prefix}{msg} ...";
 const COUNTED: &str = "{prefix}{msg} {wide_bar} {pos}/{len} {eta}";
 const TIMED: &str = "{prefix}{msg} {wide_bar} {eta}";
@@ -42,12 +41,12 @@ impl Progress {
         self.line.set_prefix(whole);
     }
 
-    /// Begins something whose end nobody knows.
+    /// Begins an open-ended step.
     pub(super) fn begin(&self, what: impl Into<Cow<'static, str>>) {
         self.start(OPEN, what.into(), 0);
     }
 
-    /// Begins something of so many items.
+    /// Begins a step of `count` items.
     pub(super) fn begin_items(&self, what: impl Into<Cow<'static, str>>, count: u64) {
         self.start(COUNTED, what.into(), count);
     }

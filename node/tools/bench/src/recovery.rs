@@ -28,7 +28,7 @@ const AT_ONCE: u64 = 32;
 /// Why nothing was measured.
 #[derive(Debug)]
 pub enum BenchError {
-    /// As the system has it.
+    /// An error of the operating system.
     Io(io::Error),
     /// The log is not opened.
     Log(LogError),
@@ -89,7 +89,7 @@ fn write_log(path: &Path, bytes: u64) -> Result<(), BenchError> {
     Ok(())
 }
 
-/// Yields how many bytes were read.
+/// Returns how many bytes were read.
 fn open_log(path: &Path) -> Result<u64, BenchError> {
     let (_, _, recovered) = wal::open(&disk(path)?, &wal::Options::new(0), || {})?;
     Ok(recovered.bytes)

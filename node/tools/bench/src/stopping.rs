@@ -18,7 +18,7 @@ pub(super) async fn unless_stopped<T>(
     let mut interrupted = signal(SignalKind::interrupt())?;
     let mut terminated = signal(SignalKind::terminate())?;
     let kind = tokio::select! {
-        // The nodes that were started are told to end as well: what the bench makes of that is no figure.
+        // The started nodes get the signal as well: what the bench measures then is not a valid figure.
         biased;
         _ = interrupted.recv() => SignalKind::interrupt(),
         _ = terminated.recv() => SignalKind::terminate(),

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use super::progress::Progress;
 
-/// What is shown: this program says what people have to know, what it is made of says more.
+/// The log filter: only this program's own warnings, not those of its libraries.
 const SHOWN: &str = "node=warn";
 
 /// Shows from now on what goes wrong, without disturbing what is drawn.
@@ -16,7 +16,7 @@ pub(super) fn show(progress: &Progress) {
         .with_ansi(false)
         .with_target(false)
         .without_time();
-    // Whoever listens already hears it as well.
+    // An existing subscriber receives the warnings as well.
     lines.try_init().ok();
 }
 

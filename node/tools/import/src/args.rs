@@ -69,7 +69,7 @@ impl Import {
     pub async fn run(self) -> Result<(), ImportError> {
         let mut phases = self.open()?;
         let summary = phases.run().await?;
-        // Whoever closed the output does not want to know.
+        // Ignore a closed output.
         write!(std::io::stdout(), "{summary}").ok();
         if self.verify {
             let verified = phases.verify().await?;

@@ -1,4 +1,4 @@
-//! Chance that everybody can compute again.
+//! Reproducible random choices.
 
 /// The number at place `row` (from 0) of the `SplitMix64` sequence that begins with `seed`.
 ///

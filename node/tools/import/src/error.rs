@@ -35,7 +35,7 @@ pub enum ImportError {
         /// What is different.
         what: &'static str,
     },
-    /// There are posts but nobody to write them.
+    /// There are posts but no people to write them.
     NoPeople {
         /// The file that names the people.
         path: PathBuf,

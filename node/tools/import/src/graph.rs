@@ -12,7 +12,7 @@ use super::ImportError;
 /// Separators that spreadsheets write, beside tabs.
 const SEPARATORS: [char; 2] = [',', ';'];
 
-/// People, and who among them follows whom. A person's place in `people` is their index.
+/// People and their follows. A person's place in `people` is their index.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Graph {
     /// Their numbers, ascending.
@@ -32,7 +32,7 @@ impl Graph {
     pub fn read(path: &Path, people_max: usize) -> Result<Self, ImportError> {
         let read = |encoding| Self::parse(path, Lines::open(path, encoding)?, people_max);
         match read(None) {
-            // Only comments have letters: too few to tell their encoding, which does not matter.
+            // Only comments have letters: too few to detect their encoding, which does not matter.
             Err(ImportError::Table(TableError { problem, .. })) if problem.is_of_encoding() => {
                 read(Some(WINDOWS_1252))
             }

@@ -21,7 +21,7 @@ use super::settle::settle;
 use super::state::{Account, State};
 use super::verify::{Verified, verify};
 
-/// After so many items the state is written: what is repeated after a crash at most.
+/// Items between writes of the state: at most this many are repeated after a crash.
 const WRITE_EVERY: usize = 1_000;
 
 /// One import on its way.
@@ -188,7 +188,7 @@ impl Requests {
         Call { method, path, token, key: self.plan.key(phase, item), body }
     }
 
-    /// A password that only who has the state file can compute again.
+    /// A password that can only be derived from the state file.
     fn password(&self, person: usize) -> String {
         hex(&sha256(&[&self.secret[..], &(person as u64).to_be_bytes()].concat()))
     }

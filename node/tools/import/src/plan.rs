@@ -18,7 +18,7 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// What people call it.
+    /// Its name for display.
     pub fn name(self) -> &'static str {
         match self {
             Self::Accounts => "accounts",
@@ -31,7 +31,7 @@ impl Phase {
 /// Everything that is to be there in the end.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// Who follows whom.
+    /// The follow graph.
     pub graph: Graph,
     /// What is published.
     pub posts: Vec<String>,
@@ -52,7 +52,7 @@ impl Plan {
         }
     }
 
-    /// Whose item this is, by index: who is registered, follows, or writes.
+    /// Index of the person that an item registers, lets follow, or lets write.
     pub fn person(&self, phase: Phase, item: usize) -> usize {
         match phase {
             Phase::Accounts => item,

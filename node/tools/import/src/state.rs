@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::ImportError;
 use super::plan::{Phase, Plan};
 
-/// Whoever owns the file reads and writes it, nobody else does anything.
+/// Only the owner may read and write the file.
 const MODE: u32 = 0o600;
 
 /// What an import is known by.
@@ -41,7 +41,7 @@ impl Header {
         }
     }
 
-    /// What tells two imports apart, if anything does.
+    /// The first difference between two imports, if there is one.
     fn difference(&self, other: &Self) -> Option<&'static str> {
         let differences = [
             (self.to != other.to, "another address"),

@@ -53,7 +53,7 @@ struct Expected {
     plan: Arc<Plan>,
     /// The rows of each author.
     rows: BTreeMap<usize, Vec<usize>>,
-    /// Whom each person follows.
+    /// The people that each person follows.
     followed: BTreeMap<usize, Vec<usize>>,
 }
 

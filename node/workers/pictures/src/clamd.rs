@@ -37,7 +37,7 @@ pub enum Verdict {
     TooLarge,
 }
 
-/// The address is none of clamd.
+/// The text is not a valid address of clamd.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct NoAddress(String);
 
@@ -50,7 +50,8 @@ impl fmt::Display for NoAddress {
 impl std::error::Error for NoAddress {}
 
 impl Clamd {
-    /// Reads an address: `host:port`, or the path of a Unix socket. An empty one is none: files are not scanned.
+    /// Parses an address: `host:port`, or the path of a Unix socket. An empty one gives `None`: files are not
+    /// scanned.
     ///
     /// # Errors
     ///
@@ -139,7 +140,7 @@ fn verdict(answer: &str, sent: io::Result<()>) -> io::Result<Verdict> {
         return Ok(Verdict::TooLarge);
     }
     match answer.strip_prefix("stream: ") {
-        // What it has not seen whole it does not know.
+        // A clean verdict counts only if the whole file was sent.
         Some("OK") => sent.map(|()| Verdict::Clean),
         Some(found) if let Some(signature) = found.strip_suffix(" FOUND") => {
             Ok(Verdict::Infected(signature.to_owned()))

@@ -1,6 +1,6 @@
 //! Recognises videos by how they begin.
 
-/// Bytes that tell whether a file is a video: two packets of an MPEG transport stream.
+/// Bytes needed to recognise a video: two packets of an MPEG transport stream.
 pub(crate) const START_BYTES: usize = 2 * PACKET_BYTES;
 
 /// Length of a packet of an MPEG transport stream.

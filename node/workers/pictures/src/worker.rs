@@ -39,7 +39,8 @@ const DECODING_MAX: Duration = Duration::from_mins(3);
 /// How long an attempt may take: longer than clamd may take for a file.
 const TIMEOUT: Duration = Duration::from_mins(15);
 
-/// Attempts at a file before its job is a dead letter. They take more than an hour: so long clamd may be away.
+/// Attempts at a file before its job is a dead letter. They take more than an hour: clamd may be down for
+/// that long.
 const ATTEMPTS_MAX: u32 = 12;
 
 /// The worker of uploaded files. Without a scanner every file counts as clean.
@@ -162,7 +163,7 @@ fn retry(problem: &Problem) -> Failure {
     Failure::retry(format!("{}: {}", problem.class.code, problem.detail))
 }
 
-/// What a file is, as far as its beginning tells.
+/// Type of a file, recognised from its beginning.
 enum Recognised {
     /// A picture, up to the first byte that is too much.
     Picture(Bytes),

@@ -29,8 +29,8 @@ const TAKEN_AT_ONCE: u32 = 64;
 /// Before a partition without jobs is asked again.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Enqueues so many jobs without steps, each with a command of its own. Their ids follow `first`: another attempt
-/// enqueues none twice.
+/// Enqueues a number of jobs without steps, each with a command of its own. Their ids follow `first`: another
+/// attempt enqueues none twice.
 pub(crate) async fn enqueue(
     client: &Client,
     queue: &QueueId,
@@ -44,7 +44,7 @@ pub(crate) async fn enqueue(
     jobs.buffer_unordered(COMMANDS_AT_ONCE).try_collect().await
 }
 
-/// The same, but with as few commands as can be.
+/// Like [`enqueue`], but with as few commands as possible.
 pub(crate) async fn fill(
     client: &Client,
     queue: &QueueId,
@@ -68,8 +68,8 @@ pub(crate) async fn fill(
     sent.buffer_unordered(COMMANDS_AT_ONCE).try_collect().await
 }
 
-/// Enqueues so many jobs, and leases and finishes as many of those that wait for longest: in each partition as many as
-/// were enqueued there.
+/// Enqueues a number of jobs, and leases and finishes as many of those that wait for longest: in each
+/// partition as many as were enqueued there.
 pub(crate) async fn pass(
     client: &Client,
     queue: &QueueId,

@@ -27,7 +27,7 @@ const TAKEN_MAX: usize = 64;
 /// How long the node that leads a partition has its jobs to itself: what runs there travels less.
 const HEAD_START: Duration = Duration::from_millis(30);
 
-/// Between two looks at a partition that has said nothing.
+/// Poll interval for a partition that has sent no notification.
 const PERIOD: Duration = Duration::from_secs(10);
 
 /// Before a partition is asked again that did not answer.
@@ -84,7 +84,7 @@ impl Feeder {
         is_led_here(&self.client, &self.partition.id)
     }
 
-    /// Takes some jobs. Yields whether there may be more.
+    /// Takes some jobs. Returns whether there may be more.
     async fn take(&self, first: OwnedSemaphorePermit, is_notified: bool) -> Result<bool, NoAnswer> {
         let id = &self.partition.id;
         // A command costs a record, even if there is nothing to take.

@@ -29,7 +29,7 @@ pub(crate) async fn listen(client: Client, partition: Arc<Partition>) -> Result<
                         Ok(QueueEvent::Cancelled(job)) => partition.cancel(job),
                         Ok(QueueEvent::Ready) | Err(_) => partition.wake(),
                     },
-                    // What was missed may have said that there is something.
+                    // A missed item may have announced jobs.
                     Event::Begin(_) | Event::Gap(_) => partition.wake(),
                     Event::Silence => {}
                 }

@@ -43,7 +43,7 @@ struct Running {
     task: Option<AbortHandle>,
     checkpoint: Option<String>,
     progress: Option<Progress>,
-    /// Whether the checkpoint is not yet in the partition, and who waits for that.
+    /// Whether the checkpoint is not yet in the partition, and the callers that wait for that.
     is_new: bool,
     waiting: Vec<oneshot::Sender<()>>,
 }
@@ -103,7 +103,7 @@ impl Partition {
         saved
     }
 
-    /// Notes how far a job is. The next extension tells it.
+    /// Notes the progress of a job. The next extension reports it.
     pub(crate) fn progress(&self, lease: Lease, progress: Progress) {
         self.jobs.with(|jobs| {
             if let Some(running) = jobs.running.get_mut(&lease) {
@@ -152,7 +152,7 @@ impl Partition {
         });
     }
 
-    /// What became of extensions that were `asked` for then.
+    /// Records the results of extensions that were requested at `asked`.
     pub(crate) fn extended(&self, extensions: &[Extension], states: &[LeaseState], asked: Moment) {
         self.jobs.with(|jobs| {
             jobs.held = Some(asked);
@@ -193,7 +193,7 @@ impl Partition {
         self.reports.notify_one();
     }
 
-    /// Ends all jobs if their leases may have ended: others may have begun them anew.
+    /// Cancels all jobs if their leases may have expired: other nodes may have restarted them.
     pub(crate) fn lose_all(&self) {
         self.jobs.with(|jobs| {
             let leases: Vec<_> = jobs.running.keys().copied().collect();

@@ -30,7 +30,7 @@ const GRACE: Duration = Duration::from_millis(500);
 /// How long it may take to report them.
 const REPORTED_MAX: Duration = Duration::from_secs(1);
 
-/// Between two looks whether all is reported.
+/// Poll interval for whether all results are reported.
 const PERIOD: Duration = Duration::from_millis(10);
 
 /// Before settings are sent again.

@@ -11,7 +11,7 @@ use runtime::client::Client;
 use crate::feeder::is_led_here;
 use crate::partition::Partition;
 
-/// Between two looks for nodes that are gone.
+/// Poll interval for nodes that are down.
 const PERIOD: Duration = Duration::from_millis(250);
 
 /// Releases the jobs of earlier lives of this node, then those of nodes that count as down.

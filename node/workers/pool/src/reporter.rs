@@ -10,10 +10,10 @@ use runtime::client::Client;
 
 use crate::partition::{LEASE_SECONDS, Partition};
 
-/// Between two extensions of a lease: two may be lost before it ends.
+/// Interval between extensions of a lease: two may be lost before it expires.
 const PERIOD: Duration = Duration::from_secs(3);
 
-/// A job whose lease was not extended for so long is ended, before another node begins it anew.
+/// A job whose lease was not extended for this long is cancelled, before another node restarts it.
 const HELD_MAX: Duration = Duration::from_secs(LEASE_SECONDS as u64 - 1);
 
 /// Most reports in one command.
@@ -25,7 +25,7 @@ const TEXT_BYTES_MAX: usize = 30_000;
 /// What the report of a job that is not done counts for besides its texts: the partition moves all that it knows of it.
 const MOVED_BYTES: usize = 5_000;
 
-/// How often it is tried to say how jobs ended. Their leases end soon after that.
+/// Attempts to report how jobs ended. Their leases expire soon after that.
 const ATTEMPTS: usize = 3;
 
 /// Reports until the node ends.

@@ -36,7 +36,7 @@ pub struct Worker {
 }
 
 impl Worker {
-    /// Runs jobs with a function. It may begin anew after any crash, so what it does to the world carries the id of the
+    /// Runs jobs with a function. A job may restart after any crash, so its side effects carry the id of the
     /// job ([`Job::key`]).
     pub fn new<F, W>(queue: QueueId, run: W) -> Self
     where

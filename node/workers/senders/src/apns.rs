@@ -25,7 +25,7 @@ use crate::outcome::{NotSent, Sent};
 use crate::senders::Ports;
 use crate::settings::{SettingError, Settings, needed, read_key};
 
-/// What this channel is called.
+/// Name of this channel.
 const NAME: &str = "apns";
 
 /// How long a token is used. Apple wants a new one every 20 to 60 minutes.

@@ -47,8 +47,8 @@ impl BrowserKeys {
         (public.len() == 65 && auth.len() == AUTH_BYTES).then_some(Self { public, auth })
     }
 
-    /// Encrypts a text of 1 to [`TEXT_BYTES_MAX`] bytes, so that the browser alone can read it. Yields the body of the
-    /// request; an error if the public key is none.
+    /// Encrypts a text of 1 to [`TEXT_BYTES_MAX`] bytes, so that the browser alone can read it. Returns the
+    /// body of the request; an error if the public key is invalid.
     pub(crate) fn encrypt(&self, text: &[u8]) -> Result<Vec<u8>, Unspecified> {
         assert!((1..=TEXT_BYTES_MAX).contains(&text.len()), "the text has {} bytes", text.len());
         let random = SystemRandom::new();

@@ -24,7 +24,7 @@ use crate::outcome::{NotSent, Sent};
 use crate::senders::Ports;
 use crate::settings::{SettingError, Settings, needed, read_file};
 
-/// What this channel is called.
+/// Name of this channel.
 const NAME: &str = "fcm";
 
 /// The audience of requests for access tokens, wherever they are sent. Source: Google, "Using OAuth 2.0 for
@@ -150,7 +150,7 @@ impl Fcm {
         Err(self.holds.pause(NAME, "access tokens are refused".to_owned()))
     }
 
-    /// The access token, fetched if there is none that lasts.
+    /// The access token, fetched if the cached one is missing or about to expire.
     async fn token(&self) -> Result<String, NotSent> {
         let mut token = self.token.lock().await;
         let now = (self.ports.clock)();

@@ -56,7 +56,7 @@ impl Guard {
     ///
     /// # Errors
     ///
-    /// When one of them is none.
+    /// When one of them is invalid.
     ///
     /// # Panics
     ///

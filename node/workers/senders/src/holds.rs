@@ -28,7 +28,7 @@ impl Holds {
         }
     }
 
-    /// Sends nothing to the service for a while. Yields whether it got something until now.
+    /// Sends nothing to the service for a while. Returns whether it got something until now.
     pub(crate) fn hold(&self, service: &str, duration: Duration) -> bool {
         let now = Instant::now();
         self.0.with(|holds| {
@@ -40,7 +40,7 @@ impl Holds {
         })
     }
 
-    /// The service refuses our settings: tells operators, and pauses it.
+    /// The service refuses our settings: warns operators, and pauses it.
     pub(crate) fn pause(&self, service: &str, why: String) -> NotSent {
         if self.hold(service, PAUSE) {
             tracing::error!(

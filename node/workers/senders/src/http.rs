@@ -40,10 +40,10 @@ const RETRY_AFTER_MAX: Duration = Duration::from_hours(24);
 /// How long a connection without requests is kept. Apple wants it to be kept for hours.
 const IDLE_MAX: Duration = Duration::from_hours(1);
 
-/// The same where users choose the hosts, of which there may be many.
+/// Idle timeout for connections to hosts that users choose, of which there may be many.
 const GUARDED_IDLE_MAX: Duration = Duration::from_secs(90);
 
-/// Between two looks whether a connection with HTTP/2 still works.
+/// Ping interval of HTTP/2 connections.
 const PING_PERIOD: Duration = Duration::from_secs(45);
 
 /// Sends requests to services.

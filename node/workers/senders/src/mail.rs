@@ -17,7 +17,7 @@ use crate::relay::{Envelope, Relay};
 use crate::senders::Ports;
 use crate::settings::{SettingError, Settings, needed};
 
-/// What this channel is called.
+/// Name of this channel.
 const NAME: &str = "mail";
 
 /// Longest local part of an address, in bytes. Source: RFC 5321, 4.5.3.1.1.

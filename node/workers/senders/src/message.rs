@@ -6,18 +6,18 @@ use entity::Time;
 use entity::digest::sha256;
 use social::notifications::api::{Delivery, Message as Texts, Urgency};
 
-/// What a user is told. Each channel takes what it can show.
+/// A message to a user. Each channel takes what it can show.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Message {
     /// A short line.
     pub title: String,
     /// Plain text.
     pub body: String,
-    /// The same for mails, as HTML.
+    /// The body as HTML, for mails.
     pub html: String,
     /// Where it leads: a path of the site for apps, a URL for mails and phones.
     pub link: String,
-    /// The id of the notification, for apps; none if it tells of several.
+    /// The id of the notification, for apps; none if the message covers several.
     pub notification: Option<String>,
     /// A later message with the same name replaces this one: 1 to 32 characters of base64url.
     pub collapse: String,

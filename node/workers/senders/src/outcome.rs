@@ -1,4 +1,4 @@
-//! Outcome of sending a message, as its channel tells it.
+//! Outcome of sending a message, as its channel reports it.
 
 use std::fmt;
 use std::time::Duration;

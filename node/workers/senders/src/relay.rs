@@ -45,14 +45,14 @@ pub(crate) struct Relay {
     idle: Shared<Vec<(Connection, Instant)>>,
 }
 
-/// A mail as it is sent, and between whom.
+/// A mail as it is sent, with sender and recipient.
 pub(crate) struct Envelope {
     pub(crate) from: String,
     pub(crate) to: String,
     pub(crate) content: String,
 }
 
-/// What the relay was told last.
+/// The last step of the dialogue with the relay.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum Stage {
     Connection,

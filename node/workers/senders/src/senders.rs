@@ -30,12 +30,12 @@ const DEADLINE: Duration = Duration::from_secs(20);
 /// Finds the addresses of a host.
 pub type Lookup = Arc<dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<IpAddr>>> + Send + Sync>;
 
-/// What the channels take from the world around them. Clones are the same.
+/// What the channels take from the world around them. Clones share state.
 #[derive(Clone)]
 pub struct Ports {
     /// The node whose tasks they are.
     pub context: NodeContext,
-    /// What time it is.
+    /// Source of the current time.
     pub clock: Arc<dyn Fn() -> Time + Send + Sync>,
     /// Finds the addresses of hosts.
     pub lookup: Lookup,
@@ -43,7 +43,7 @@ pub struct Ports {
     pub deadline: Duration,
 }
 
-/// Sends messages over all channels that have settings. Clones are the same.
+/// Sends messages over all channels that have settings. Clones share state.
 #[derive(Clone, Debug)]
 pub struct Senders(Arc<Channels>);
 
@@ -97,7 +97,7 @@ impl Senders {
         self.0.web_push.key()
     }
 
-    /// Where people find the site; empty if that is not known.
+    /// Public URL of the site; empty if it is not known.
     pub fn public_url(&self) -> &str {
         &self.0.public_url
     }

@@ -25,7 +25,7 @@ use crate::http::Tasks;
 /// A service that listens. It ends with its node.
 #[derive(Clone, Debug)]
 pub struct Sink {
-    /// Where it is: any free port.
+    /// Its address, on any free port.
     pub address: SocketAddr,
     /// Its certificate, as PEM: clients have to trust it.
     pub certificate: String,

@@ -20,7 +20,7 @@ use crate::outcome::{NotSent, Sent};
 use crate::senders::Ports;
 use crate::settings::{SettingError, Settings, needed, read_line};
 
-/// What this channel is called.
+/// Name of this channel.
 const NAME: &str = "sms";
 
 /// Fewest and most bytes of the secret. Source: Standard Webhooks 1.0.

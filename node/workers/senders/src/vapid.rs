@@ -32,7 +32,7 @@ pub(crate) struct Vapid {
     key: SigningKey,
     /// As `applicationServerKey` wants it: base64url.
     public_key: String,
-    /// Who sends, for the operators of push services; none if that is not known.
+    /// Contact of the sender, for the operators of push services; none if it is not known.
     subject: Option<String>,
     /// By origin of the push service: the header, and when it was made.
     tokens: Shared<BTreeMap<String, (String, Time)>>,

@@ -27,22 +27,24 @@ use crate::tiering;
 /// The queue of checks.
 const QUEUE: &str = "objects.check";
 
-/// How often a node asks for a check and for moves to cold storage, the first time soon after it has started.
+/// Interval at which a node asks for a check and for moves to cold storage; the first time is soon after its
+/// start.
 const ASKED_EVERY: Duration = Duration::from_hours(1);
 
 /// When it asks first.
 const ASKED_FIRST: Duration = Duration::from_mins(1);
 
-/// How often there are some, in seconds: a bit less than a day.
+/// Interval between checks, in seconds: a bit less than a day.
 const CHECKED_EVERY_SECONDS: u32 = 23 * 60 * 60;
 
 /// For how long nothing has to know a blob: its command may still be on the way.
 const YOUNG: Duration = Duration::from_hours(24);
 
-/// Each check compares one of so many blobs with its hash.
+/// Each check compares one in this many blobs with its hash.
 const COMPARED_ONE_OF: u64 = 30;
 
-/// The same of one in cold storage, where reading may cost money: each is compared once a year.
+/// Each check compares one in this many cold blobs, since reading them may cost money: each once a
+/// year.
 const COLD_COMPARED_ONE_OF: u64 = 365;
 
 /// Asks for checks, and for moves to cold storage, for as long as the node runs.

@@ -49,7 +49,7 @@ async fn tier(objects: &ObjectClient) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Moves those blobs of an account that are referred to, and that were not read for so long. Yields how many.
+/// Moves an account's referenced blobs that have not been read for the configured time. Returns how many.
 async fn tier_page(
     objects: &ObjectClient,
     page: &[FoundBlob],

@@ -32,7 +32,7 @@ pub(crate) struct Copies {
     used: Shared<BTreeMap<VideoId, Weak<LocalCopy>>>,
 }
 
-/// A copy. It is removed when nobody uses it any more.
+/// A local copy of a file, removed when its last user is done.
 #[derive(Debug)]
 pub(crate) struct LocalCopy {
     path: PathBuf,
@@ -76,7 +76,7 @@ impl Copies {
                 copy
             })
         });
-        // If the task that copies is cancelled, the next one that waits begins anew.
+        // If the copying task is cancelled, the next waiting task restarts the copy.
         copy.whole
             .get_or_try_init(|| async { self.write(source.await?, &copy.path).await })
             .await?;

@@ -10,7 +10,7 @@ use crate::process::ProcessError;
 /// Why an attempt at a task has failed. Another one may succeed.
 #[derive(Debug)]
 pub(crate) enum AttemptError {
-    /// The process has not done what it was told.
+    /// The process has not carried out its order.
     Process(ProcessError),
     /// An entity does not answer.
     NoAnswer(NoAnswer),
@@ -18,7 +18,8 @@ pub(crate) enum AttemptError {
     Storage(Problem),
     /// The copy of the uploaded file cannot be written.
     Copy(std::io::Error),
-    /// The disk of this node has too little room for a copy of the uploaded file: so many bytes are missing.
+    /// The disk of this node has too little room for a copy of the uploaded file: this many bytes are
+    /// missing.
     DiskFull(u64),
     /// The uploaded file is not there.
     NoFile,
@@ -26,7 +27,7 @@ pub(crate) enum AttemptError {
     NoTask,
     /// Another version of the encoder has made the chunks before.
     OtherEncoder,
-    /// The task is to be made anew, and a later attempt than this one has counted before.
+    /// The task is to be redone, and a later attempt than this one has counted before.
     Superseded,
 }
 
@@ -46,7 +47,7 @@ impl AttemptError {
         }
     }
 
-    /// What the owner of the video is told when no attempt follows.
+    /// Advice for the owner of the video when no attempt follows.
     pub(crate) fn advice(&self) -> &'static str {
         match self {
             Self::Process(ProcessError::Late) => {

@@ -1,4 +1,4 @@
-//! Orders: what a process is told to make for a task, and the limits that follow from the length of what it reads.
+//! Orders: the work of a process for a task, and the limits that follow from the length of its input.
 
 use std::time::Duration;
 
@@ -125,7 +125,8 @@ fn pictures(plan: &Plan) -> PicturesOrder {
     }
 }
 
-/// The size of the picture if no side is longer than so many pixels. It is even, and not enlarged.
+/// The size of the picture if no side is longer than `side_max` pixels. It is even, and not
+/// enlarged.
 fn within(plan: &Plan, side_max: u32) -> (u32, u32) {
     let (width, height) = (plan.source.width, plan.source.height);
     let longer = width.max(height).max(1);

@@ -1,4 +1,4 @@
-//! Outcomes: what a process reports, checked against what it was told and what it has written. A file that takes the
+//! Outcomes: what a process reports, checked against its order and what it has written. A file that takes the
 //! process over cannot say more than this lets through.
 
 use files::videos::api::{

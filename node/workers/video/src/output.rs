@@ -20,10 +20,10 @@ pub(crate) struct Output<P> {
     process: Process,
     order: Order,
     bytes_max: u64,
-    /// Is told how many thousandths are done.
+    /// Callback for progress, in thousandths.
     progress: P,
     written: Written,
-    /// What has become of the order, once it has ended.
+    /// Result of the order, once it has ended.
     ended: Option<Result<Outcome, ProcessError>>,
 }
 

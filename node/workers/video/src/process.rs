@@ -29,7 +29,7 @@ pub(crate) struct Process {
     deadline: Pin<Box<Sleep>>,
 }
 
-/// Why a process has not done what it was told.
+/// Why a process has not carried out its order.
 #[derive(Debug)]
 pub(crate) enum ProcessError {
     /// The system does not start it, or does not say how it has ended.
@@ -43,7 +43,7 @@ pub(crate) enum ProcessError {
 }
 
 impl Process {
-    /// Starts a program with an argument, an empty environment and a file as standard input. It has so long.
+    /// Starts a program with an argument, an empty environment, a file as standard input, and a timeout.
     ///
     /// `media-worker` ends with the thread that has started it: call this from a task, not from a blocking thread.
     pub(crate) fn start(

@@ -44,7 +44,7 @@ const COPY_KEPT: Duration = Duration::from_secs(30);
 /// Before what was made of a deleted video is deleted again: the attempts last longer than most disturbances.
 const DELETE_RETRY: Duration = Duration::from_mins(10);
 
-/// How often an attempt asks whether its task is still wanted.
+/// Poll interval for whether an attempt's task is still wanted.
 const WANTED_PERIOD: Duration = Duration::from_secs(2);
 
 /// What progress is counted in.

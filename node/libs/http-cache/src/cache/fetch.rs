@@ -44,7 +44,7 @@ pub(crate) struct Fetch {
     pub(crate) client: Option<oneshot::Sender<Fetched>>,
 }
 
-/// What the client that has begun a fetch gets.
+/// Result of a fetch, for the client that began it.
 pub(crate) enum Fetched {
     /// A response that others may read as well. The receiver keeps it arriving until the client reads it.
     Shared(Landing, Option<watch::Receiver<Content>>),

@@ -27,7 +27,7 @@ pub(crate) struct Flights {
 /// An address, and the request headers that its responses are known to depend on.
 pub(crate) type FlightKey = (Arc<str>, Option<Selection>);
 
-/// What a fetch has brought to those that have waited.
+/// Result of a fetch, for the requests that waited for it.
 #[derive(Clone, Debug)]
 pub(crate) enum Landing {
     /// A response that is stored.
@@ -48,7 +48,7 @@ pub(crate) struct Flight {
     landing: watch::Sender<Option<Landing>>,
 }
 
-/// What a request does that has missed.
+/// Role of a request after a cache miss.
 pub(crate) enum Entrance {
     /// It fetches the response.
     Lead(Flight),
@@ -90,7 +90,7 @@ impl Flights {
 }
 
 impl Flight {
-    /// Tells those that have waited.
+    /// Notifies the waiting requests.
     pub(crate) fn land(self, landing: Landing) {
         self.landing.send_replace(Some(landing));
     }

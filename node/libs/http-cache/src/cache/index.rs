@@ -145,7 +145,7 @@ impl Index {
         }
     }
 
-    /// Removes the response that was not used for longest, more or less. None if there is none.
+    /// Removes the least recently used response, approximately. `None` if the tier is empty.
     pub(crate) fn evict(&mut self, tier: Tier) -> Option<Arc<Entry>> {
         let entry = self.queue(tier).next_unused()?;
         self.remove(&entry);

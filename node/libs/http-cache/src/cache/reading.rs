@@ -17,7 +17,7 @@ use crate::rules::directives::Directives;
 use crate::rules::status::{Forwarded, Handling};
 use crate::rules::vary::Selection;
 
-/// How often a request waits for a fetch that may bring a response to other request headers.
+/// Most times that a request waits for a fetch whose response may be for other request headers.
 const WAITS_MAX: usize = 3;
 
 type Served = Result<Response<Body>, OriginError>;

@@ -165,7 +165,8 @@ impl Recording {
         self.store.index.with(|it| it.remove_by_number(self.number));
     }
 
-    /// Waits until the fastest client has read most of what is there. False if there is none.
+    /// Waits until the fastest client has read most of what has arrived. False if no client is
+    /// left.
     async fn wait_for_clients(&self, arrived: u64) -> bool {
         let Track { content, furthest, moved } = &*self.track;
         while arrived.saturating_sub(furthest.load(Ordering::Relaxed)) > WINDOW_BYTES / 2 {

@@ -24,7 +24,7 @@ pub type Origin = Arc<
     dyn Fn(Request<Body>) -> BoxFuture<'static, Result<Response<Body>, OriginError>> + Send + Sync,
 >;
 
-/// Tells the time.
+/// Source of the current time.
 type Clock = Arc<dyn Fn() -> SystemTime + Send + Sync>;
 
 /// Starts a task.
@@ -45,13 +45,13 @@ pub struct Setup {
     pub memory_bytes_max: u64,
     /// Space for large bodies. None: they are not stored.
     pub disk: Option<Disk>,
-    /// Tells the time.
+    /// Source of the current time.
     pub clock: Clock,
     /// Starts a task that belongs to the node.
     pub spawn: Spawn,
 }
 
-/// A shared HTTP cache. Clones are the same.
+/// A shared HTTP cache. Clones share state.
 #[derive(Clone)]
 pub struct Cache(pub(crate) Arc<Shared>);
 
@@ -106,12 +106,12 @@ impl Cache {
         self.0.store.index.with(|it| it.purge(purge));
     }
 
-    /// Deletes files until so many bytes are free again, or no file is left.
+    /// Deletes files until `bytes` are freed, or no file is left.
     pub fn free_disk(&self, bytes: u64) {
         self.0.store.evict(Tier::Disk, bytes);
     }
 
-    /// What it has done, and has.
+    /// Counters and sizes of the cache.
     pub fn counts(&self) -> Counts {
         let Shared { store, counters, .. } = &*self.0;
         Counts {

@@ -81,7 +81,8 @@ impl Store {
         }
     }
 
-    /// Drops responses until so many bytes are gone, or none is left. What clients read is gone when they have it.
+    /// Drops responses until `bytes` are freed, or none is left. A response that clients are reading is freed
+    /// when they are done.
     pub(crate) fn evict(&self, tier: Tier, bytes: u64) {
         let mut evicted_bytes = 0;
         while evicted_bytes < bytes {

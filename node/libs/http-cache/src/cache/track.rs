@@ -22,7 +22,7 @@ pub(crate) struct Track {
     pub(crate) content: watch::Sender<Content>,
     /// How far the fastest client has read.
     pub(crate) furthest: AtomicU64,
-    /// Tells that a client has read on.
+    /// Signals that a client has read further.
     pub(crate) moved: Notify,
 }
 

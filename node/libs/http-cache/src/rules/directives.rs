@@ -70,7 +70,7 @@ impl Directives {
     }
 }
 
-/// Reads a number of seconds. None if it is none.
+/// Parses a number of seconds; `None` if the text is not one.
 pub fn seconds(text: &str) -> Option<u64> {
     let is_number = !text.is_empty() && text.bytes().all(|it| it.is_ascii_digit());
     is_number.then(|| text.parse().map_or(SECONDS_MAX, |it: u64| it.min(SECONDS_MAX)))

@@ -15,7 +15,7 @@ pub enum Part {
     Unsatisfiable,
 }
 
-/// Reads `Range` and `If-Range` of a request for a stored response with so many bytes.
+/// Reads `Range` and `If-Range` of a request for a stored response of `length` bytes.
 pub fn part(request: &HeaderMap, stored: &HeaderMap, length: u64) -> Part {
     let Some(range) = request.get(RANGE).and_then(|it| it.to_str().ok()) else {
         return Part::Whole;

@@ -25,7 +25,7 @@ pub enum Forwarded {
 /// How a request was handled.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Handling {
-    /// Answered with what was stored, fresh for so many seconds: negative if it was stale.
+    /// Answered from the cache, with the remaining freshness in seconds: negative if it was stale.
     Hit {
         /// Seconds.
         remaining: i64,

@@ -69,7 +69,7 @@ impl Rig {
         self.seconds.fetch_add(seconds, Ordering::SeqCst);
     }
 
-    /// How often the origin was asked.
+    /// Number of requests to the origin.
     pub(crate) fn asked(&self) -> u64 {
         self.asked.load(Ordering::SeqCst)
     }

@@ -45,7 +45,7 @@ async fn disk_has_a_limit_and_files_are_deleted() {
 
 const PIECES: usize = 200;
 
-/// A response of 20 MB, whose length is not told.
+/// A response of 20 MB without `Content-Length`.
 async fn endless(_: Request<Body>) -> Result<Response<Body>, OriginError> {
     let pieces = (0..PIECES).map(|_| Ok(Frame::data(vec![1; 100_000].into())));
     let response = Response::builder().header("cache-control", "max-age=60");

@@ -10,8 +10,8 @@ pub(crate) struct Clip {
     pub(crate) path: PathBuf,
 }
 
-/// An input of `ffmpeg` whose pictures show their numbers, as ten digits side by side that are black or white: 160 by 96
-/// pixels, so many frames per second and seconds.
+/// An input of `ffmpeg` whose pictures show their numbers, as ten digits side by side that are black or
+/// white: 160 by 96 pixels, at `rate` frames per second for `seconds`.
 pub(crate) fn numbered(rate: &str, seconds: u32) -> String {
     format!(
         "-f lavfi -i nullsrc=s=10x1:r={rate}:d={seconds},format=gray,\

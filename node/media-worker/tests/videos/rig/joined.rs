@@ -27,7 +27,7 @@ pub(crate) fn probe(file: &Path) -> Probed {
 }
 
 impl Joined {
-    /// Encodes a file in chunks of so many segments, each of so many frames.
+    /// Encodes a file in chunks of `chunk_segments` segments, each of `segment_frames` frames.
     #[track_caller]
     pub(crate) fn encode(file: &Path, segment_frames: u32, chunk_segments: u32) -> Self {
         let probed = probe(file);

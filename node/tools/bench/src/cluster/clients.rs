@@ -30,7 +30,7 @@ pub(super) struct Crew {
 }
 
 impl Crew {
-    /// Sends one command after the other, until it is over. Tells how long each took.
+    /// Sends one command after the other until the run ends. Reports the latency of each.
     pub(super) async fn work(
         self: Arc<Self>,
         number: u64,
@@ -50,7 +50,7 @@ impl Crew {
             counter.fetch_add(1, Ordering::Relaxed);
             entity = (entity + self.clients) % self.entities;
         }
-        // Nobody listens when the bench ends early.
+        // The receiver is gone when the bench ends early.
         latencies.send(lasted).ok();
     }
 }

@@ -1,4 +1,4 @@
-//! Founds a cluster, drives commands through it or leaves it alone, and tells what it took.
+//! Founds a cluster, drives commands through it or leaves it idle, and reports the cost.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -66,7 +66,7 @@ impl Default for Load {
 pub enum BenchError {
     /// A node does not start.
     Start(StartError),
-    /// As the system has it.
+    /// An error of the operating system.
     Io(io::Error),
     /// A shard does not answer through a node.
     Silent {

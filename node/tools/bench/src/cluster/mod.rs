@@ -1,8 +1,8 @@
 //! Several nodes in one process, with logs and rows on disk and a network in memory.
 //!
-//! - `load`: founds, drives commands or stays idle, and tells what it took
+//! - `load`: founds, drives commands or stays idle, and reports the cost
 //! - `nodes`: the nodes, from their start to their end
-//! - `clients`: who sends commands, and how long each takes
+//! - `clients`: send commands, and measure their latency
 //! - `network`: messages from node to node
 //! - `tally`: what is counted
 

@@ -26,7 +26,7 @@ pub(super) struct Wires {
     tally: Arc<Tally>,
 }
 
-/// What comes to a node: from whom, and through what.
+/// The incoming channels of a node, by sender.
 pub(super) type Arrivals = Vec<(NodeId, Receiver<Bytes>)>;
 
 impl Transport for Wires {

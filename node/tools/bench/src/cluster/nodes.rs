@@ -33,7 +33,7 @@ const ATTEMPTS_MAX: usize = 6;
 /// How long shards have to find the leaders that they are to have.
 const SETTLE_MAX: Duration = Duration::from_secs(20);
 
-/// Pause between two looks at who leads.
+/// Poll interval for the leaders.
 const SETTLE_PAUSE: Duration = Duration::from_millis(100);
 
 /// Counters among which one is looked for in each shard: many times as many as there can be shards.

@@ -58,7 +58,7 @@ impl Audience {
         &self.voices
     }
 
-    /// Closes all of them, once nobody else has a voice; yields what has come to each.
+    /// Closes all sockets, once every other `Voice` is dropped; returns what each has received.
     pub(super) async fn leave(self) -> Vec<Received> {
         drop(self.voices);
         self.readers.join_all().await

@@ -12,7 +12,8 @@ use super::target::{ServedError, Target};
 use crate::figure::Figure;
 use crate::progress::Progress;
 
-/// Who publish, each one post after the other: enough for posts to be published when they are due.
+/// Concurrent publishers, each sending one post after the other: enough to publish posts when they
+/// are due.
 const IN_FLIGHT: u64 = 16;
 
 /// Opens sockets on all nodes that get whatever one author publishes, and publishes at fixed times.

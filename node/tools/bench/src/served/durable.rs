@@ -88,7 +88,7 @@ struct Subject<'a> {
     map: Option<&'a Map>,
     /// A way for each client, and which node it leads to.
     ways: Vec<(u32, Way)>,
-    /// What its processes have used, if they were started for this.
+    /// Resource usage of its processes, if the bench started them.
     used: &'a dyn Fn() -> Option<Used>,
     progress: &'a Progress,
 }
@@ -187,7 +187,7 @@ impl Durable {
         self.figures(&case, all, spent, stolen)
     }
 
-    /// What figures name it.
+    /// Name of the case in figures.
     fn case(&self, wire: Wire, routing: Routing) -> String {
         let name = |it: Option<clap::builder::PossibleValue>| {
             it.map(|it| it.get_name().to_owned()).unwrap_or_default()

@@ -37,7 +37,7 @@ impl Etcd {
         Ok(Self(Grpc::new(Channel::balance_list(timed))))
     }
 
-    /// Sends a write, and waits for the answer. How often the probe was written etcd does not tell.
+    /// Sends a write, and waits for the answer. etcd does not report the probe's write count.
     pub(super) async fn write(&mut self, write: &Write) -> Outcome {
         let put = Put {
             key: format!("probe/{}", write.probe).into_bytes(),

@@ -30,7 +30,7 @@ const CALM: Duration = Duration::from_secs(5);
 /// How long after a kill it is watched which shards serve.
 const WATCHED: Duration = Duration::from_secs(10);
 
-/// How often a probe is asked in the end what it counts.
+/// Most attempts to read a probe's final count.
 const LAST_TRIES: u64 = 40;
 
 /// Kills nodes of a cluster that is started for this, the one first that leads most shards, and checks
@@ -59,7 +59,7 @@ struct Seen {
     /// Writes that the probe counts less than were acknowledged, or more.
     lost: u64,
     duplicates: u64,
-    /// Attempts that may be made again, or of which nobody knows what they did, by their codes.
+    /// Retryable attempts and those with an unknown outcome, by their codes.
     errors: BTreeMap<String, u64>,
     /// Attempts that were refused though none ever should be, by their codes.
     refused: BTreeMap<String, u64>,
@@ -68,7 +68,7 @@ struct Seen {
 /// A node that was killed.
 struct Kill {
     at: Instant,
-    /// What it led.
+    /// The shards that it led.
     led: Vec<ShardId>,
 }
 
@@ -111,7 +111,7 @@ impl Failover {
 fn probes(map: &Map) -> Vec<(ShardId, u64)> {
     let mut missing: BTreeMap<ShardId, u64> = map.leaders.keys().map(|it| (*it, CLIENTS)).collect();
     let mut probes = Vec::new();
-    // Probes nobody has written: those of another run are counted already.
+    // Use fresh probes: those of another run have counts already.
     for probe in world::chance() >> 1.. {
         let shard = map.shard(probe);
         if let Some(left @ 1..) = missing.get_mut(&shard) {
@@ -269,7 +269,7 @@ fn figures(kills: &[Kill], seen: &[Seen]) -> Result<Vec<Figure>, ServedError> {
     Ok(figures)
 }
 
-/// How often all clients together have heard each code.
+/// Count of each code over all clients.
 fn by_code(seen: &[Seen], of: fn(&Seen) -> &BTreeMap<String, u64>) -> BTreeMap<&str, u64> {
     let mut all = BTreeMap::new();
     for (code, count) in seen.iter().flat_map(of) {

@@ -76,7 +76,7 @@ impl Feed {
     }
 }
 
-/// Opens a socket for each of these people, of whom it is known how many a post of theirs reaches, and publishes.
+/// Opens a socket for each of these people, whose audience sizes are known, and publishes.
 async fn publish(
     publishing: &Publishing,
     cluster: &Cluster,

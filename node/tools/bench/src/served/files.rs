@@ -43,10 +43,10 @@ const TUS_MIB_MAX: u64 = 1_024;
 /// Objects of a page of a list. Source: S3.
 const PAGE_OBJECTS: u64 = 1_000;
 
-/// Pages at each end of a list whose median is told.
+/// Pages at each end of a list whose median is reported.
 const END_PAGES: usize = 20;
 
-/// Between two looks at the memory of the nodes.
+/// Poll interval for the memory of the nodes.
 const MEMORY_PERIOD: Duration = Duration::from_millis(5);
 
 /// Stores and reads objects with a client of S3.
@@ -284,7 +284,7 @@ async fn measure_upload(
     Ok(figures)
 }
 
-/// Registers an account with a bucket. Yields its token, which is its access key.
+/// Registers an account with a bucket. Returns its token, which is its access key.
 async fn open(url: &str) -> Result<String, ServedError> {
     let api = Api::new(url)?;
     let token = register(&api).await?;
@@ -294,7 +294,7 @@ async fn open(url: &str) -> Result<String, ServedError> {
     Ok(token)
 }
 
-/// Parts of so many MiB, each with other bytes: equal ones would be stored once.
+/// Parts for `mebibytes` MiB, each with other bytes: equal ones would be stored once.
 fn parts(mebibytes: u64) -> impl Iterator<Item = Bytes> {
     let bytes = usize::try_from(mebibytes << 20).expect("addresses have 64 bits");
     let mut noise = vec![0; PART_BYTES];

@@ -15,13 +15,13 @@ use tokio::time::timeout;
 
 use super::way::{ANSWER_MAX, NO_ANSWER, Outcome, Write, done, judge};
 
-/// A connection to one node, made anew when it breaks.
+/// A connection to one node, reopened when it breaks.
 pub(super) struct Http {
     /// As `host:port`.
     place: String,
     token: String,
     open: Option<SendRequest<Full<Bytes>>>,
-    /// What moves the bytes of it.
+    /// The task that drives the connection.
     connection: JoinSet<()>,
 }
 
@@ -84,7 +84,7 @@ impl Http {
         let (open, connection) = handshake(TokioIo::new(stream)).await?;
         self.connection.abort_all();
         self.connection.spawn(async move {
-            // Whoever sends on it learns that it has broken.
+            // The next send reports that it has broken.
             connection.await.ok();
         });
         Ok(open)

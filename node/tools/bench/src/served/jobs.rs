@@ -28,13 +28,13 @@ const FEWER: u64 = 1_000;
 /// Jobs that enqueue the others, each with many commands in flight.
 const PRODUCERS: u64 = 6;
 
-/// Between two looks.
+/// Poll interval for finished jobs.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How long it is waited for something that should come at once.
+/// Most polls for a result that should come at once.
 const POLLS_MAX: usize = 15_000;
 
-/// The same for millions of jobs: looks get rarer by then, and cost nothing.
+/// Timeout for millions of jobs: polls get rarer by then, and cost nothing.
 const TIMEOUT: Duration = Duration::from_hours(1);
 
 /// Measures jobs in a cluster: each is enqueued by a command of its own, and leased and finished in batches.
@@ -118,7 +118,7 @@ impl Jobs {
     }
 }
 
-/// Measures so many jobs: how many pass in a second, and what each costs.
+/// Measures the throughput and the cost of a number of jobs.
 async fn measure(
     cluster: &Cluster,
     jobs: u64,
@@ -167,7 +167,7 @@ impl Queue {
         Ok(())
     }
 
-    /// The same, and waits until they are done.
+    /// Enqueues the jobs, and waits until they are done.
     async fn work(&self, payload: Value) -> Result<(), ServedError> {
         let all = self.done().await? + PRODUCERS;
         self.produce(payload).await?;
@@ -189,7 +189,7 @@ impl Queue {
         Ok(queue.and_then(|it| it["counts"]["done"].as_u64()).unwrap_or_default())
     }
 
-    /// Waits until so many jobs were ever done.
+    /// Waits until a total of `all` jobs are done.
     async fn wait_for(&self, all: u64) -> Result<(), ServedError> {
         for _ in 0..POLLS_MAX {
             if self.done().await? >= all {

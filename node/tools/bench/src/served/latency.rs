@@ -34,7 +34,7 @@ impl Latencies {
 pub(super) struct Sorted(Vec<Duration>);
 
 impl Sorted {
-    /// What so many of a thousand do not exceed, in milliseconds; 0 of none.
+    /// A quantile, given per mille, in milliseconds; 0 without samples.
     pub(super) fn ms(&self, per_mille: usize) -> f64 {
         let at = (self.0.len() * per_mille).div_ceil(1_000).saturating_sub(1);
         self.0.get(at).map_or(0.0, |it| it.as_secs_f64() * 1e3)

@@ -172,7 +172,7 @@ impl Limits {
 }
 
 impl Spread {
-    /// To which of so many nodes a client is connected.
+    /// The node, among `nodes`, to which a client connects.
     fn node(self, client: usize, nodes: usize) -> usize {
         match self {
             Self::Even => client % nodes,
@@ -222,7 +222,7 @@ fn call(cluster: &Cluster, method: Method, body: Option<serde_json::Value>) -> C
     Call { method, path, token, key: world::chance().to_string(), body }
 }
 
-/// As the command line names it.
+/// Its name on the command line.
 fn name(it: &impl ValueEnum) -> String {
     it.to_possible_value().map(|it| it.get_name().to_owned()).unwrap_or_default()
 }

@@ -14,10 +14,10 @@ use tokio::time::sleep;
 
 use super::target::ServedError;
 
-/// How often it is asked until all shards serve.
+/// Most polls until all shards serve.
 const POLLS_MAX: u32 = 300;
 
-/// Between two looks.
+/// Poll interval for whether all shards serve.
 const PERIOD: Duration = Duration::from_millis(100);
 
 /// Nodes and shards.
@@ -27,7 +27,7 @@ pub(super) struct Map {
     pub(super) urls: BTreeMap<u32, String>,
     /// Their names.
     pub(super) names: BTreeMap<u32, String>,
-    /// Who leads each shard, the meta group not among them.
+    /// The leader of each shard, without the meta group.
     pub(super) leaders: BTreeMap<ShardId, u32>,
     directory: Directory,
 }

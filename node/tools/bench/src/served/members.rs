@@ -14,10 +14,10 @@ use super::target::ServedError;
 use super::way::{Outcome, Write};
 use crate::scratch::Scratch;
 
-/// How often a cluster is tried until it takes a write.
+/// Most attempts until a cluster takes a write.
 const POLLS_MAX: u32 = 300;
 
-/// Between two tries.
+/// Pause between attempts.
 const PERIOD: Duration = Duration::from_millis(100);
 
 /// The processes, in a folder of their own.
@@ -35,7 +35,7 @@ struct Place {
 }
 
 impl Members {
-    /// Starts so many members, and waits until they take a write.
+    /// Starts `count` members, and waits until they take a write.
     pub(super) async fn start(count: u16) -> Result<Self, ServedError> {
         let places: io::Result<Vec<_>> = (1..=count).map(Place::new).collect();
         let places = places?;
@@ -73,7 +73,7 @@ impl Members {
 }
 
 impl Place {
-    /// On ports that nobody has now.
+    /// A member on free ports.
     fn new(number: u16) -> io::Result<Self> {
         let listeners = [TcpListener::bind("127.0.0.1:0")?, TcpListener::bind("127.0.0.1:0")?];
         let [client, peer] = listeners.map(|it| it.local_addr().map(|it| format!("http://{it}")));

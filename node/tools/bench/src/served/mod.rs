@@ -13,7 +13,7 @@
 //! - [`video`]: how soon an uploaded video can be watched
 //! - `target`: which cluster: one that runs, or one that is started for this
 //! - `spawned`: the processes of the latter
-//! - `map`: who leads what
+//! - `map`: the leader of each shard
 //! - `way`: requests over HTTP, over sockets, or to etcd
 //! - `http`, `socket`, `etcd`: each of them
 //! - `tus`: uploads over tus

@@ -18,7 +18,7 @@ pub(super) const PAUSE: Duration = Duration::from_millis(10);
 /// The nodes, wherever they are.
 #[derive(Clone, Debug)]
 pub(super) struct Nodes {
-    /// Who operates them.
+    /// The operator's token.
     pub(super) token: String,
     /// Where they serve clients now.
     pub(super) urls: watch::Receiver<Vec<String>>,

@@ -7,26 +7,27 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-/// How long commands are still sent in the end that were due when nobody was free to send them.
+/// How long overdue commands are still sent after the end of the run.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// When commands are due. With a rate each takes from then, whoever sends it and when.
+/// Schedule of commands. With a rate, latency counts from the due time, however late the command is
+/// sent.
 #[derive(Debug)]
 pub(super) struct Pace {
     begin: Instant,
     warm_up: Duration,
-    /// Commands per second; without it one is due whenever somebody is free.
+    /// Commands per second; without it one is due whenever a client is free.
     rate: Option<u64>,
     /// The number of the next command.
     next: AtomicU64,
     /// Nanoseconds from the begin after which nothing is due.
     end: AtomicU64,
-    /// Whether nobody is patient any more.
+    /// Whether the time for overdue commands has run out.
     is_over: AtomicBool,
 }
 
 impl Pace {
-    /// So many per second from now on: for so long while nothing is measured, and then for so long.
+    /// Schedules `rate` commands per second from now on: for `warm_up`, and then for `measured`.
     pub(super) fn new(rate: Option<u64>, warm_up: Duration, measured: Duration) -> Self {
         Self {
             begin: Instant::now(),
@@ -38,8 +39,8 @@ impl Pace {
         }
     }
 
-    /// Waits until the next command is due, and yields when that was: long ago if all were busy. None if
-    /// there is none any more.
+    /// Waits until the next command is due, and returns its due time: long ago if all clients were busy.
+    /// `None` after the last one.
     pub(super) async fn due(&self) -> Option<Instant> {
         if self.is_over.load(Ordering::Relaxed) {
             return None;
@@ -74,7 +75,7 @@ impl Pace {
         self.end.fetch_min(nanos(self.begin.elapsed()), Ordering::Relaxed);
     }
 
-    /// Waits for those who send, and a bounded time for them to send all that was due. Yields what each
+    /// Waits for the clients, which get a bounded time to send all overdue commands. Returns what each
     /// has seen.
     pub(super) async fn join<T: 'static>(&self, mut clients: JoinSet<T>) -> Vec<T> {
         let (deadline, mut all) = (Instant::now() + DRAIN_TIMEOUT, Vec::new());
@@ -86,7 +87,7 @@ impl Pace {
         all
     }
 
-    /// When commands were due that would have counted, had anybody been free to send them.
+    /// Due times of measured commands that no client was free to send.
     pub(super) fn missed(&self) -> impl Iterator<Item = Instant> {
         let (first, measured) = (self.next.load(Ordering::Relaxed), self.measured());
         let dues = move |rate| (first..).map(move |number| self.due_at(number, rate));

@@ -30,13 +30,13 @@ const WARM_UP: Duration = Duration::from_secs(8);
 /// How long deliveries may take that are under way in the end.
 const REST_MAX: Duration = Duration::from_mins(1);
 
-/// Between two looks whether all have come.
+/// Poll interval for whether all posts have arrived.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Posts per second: how many were due while it was measured.
 pub(super) const POSTS: &str = "posts";
 
-/// Somebody who publishes.
+/// A user who publishes.
 #[derive(Clone, Debug)]
 pub(super) struct Author {
     pub(super) voice: Voice,
@@ -51,16 +51,16 @@ pub(super) struct Publishing {
     pub(super) bench: &'static str,
     /// Which of several cases; empty if there is one.
     pub(super) case: &'static str,
-    /// Posts per second at fixed times; without it everybody who publishes goes on when they are answered.
+    /// Posts per second at fixed times; without it each publisher goes on when it is answered.
     pub(super) rate: Option<u64>,
-    /// Who publish, each one post after the other.
+    /// Concurrent publishers, each sending one post after the other.
     pub(super) in_flight: u64,
     pub(super) duration: Duration,
 }
 
-/// What all who publish have in common.
+/// State that all publishers share.
 struct Crew {
-    /// Tells these posts from those of another time.
+    /// Distinguishes these posts from those of another run.
     nonce: u64,
     authors: Vec<Author>,
     numbers: AtomicU64,
@@ -82,7 +82,7 @@ struct Measured {
     during: Range<Instant>,
     /// Deliveries meanwhile.
     count: u64,
-    /// What the nodes have used meanwhile, if they were started for this.
+    /// CPU time of the nodes meanwhile, if the bench started them.
     cpu: Option<Duration>,
     /// Posts that were due meanwhile, and never published.
     missed: u64,

@@ -19,7 +19,7 @@ use super::wire::{WebSocket, connect};
 /// Most posts that wait to be sent on a socket.
 const WAITING_MAX: usize = 16;
 
-/// How often a post is sent at most.
+/// Most attempts to send a post.
 const TRIES_MAX: u32 = 16;
 
 /// Before it is sent again.
@@ -29,13 +29,13 @@ const PAUSE: Duration = Duration::from_millis(200);
 pub(super) struct Reader {
     wire: WebSocket,
     position: u64,
-    /// Who waits for what became of a post, by the number of the command.
+    /// Channels for the outcomes of posts, by the number of the command.
     waiting: BTreeMap<u64, oneshot::Sender<Outcome>>,
     /// Number of the last command.
     last: u64,
 }
 
-/// Publishes on the socket of a reader, who reads as long as somebody could.
+/// Handle that publishes on a reader's socket. The reader runs as long as a handle exists.
 #[derive(Clone, Debug)]
 pub(super) struct Voice {
     says: mpsc::Sender<Said>,
@@ -43,7 +43,7 @@ pub(super) struct Voice {
     conversation: Option<String>,
 }
 
-/// A post, and who waits for what becomes of it.
+/// A post, and the channel for its outcome.
 pub(super) struct Said {
     rpc: Value,
     asks: oneshot::Sender<Outcome>,
@@ -170,7 +170,7 @@ impl Reader {
         Err("the node does not answer a subscription".to_owned())
     }
 
-    /// Reads, and publishes what is said, until nobody can say anything any more.
+    /// Reads, and publishes what it is handed, until every [`Voice`] is dropped.
     pub(super) async fn read(
         mut self,
         received: Arc<AtomicU64>,
@@ -204,7 +204,7 @@ impl Reader {
         }
     }
 
-    /// Yields whether it was sent.
+    /// Returns whether it was sent.
     async fn say(&mut self, Said { rpc, asks }: Said) -> bool {
         self.last += 1;
         self.waiting.insert(self.last, asks);
@@ -212,14 +212,14 @@ impl Reader {
         self.wire.send(Message::text(command.to_string())).await.is_ok()
     }
 
-    /// Yields whether it is a post or a message.
+    /// Returns whether it is a post or a message.
     fn heard(&mut self, line: &str, now: Instant, all: &mut Received) -> bool {
         let Ok(Line { push, id, error }) = serde_json::from_str(line) else {
             all.is_broken = true;
             return false;
         };
         if let Some(asks) = id.and_then(|id| self.waiting.remove(&id)) {
-            // Whoever asked may have given up.
+            // The caller may have given up.
             asks.send(error.map_or(Outcome::Done(0), |it| it.outcome())).ok();
         }
         let Some(Push { r#pub: Publication { offset, data } }) = push else { return false };

@@ -45,7 +45,7 @@ const AFTER: Duration = Duration::from_secs(10);
 /// Longest that a node may take: a minute more than is ever reported as good.
 const TIMEOUT: Duration = Duration::from_mins(5);
 
-/// Between two looks at the copies.
+/// Poll interval for the replicas.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Kills nodes that hold much data, of a cluster that is started for this, one after the other, while commands come at
@@ -119,7 +119,7 @@ impl Restart {
         for part in pace.join(clients).await {
             done.extend(part?);
         }
-        // What nobody was free to send has taken at least until now.
+        // Commands that no client was free to send have taken at least until now.
         let now = Instant::now();
         done.extend(pace.missed().map(|due| (due, now)));
         let used = Copies::ask(&spawned.urls(), &nodes.token).await?.used_bytes;
@@ -127,7 +127,7 @@ impl Restart {
     }
 }
 
-/// Writes so many bytes, each part of them under a name of its own.
+/// Writes `bytes` bytes, each part under a name of its own.
 async fn fill(nodes: &Nodes, bytes: u64, progress: &Progress) -> Result<(), ServedError> {
     let count = bytes / VALUE_BYTES_MAX as u64;
     progress.begin_items("writing values", count);

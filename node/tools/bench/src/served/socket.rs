@@ -19,7 +19,7 @@ use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 use super::way::{ANSWER_MAX, NO_ANSWER, Outcome, Write, done, judge};
 use super::wire::{connect, connect_securely};
 
-/// What a node asks with whether a client is there, and what it is answered with.
+/// A node's ping, and the client's answer to it.
 const PING: &str = "{}";
 
 /// Most writes that wait to be sent on a connection.
@@ -28,13 +28,13 @@ const WAITING_MAX: usize = 4_096;
 /// Most commands of one frame.
 const COMMANDS_MAX: usize = 64;
 
-/// A request to a probe, and who waits for its answer.
+/// A request to a probe, and the channel for its answer.
 type Asked = (Request, oneshot::Sender<Outcome>);
 
 /// A request to a probe.
 enum Request {
     Write(Write),
-    /// Of the probe with this number.
+    /// Reads the probe with this number.
     Read(u64),
 }
 
@@ -47,7 +47,7 @@ pub(super) struct Socket {
 }
 
 impl Socket {
-    /// Connects, and says who it is. A connection that breaks is not made anew.
+    /// Connects and authenticates. A broken connection is not reopened.
     pub(super) async fn open(
         url: &str,
         token: &str,
@@ -98,7 +98,7 @@ impl Socket {
     }
 }
 
-/// Sends what is to be written, and gives each reply to whoever waits for it, until one side has ended.
+/// Sends requests, and passes each reply to its caller, until one side has ended.
 async fn converse<S>(mut wire: WebSocketStream<S>, mut requests: mpsc::Receiver<Asked>)
 where
     S: AsyncRead + AsyncWrite + Unpin,
@@ -126,7 +126,7 @@ where
             request = requests.recv() => request,
         };
         let Some(first) = first else { return };
-        // Whoever was answered in one frame asks again in one.
+        // Let callers that were answered in one frame send their next requests in one.
         yield_now().await;
         let others = iter::from_fn(|| requests.try_recv().ok()).take(COMMANDS_MAX - 1);
         let mut frame = String::new();
@@ -206,7 +206,7 @@ fn command(id: u64, request: &Request) -> String {
     serde_json::to_string(&command).expect("numbers and texts")
 }
 
-/// Gives each reply to whoever waits for it.
+/// Passes each reply to its caller.
 fn hear(
     frame: &str,
     waiting: &mut BTreeMap<u64, oneshot::Sender<Outcome>>,
@@ -218,7 +218,7 @@ fn hear(
             Some(refused) => refused.outcome(),
             None => done(&rpc.map_or(Value::Null, |it| it.data)),
         };
-        // Whoever asked may have given up.
+        // The caller may have given up.
         asks.send(outcome).ok();
     }
     Ok(())

@@ -34,7 +34,7 @@ struct Process {
 }
 
 impl Spawned {
-    /// Starts so many nodes, and waits until they serve.
+    /// Starts `nodes` nodes, and waits until they serve.
     pub(super) async fn start(nodes: u16, shards: u32) -> io::Result<Self> {
         let folder = Scratch::new()?;
         let mut dev = Command::new(std::env::current_exe()?)
@@ -70,14 +70,14 @@ impl Spawned {
         self.nodes.values().map(|it| it.url.clone()).collect()
     }
 
-    /// What all of its nodes have used, those that were killed not among them.
+    /// Resource usage of all its nodes, without those that were killed.
     pub(super) fn used(&self) -> Used {
         let all = self.nodes.values().filter_map(|it| Used::by(it.pid));
         let none = Used { cpu: Duration::ZERO, wall: Used::now().wall };
         all.fold(none, |sum, one| Used { cpu: sum.cpu + one.cpu, wall: sum.wall })
     }
 
-    /// What processes have used that its nodes have started, such as `media-worker`.
+    /// CPU time of the nodes' child processes, such as `media-worker`.
     pub(super) fn used_by_children(&self) -> Duration {
         self.nodes.values().filter_map(|it| Used::by_children(it.pid)).map(|it| it.cpu).sum()
     }

@@ -41,22 +41,22 @@ pub(super) struct Target {
 pub(super) struct Cluster {
     /// The processes, if they were started for this.
     pub(super) spawned: Option<Spawned>,
-    /// Who operates it.
+    /// The operator's token.
     pub(super) token: String,
-    /// Who leads what.
+    /// The leader of each shard.
     pub(super) map: Map,
 }
 
 /// Why nothing was measured.
 #[derive(Debug)]
 pub(crate) enum ServedError {
-    /// Nothing proves who operates it.
+    /// The operator's credentials are missing or unusable.
     Proof(ProofError),
-    /// As the system has it.
+    /// An error of the operating system.
     Io(io::Error),
-    /// The cluster does not tell what it is made of.
+    /// The request for the cluster's layout failed.
     Api(ApiError),
-    /// It tells it otherwise than this program knows.
+    /// The cluster's answer has an unknown format.
     Answer(serde_json::Error),
     /// Something was refused that never should be, or the cluster is not what is needed.
     Other(String),
@@ -75,7 +75,7 @@ impl Target {
         Ok((Some(members), urls))
     }
 
-    /// Starts the cluster, if that was asked for, and asks who leads what.
+    /// Starts the cluster, if that was asked for, and fetches its leaders.
     pub(super) async fn open(&self, progress: &Progress) -> Result<Cluster, ServedError> {
         let spawned = match self.spawn {
             Some(count) => {

@@ -12,7 +12,7 @@ use http_body_util::BodyExt;
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
 
-/// Uploads a file of so many bytes.
+/// Uploads a file of the given size.
 pub(super) async fn upload(
     url: &str,
     token: &str,

@@ -21,7 +21,7 @@ use crate::figure::Figure;
 use crate::progress::Progress;
 use crate::scratch::Scratch;
 
-/// Between two looks at a video.
+/// Poll interval for the state of a video.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Frames per second of the clip.
@@ -172,7 +172,7 @@ async fn said(command: &mut Command) -> Result<Output, ServedError> {
     Err(ServedError::Other(format!("{}: {why}", output.status)))
 }
 
-/// What processes have used that this one has started, and that have ended.
+/// CPU time of this process's children that have exited.
 pub(crate) fn used_by_children() -> Duration {
     Used::by_children(std::process::id().cast_signed()).map_or(Duration::ZERO, |it| it.cpu)
 }

@@ -36,7 +36,7 @@ pub(super) struct Write {
     pub(super) key: String,
 }
 
-/// What came of it.
+/// Outcome of a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Outcome {
     /// It is done: so often the probe has been written.

@@ -35,11 +35,11 @@ pub(super) async fn connect(url: &str) -> Result<WebSocket, String> {
     upgrade(dial(url).await?, url).await
 }
 
-/// The same over TLS.
+/// Like [`connect`], over TLS.
 ///
 /// # Errors
 ///
-/// As [`connect`], or why the node is not trusted.
+/// The errors of [`connect`], or why the node is not trusted.
 pub(super) async fn connect_securely(
     url: &str,
     tls: &TlsConnector,
@@ -51,7 +51,7 @@ pub(super) async fn connect_securely(
     upgrade(stream, url).await
 }
 
-/// Trusts the certificates in a file, and nobody else.
+/// Trusts only the certificates in a file.
 ///
 /// # Errors
 ///

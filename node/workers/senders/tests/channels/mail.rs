@@ -129,7 +129,7 @@ async fn each_reply_has_its_consequence() {
         ("gone", "gone"),
         ("full", "later"),
         ("blocked", "refused"),
-        // It is not told to whom the mail goes, or it may have got the mail.
+        // The relay has not accepted the recipient, or it may have got the mail.
         ("slow", "later"),
         ("silent", "unknown"),
     ];
