@@ -19,7 +19,7 @@ use tasks::{Offload, Shared};
 const PART_BYTES: usize = 256 * 1024;
 
 /// Timeout for a member to accept the start of a snapshot, which needs no disk I/O.
-const BEGIN_PATIENCE: Duration = Duration::from_millis(500);
+const BEGIN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Attempts to send a part before the transfer restarts.
 const ATTEMPTS_MAX: u32 = 3;
@@ -50,7 +50,7 @@ pub(crate) async fn send(
     let transfer = client.transfer();
     let begin = Question::Begin { transfer, vote, detail: rows.mark().detail.clone() };
     // A member that is down, or has just begun, is asked again soon: openraft waits between two attempts.
-    let mut answer = vote_of(&client.ask(&begin, limit.min(BEGIN_PATIENCE)).await?)?;
+    let mut answer = vote_of(&client.ask(&begin, limit.min(BEGIN_TIMEOUT)).await?)?;
     let bytes = probe::knob!(PartBytes, PART_BYTES);
     let mut parts = 0;
     while answer == vote
