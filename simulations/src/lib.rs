@@ -18,7 +18,7 @@
 //! | [`sweep`]     | one seed after another                                                 |
 //! | [`tally`]     | what many seeds have reached together                                  |
 //! | [`mutants`]   | what is broken on purpose, and that it is found                        |
-//! | [`commands`]  | what `sim` can be told                                                 |
+//! | [`commands`]  | the subcommands of `sim`                                               |
 
 pub mod case;
 pub mod commands;

@@ -43,7 +43,7 @@ pub(crate) struct Broadcast {
 enum By {
     /// All to one channel: the author's posts.
     Channel,
-    /// Each to a channel of its own: the feed of somebody who follows the author.
+    /// Each to a channel of its own: the feed of a follower of the author.
     Followers,
 }
 
