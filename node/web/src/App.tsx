@@ -2,7 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { hasEnded } from './account';
-import { match, place } from './address';
+import { place, type Routes, routeIn } from './address';
 import { Connection, Rail, Side } from './frame';
 import { later } from './later';
 import { Bookmarks } from './pages/Bookmarks';
@@ -45,15 +45,12 @@ const MyData = later(async () => (await people()).MyData, <Ghosts />);
 
 const Chat = later(async () => (await import('./chat/Chat')).Chat, <Ghosts />);
 
-type Params = Record<string, string>;
-type Routes = Record<string, (params: Params) => ComponentChildren>;
-
-const FOR_ALL: Routes = {
+const FOR_ALL: Routes<ComponentChildren> = {
   '/login': () => <Enter key="login" isNew={false} />,
   '/join': () => <Enter key="join" isNew />,
   '/settings': () => <Settings />,
 };
-const FOR_ACCOUNTS: Routes = {
+const FOR_ACCOUNTS: Routes<ComponentChildren> = {
   '/': () => <Home />,
   '/everyone': () => <Everyone />,
   '/notifications': () => <Notifications />,
@@ -86,19 +83,11 @@ const FOR_ACCOUNTS: Routes = {
   '/u/:handle/:post': ({ handle, post }) => <PostPage key={post} handle={handle!.toLowerCase()} post={post!} />,
 };
 
-function pageIn(routes: Routes, path: string) {
-  for (const [pattern, page] of Object.entries(routes)) {
-    const params = match(pattern, path);
-    if (params) return page(params);
-  }
-  return null;
-}
-
 const Page = () => {
   const { path } = place.value;
-  const forAll = pageIn(FOR_ALL, path);
+  const forAll = routeIn(FOR_ALL, path);
   if (forAll) return <>{forAll}</>;
-  const page = pageIn(FOR_ACCOUNTS, path) ?? <NotFound />;
+  const page = routeIn(FOR_ACCOUNTS, path) ?? <NotFound />;
   if (me.value) return <>{page}</>;
   if (me.value === undefined) return <Ghosts />;
   return path === '/' && !hasEnded.value ? <Welcome /> : <Enter key="login" isNew={false} />;

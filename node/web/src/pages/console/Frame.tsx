@@ -7,14 +7,14 @@ import { language, speak } from '../../texts';
 import { texts } from './texts';
 import '../../style/console.css';
 
-const PAGES = { console: '/console', jobsPage: '/console/jobs', docs: '/docs' } as const;
-type Page = keyof typeof PAGES;
-type Props = { here: Page; aside?: ComponentChildren; children: ComponentChildren };
+const TABS = { console: '/console', jobsPage: '/console/jobs', docs: '/docs' } as const;
+export type Tab = keyof typeof TABS;
+type Props = { here: Tab; aside?: ComponentChildren; children: ComponentChildren };
 
 const Links = ({ here }: Pick<Props, 'here'>) => (
   <nav aria-label={texts.value.pages}>
-    {(Object.keys(PAGES) as Page[]).map((it) => (
-      <a key={it} href={PAGES[it]} aria-current={it === here ? 'page' : undefined}>
+    {(Object.keys(TABS) as Tab[]).map((it) => (
+      <a key={it} href={TABS[it]} aria-current={it === here ? 'page' : undefined}>
         {texts.value[it]}
       </a>
     ))}
