@@ -26,16 +26,19 @@ impl fmt::Display for Source {
 }
 
 /// Why a configuration is refused. Nothing of it is applied.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     /// The file cannot be read.
+    #[error("{path}: cannot be read: {error}")]
     Unreadable {
         /// Which file.
         path: PathBuf,
         /// What the system said.
+        #[source]
         error: io::Error,
     },
     /// The file is no TOML.
+    #[error("{path}: {message}")]
     Syntax {
         /// Which file.
         path: PathBuf,
@@ -43,18 +46,20 @@ pub enum ConfigError {
         message: String,
     },
     /// There is no such setting.
+    #[error("{source}: there is no setting {name}; did you mean {nearest}?")]
     Unknown {
         /// Where it stands.
-        source: Source,
+        r#source: Source,
         /// What it is called there.
         name: String,
         /// The known name most like it.
         nearest: String,
     },
     /// A setting cannot have this value.
+    #[error("{source}: {name} is {found:?}; expected {expected}")]
     Value {
         /// Where it stands.
-        source: Source,
+        r#source: Source,
         /// What it is called there.
         name: String,
         /// The value found.
@@ -62,30 +67,4 @@ pub enum ConfigError {
         /// Which values it may have.
         expected: String,
     },
-}
-
-impl fmt::Display for ConfigError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unreadable { path, error } => {
-                write!(f, "{}: cannot be read: {error}", path.display())
-            }
-            Self::Syntax { path, message } => write!(f, "{}: {message}", path.display()),
-            Self::Unknown { source, name, nearest } => {
-                write!(f, "{source}: there is no setting {name}; did you mean {nearest}?")
-            }
-            Self::Value { source, name, found, expected } => {
-                write!(f, "{source}: {name} is {found:?}; expected {expected}")
-            }
-        }
-    }
-}
-
-impl std::error::Error for ConfigError {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        match self {
-            Self::Unreadable { error, .. } => Some(error),
-            Self::Syntax { .. } | Self::Unknown { .. } | Self::Value { .. } => None,
-        }
-    }
 }

@@ -22,11 +22,16 @@ const OPERATOR_PREFIX: &str = "roost_operator_";
 pub struct Secret(Vec<u8>);
 
 /// Why there is no secret.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum SecretError {
     /// The file cannot be read, or made.
+    #[error("the secret {0}: {1}")]
     Io(PathBuf, io::Error),
     /// The file is too short, or too long, to be one.
+    #[error(
+        "the secret {0} has {1} bytes; expected {SECRET_BYTES_MIN} to {SECRET_BYTES_MAX}, \
+         made by chance, such as: head -c 32 /dev/urandom | base64"
+    )]
     Size(PathBuf, usize),
 }
 
@@ -117,22 +122,6 @@ impl fmt::Debug for OperatorToken {
         f.write_str("OperatorToken(..)")
     }
 }
-
-impl fmt::Display for SecretError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Io(file, error) => write!(f, "the secret {}: {error}", file.display()),
-            Self::Size(file, bytes) => write!(
-                f,
-                "the secret {} has {bytes} bytes; expected {SECRET_BYTES_MIN} to {SECRET_BYTES_MAX}, \
-                 made by chance, such as: head -c 32 /dev/urandom | base64",
-                file.display()
-            ),
-        }
-    }
-}
-
-impl std::error::Error for SecretError {}
 
 #[cfg(test)]
 mod tests {

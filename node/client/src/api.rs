@@ -1,6 +1,5 @@
 //! HTTP client for a running cluster, with retries.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,14 +54,16 @@ pub struct Api {
 }
 
 /// Why a request came to nothing.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum ApiError {
     /// The address is none that can be used.
+    #[error("--to is {to:?}; expected an address such as http://127.0.0.1:8080")]
     Address {
         /// What was given.
         to: String,
     },
     /// roost cannot be reached, or is not ready, although it was tried again.
+    #[error("{what}: {last}. Is roost running? Try again to go on")]
     Unavailable {
         /// What was tried.
         what: String,
@@ -70,6 +71,7 @@ pub enum ApiError {
         last: String,
     },
     /// roost refused a request for good.
+    #[error("{what}: refused with status {status}: {answer}")]
     Refused {
         /// What was tried.
         what: String,
@@ -198,24 +200,6 @@ fn judge(status: StatusCode, body: &[u8]) -> Try {
         _ => serde_json::from_slice(body).map_or_else(|_| Try::Refused(status, text()), Try::Done),
     }
 }
-
-impl fmt::Display for ApiError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Address { to } => {
-                write!(f, "--to is {to:?}; expected an address such as http://127.0.0.1:8080")
-            }
-            Self::Unavailable { what, last } => {
-                write!(f, "{what}: {last}. Is roost running? Try again to go on")
-            }
-            Self::Refused { what, status, answer } => {
-                write!(f, "{what}: refused with status {status}: {answer}")
-            }
-        }
-    }
-}
-
-impl std::error::Error for ApiError {}
 
 /// Some time up to `most`: those who wait for the same thing do not come back together.
 fn part_of(most: Duration) -> Duration {

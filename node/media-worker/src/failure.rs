@@ -1,6 +1,5 @@
 //! Failures of an order: refusals, which people read, and faults of the program or the machine.
 
-use std::fmt;
 use std::io;
 
 use ffmpeg_next::Error;
@@ -12,52 +11,75 @@ use crate::limits::{
 };
 
 /// Why an order was not carried out.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum Failure {
     /// The file cannot be used. Another attempt would not help.
-    Refused(Refusal),
+    #[error(transparent)]
+    Refused(#[from] Refusal),
     /// The argument is no order.
+    #[error("expected an order as JSON, or `check`: {0}")]
     Order(serde_json::Error),
     /// An encoder is not among the libraries.
+    #[error("FFmpeg has no encoder {0}: install one with it")]
     NoEncoder(&'static str),
     /// `FFmpeg` has failed at something that does not depend on the file.
+    #[error("{0}: {1}")]
     Library(&'static str, Error),
     /// The file cannot be read, or the node is gone.
-    Io(io::Error),
+    #[error("standard input or output failed: {0}")]
+    Io(#[from] io::Error),
 }
 
 /// Why a file cannot be used.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub(crate) enum Refusal {
     /// It is in none of the formats that are read.
+    #[error("This is no video, or none in MP4, MOV, MKV, WebM or MPEG-TS. Convert it.")]
     Format,
     /// It is in one of them, but its description cannot be read.
+    #[error("The file is damaged or incomplete. Upload it once more.")]
     Damaged,
     /// Its description promises more than there is. In seconds: what there is, and what was promised.
+    #[error("The file is incomplete: it ends after {0} of {1} seconds. Upload it once more.")]
     EndsEarly(u64, u64),
     /// It needs more memory than a process gets.
+    #[error("The file needs too much memory. Convert it to a smaller one.")]
     Memory,
     /// More than [`STREAMS_MAX`] tracks.
+    #[error("The file has {0} tracks; at most {STREAMS_MAX} are allowed.")]
     StreamCount(usize),
     /// Sound, captions or a cover, but no moving picture.
+    #[error("The file has no moving picture.")]
     NoPicture,
     /// It has a picture, and no decoder for it.
+    #[error("The picture is encoded in an unusual way. Convert it to H.264.")]
     Codec,
     /// Not one picture can be decoded, in all of the file or in one part of it.
+    #[error("The picture is damaged: it cannot be decoded.")]
     PictureDamaged,
     /// A sound track cannot be decoded.
+    #[error("The sound is damaged: it cannot be decoded.")]
     SoundDamaged,
     /// Captions have more than [`CAPTIONS_BYTES_MAX`].
+    #[error("The captions have more than {} MB of text.", CAPTIONS_BYTES_MAX >> 20)]
     CaptionsSize,
     /// A picture of this width and height is too small.
+    #[error("The picture has {0} × {1} pixels; each side needs {SIDE_PIXELS_MIN}.")]
     TooSmall(u32, u32),
     /// A picture of this width and height is too large.
+    #[error(
+        "The picture has {0} × {1} pixels, more than {side} × {side}. Convert it to a smaller one.",
+        side = PIXELS_MAX.isqrt()
+    )]
     TooLarge(u32, u32),
     /// Longer than [`DURATION_SECONDS_MAX`].
+    #[error("The video is longer than {} hours. Cut it.", DURATION_SECONDS_MAX / 3_600)]
     TooLong,
     /// The order names a track that it does not have.
+    #[error("The file has no usable track {0}.")]
     NoTrack(u32),
     /// There are more than [`READ_ERRORS_MAX`] damaged places.
+    #[error("The file is damaged in more than {READ_ERRORS_MAX} places.")]
     ReadErrors,
 }
 
@@ -70,85 +92,6 @@ impl Failure {
             Self::Refused(Refusal::Memory)
         } else {
             Self::Refused(otherwise)
-        }
-    }
-}
-
-impl From<Refusal> for Failure {
-    fn from(refusal: Refusal) -> Self {
-        Self::Refused(refusal)
-    }
-}
-
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Self {
-        Self::Io(error)
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Refused(refusal) => refusal.fmt(f),
-            Self::Order(error) => write!(f, "expected an order as JSON, or `check`: {error}"),
-            Self::NoEncoder(name) => write!(f, "FFmpeg has no encoder {name}: install one with it"),
-            Self::Library(what, error) => write!(f, "{what}: {error}"),
-            Self::Io(error) => write!(f, "standard input or output failed: {error}"),
-        }
-    }
-}
-
-impl fmt::Display for Refusal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Format => {
-                write!(
-                    f,
-                    "This is no video, or none in MP4, MOV, MKV, WebM or MPEG-TS. Convert it."
-                )
-            }
-            Self::Damaged => write!(f, "The file is damaged or incomplete. Upload it once more."),
-            Self::EndsEarly(found, promised) => write!(
-                f,
-                "The file is incomplete: it ends after {found} of {promised} seconds. Upload it once more."
-            ),
-            Self::Memory => {
-                write!(f, "The file needs too much memory. Convert it to a smaller one.")
-            }
-            Self::StreamCount(count) => {
-                write!(f, "The file has {count} tracks; at most {STREAMS_MAX} are allowed.")
-            }
-            Self::NoPicture => write!(f, "The file has no moving picture."),
-            Self::Codec => {
-                write!(f, "The picture is encoded in an unusual way. Convert it to H.264.")
-            }
-            Self::PictureDamaged => write!(f, "The picture is damaged: it cannot be decoded."),
-            Self::SoundDamaged => write!(f, "The sound is damaged: it cannot be decoded."),
-            Self::CaptionsSize => {
-                write!(f, "The captions have more than {} MB of text.", CAPTIONS_BYTES_MAX >> 20)
-            }
-            Self::TooSmall(width, height) => write!(
-                f,
-                "The picture has {width} × {height} pixels; each side needs {SIDE_PIXELS_MIN}."
-            ),
-            Self::TooLarge(width, height) => {
-                let side = PIXELS_MAX.isqrt();
-                write!(
-                    f,
-                    "The picture has {width} × {height} pixels, more than {side} × {side}. Convert it to a smaller one."
-                )
-            }
-            Self::TooLong => {
-                write!(
-                    f,
-                    "The video is longer than {} hours. Cut it.",
-                    DURATION_SECONDS_MAX / 3_600
-                )
-            }
-            Self::NoTrack(stream) => write!(f, "The file has no usable track {stream}."),
-            Self::ReadErrors => {
-                write!(f, "The file is damaged in more than {READ_ERRORS_MAX} places.")
-            }
         }
     }
 }

@@ -1,6 +1,5 @@
 //! Configuration of a node's parts.
 
-use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -83,74 +82,27 @@ impl Default for Room {
 pub type LogFolder = Box<dyn FnOnce(&Path) -> io::Result<Arc<dyn Folder>>>;
 
 /// Why a node does not start.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The data folder is another node's, or damaged.
-    Stamp(StampError),
+    #[error(transparent)]
+    Stamp(#[from] StampError),
     /// The system refuses threads or timers.
-    Io(io::Error),
+    #[error(transparent)]
+    Io(#[from] io::Error),
     /// The log is not opened.
-    Log(LogError),
+    #[error(transparent)]
+    Log(#[from] LogError),
     /// The rows are not opened.
-    Engine(EngineError),
+    #[error(transparent)]
+    Engine(#[from] EngineError),
     /// It cannot prove who it is.
-    Identity(IdentityError),
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
     /// There is no way to the other nodes.
-    Connect(quic::endpoint::StartError),
+    #[error("connections to other nodes cannot be set up: {0}")]
+    Connect(#[from] quic::endpoint::StartError),
     /// Its supervisor does not start.
+    #[error("the node does not start: {0}")]
     Node(String),
-}
-
-impl fmt::Display for StartError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Stamp(error) => error.fmt(f),
-            Self::Io(error) => error.fmt(f),
-            Self::Log(error) => error.fmt(f),
-            Self::Engine(error) => error.fmt(f),
-            Self::Identity(error) => error.fmt(f),
-            Self::Connect(error) => {
-                write!(f, "connections to other nodes cannot be set up: {error}")
-            }
-            Self::Node(what) => write!(f, "the node does not start: {what}"),
-        }
-    }
-}
-
-impl std::error::Error for StartError {}
-
-impl From<StampError> for StartError {
-    fn from(error: StampError) -> Self {
-        Self::Stamp(error)
-    }
-}
-
-impl From<io::Error> for StartError {
-    fn from(error: io::Error) -> Self {
-        Self::Io(error)
-    }
-}
-
-impl From<LogError> for StartError {
-    fn from(error: LogError) -> Self {
-        Self::Log(error)
-    }
-}
-
-impl From<EngineError> for StartError {
-    fn from(error: EngineError) -> Self {
-        Self::Engine(error)
-    }
-}
-
-impl From<quic::endpoint::StartError> for StartError {
-    fn from(error: quic::endpoint::StartError) -> Self {
-        Self::Connect(error)
-    }
-}
-
-impl From<IdentityError> for StartError {
-    fn from(error: IdentityError) -> Self {
-        Self::Identity(error)
-    }
 }

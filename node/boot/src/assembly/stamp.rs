@@ -1,7 +1,6 @@
 //! Identity of a data folder: the file `stamp.json` names cluster and node, and is checked before
 //! anything is opened.
 
-use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -71,13 +70,22 @@ pub struct Founder {
 }
 
 /// Why a data folder is not opened. Nothing in it has been changed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum StampError {
     /// As the system has it.
+    #[error("{0}: {1}")]
     Io(PathBuf, io::Error),
     /// It is damaged.
+    #[error(
+        "data_folder_damaged: {FILE} in {0} cannot be read. Put the file back, or start with \
+         an empty folder: the others still have the data."
+    )]
     Damaged(PathBuf),
     /// A later release has written it.
+    #[error(
+        "data_folder_newer: {folder} has form {format}, and this release knows {FORMAT}. Start the \
+         release that wrote it, or a later one."
+    )]
     Newer {
         /// The folder.
         folder: PathBuf,
@@ -85,6 +93,10 @@ pub enum StampError {
         format: u32,
     },
     /// It was written before the first release.
+    #[error(
+        "data_folder_older: {folder} has form {format}, and this release knows {FORMAT}. Start the \
+         build that wrote it, or name an empty folder."
+    )]
     Older {
         /// The folder.
         folder: PathBuf,
@@ -92,6 +104,13 @@ pub enum StampError {
         format: u32,
     },
     /// It belongs to another node or cluster.
+    #[error(
+        "data_folder_foreign: {folder} belongs to {what} {found}, not to {expected}. If {cause} has \
+         changed, keep the old one: --{setting} {found}, or {setting} = \"{found}\" in the \
+         configuration file. Otherwise name the folder of {what} {expected}.",
+        cause = if *what == "node" { "the host name" } else { "its name" },
+        setting = if *what == "node" { "name" } else { "cluster" }
+    )]
     Foreign {
         /// The folder.
         folder: PathBuf,
@@ -103,6 +122,10 @@ pub enum StampError {
         expected: String,
     },
     /// There is data in it, and nothing says whose.
+    #[error(
+        "data_folder_unknown: {0} is not empty, and nothing in it says whose it is. Name an \
+         empty folder."
+    )]
     Unstamped(PathBuf),
 }
 
@@ -245,53 +268,6 @@ fn write(folder: &Path, unfinished: &str, text: &str) -> io::Result<()> {
     fs::rename(path, folder.join(FILE))?;
     File::open(folder)?.sync_all()
 }
-
-impl fmt::Display for StampError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Io(folder, error) => write!(f, "{}: {error}", folder.display()),
-            Self::Damaged(folder) => write!(
-                f,
-                "data_folder_damaged: {FILE} in {} cannot be read. Put the file back, or start with \
-                 an empty folder: the others still have the data.",
-                folder.display()
-            ),
-            Self::Newer { folder, format } => write!(
-                f,
-                "data_folder_newer: {} has form {format}, and this release knows {FORMAT}. Start the \
-                 release that wrote it, or a later one.",
-                folder.display()
-            ),
-            Self::Older { folder, format } => write!(
-                f,
-                "data_folder_older: {} has form {format}, and this release knows {FORMAT}. Start the \
-                 build that wrote it, or name an empty folder.",
-                folder.display()
-            ),
-            Self::Foreign { folder, what, found, expected } => {
-                let (setting, cause) = match *what {
-                    "node" => ("name", "the host name"),
-                    _ => ("cluster", "its name"),
-                };
-                write!(
-                    f,
-                    "data_folder_foreign: {} belongs to {what} {found}, not to {expected}. If {cause} has \
-                     changed, keep the old one: --{setting} {found}, or {setting} = \"{found}\" in the \
-                     configuration file. Otherwise name the folder of {what} {expected}.",
-                    folder.display()
-                )
-            }
-            Self::Unstamped(folder) => write!(
-                f,
-                "data_folder_unknown: {} is not empty, and nothing in it says whose it is. Name an \
-                 empty folder.",
-                folder.display()
-            ),
-        }
-    }
-}
-
-impl std::error::Error for StampError {}
 
 #[cfg(test)]
 mod tests {

@@ -1,6 +1,5 @@
 //! Peer discovery: asks the peers until the node can found or join a cluster.
 
-use std::fmt;
 use std::io;
 use std::net::UdpSocket;
 use std::path::Path;
@@ -56,18 +55,23 @@ pub struct Meeting<'a> {
 }
 
 /// Why a node does not come to be a part of a cluster.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum MeetingError {
     /// The system refuses something.
-    Io(io::Error),
+    #[error(transparent)]
+    Io(#[from] io::Error),
     /// The secret is none.
-    Identity(IdentityError),
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
     /// The way to the others does not open.
-    Quic(quic::endpoint::StartError),
+    #[error("connections to other nodes cannot be set up: {0}")]
+    Quic(#[from] quic::endpoint::StartError),
     /// The data folder cannot be written.
-    Stamp(StampError),
+    #[error(transparent)]
+    Stamp(#[from] StampError),
     /// The node does not go on with its folder.
-    Return(ReturnError),
+    #[error(transparent)]
+    Return(#[from] ReturnError),
 }
 
 /// Meets the peers, until this node has a number. A folder that has one already needs no peer, but those that
@@ -202,49 +206,5 @@ async fn join(
         Answer::Joined(number) => Ok(number),
         Answer::Refused(why) => Err(why),
         Answer::Here(_) | Answer::Resume(_) => Err("unexpected answer".to_owned()),
-    }
-}
-
-impl fmt::Display for MeetingError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Io(error) => error.fmt(f),
-            Self::Identity(error) => error.fmt(f),
-            Self::Quic(error) => write!(f, "connections to other nodes cannot be set up: {error}"),
-            Self::Stamp(error) => error.fmt(f),
-            Self::Return(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for MeetingError {}
-
-impl From<io::Error> for MeetingError {
-    fn from(error: io::Error) -> Self {
-        Self::Io(error)
-    }
-}
-
-impl From<IdentityError> for MeetingError {
-    fn from(error: IdentityError) -> Self {
-        Self::Identity(error)
-    }
-}
-
-impl From<quic::endpoint::StartError> for MeetingError {
-    fn from(error: quic::endpoint::StartError) -> Self {
-        Self::Quic(error)
-    }
-}
-
-impl From<StampError> for MeetingError {
-    fn from(error: StampError) -> Self {
-        Self::Stamp(error)
-    }
-}
-
-impl From<ReturnError> for MeetingError {
-    fn from(error: ReturnError) -> Self {
-        Self::Return(error)
     }
 }

@@ -2,7 +2,6 @@
 //! copy in use.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::time::Duration;
 
 use cluster::meta::api::ResumeError;
@@ -18,11 +17,16 @@ use crate::assembly::Stamp;
 const ANSWER_MAX: Duration = Duration::from_millis(500);
 
 /// Why a node does not go on with its folder.
-#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize, thiserror::Error)]
 pub enum ReturnError {
     /// The cluster refuses the folder.
+    #[error("{}: {}", .0.problem().class.code, .0.problem().detail)]
     Refused(ResumeError),
     /// Another process that says it is this node runs at this address.
+    #[error(
+        "node_doubled: another process that is this node runs at {0}. Stop it first, or \
+         start this one with another name and an empty folder."
+    )]
     Doubled(String),
 }
 
@@ -56,21 +60,3 @@ pub(super) async fn come_back(
     }
     Ok(())
 }
-
-impl fmt::Display for ReturnError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Refused(refusal) => {
-                let problem = refusal.problem();
-                write!(f, "{}: {}", problem.class.code, problem.detail)
-            }
-            Self::Doubled(address) => write!(
-                f,
-                "node_doubled: another process that is this node runs at {address}. Stop it first, or \
-                 start this one with another name and an empty folder."
-            ),
-        }
-    }
-}
-
-impl std::error::Error for ReturnError {}

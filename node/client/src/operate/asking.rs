@@ -1,7 +1,5 @@
 //! Shared options of operator commands, and their requests.
 
-use std::fmt;
-
 use axum::http::Method;
 use boot::world;
 use clap::Args;
@@ -25,13 +23,16 @@ pub struct Asking {
 }
 
 /// Why there is no answer.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum OperateError {
     /// Nothing proves who asks.
-    Proof(ProofError),
+    #[error(transparent)]
+    Proof(#[from] ProofError),
     /// The request came to nothing.
-    Api(ApiError),
+    #[error(transparent)]
+    Api(#[from] ApiError),
     /// The answer is none that this release knows.
+    #[error("the node runs another release: {0}")]
     Answer(serde_json::Error),
 }
 
@@ -67,29 +68,5 @@ impl Asking {
             body,
         };
         Ok(Api::new(&self.to)?.once().send(&call).await?)
-    }
-}
-
-impl fmt::Display for OperateError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Proof(error) => error.fmt(f),
-            Self::Api(error) => error.fmt(f),
-            Self::Answer(error) => write!(f, "the node runs another release: {error}"),
-        }
-    }
-}
-
-impl std::error::Error for OperateError {}
-
-impl From<ProofError> for OperateError {
-    fn from(error: ProofError) -> Self {
-        Self::Proof(error)
-    }
-}
-
-impl From<ApiError> for OperateError {
-    fn from(error: ApiError) -> Self {
-        Self::Api(error)
     }
 }

@@ -78,13 +78,16 @@ For buckets and keys use a client of S3, such as rclone.";
 const PIECE_BYTES: usize = 256 * 1024;
 
 /// Why a command came to nothing.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum FilesError {
     /// A file on this machine cannot be read or written.
+    #[error("{0}: {1}")]
     Io(PathBuf, io::Error),
     /// roost cannot be reached.
+    #[error("{0}. Is roost running? Name it with --to")]
     Unreachable(String),
     /// roost has refused it.
+    #[error("refused with status {status}: {answer}")]
     Refused {
         /// HTTP status.
         status: u16,
@@ -255,15 +258,3 @@ fn encode(text: &str) -> String {
     };
     text.bytes().map(byte).collect()
 }
-
-impl fmt::Display for FilesError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Io(path, error) => write!(f, "{}: {error}", path.display()),
-            Self::Unreachable(why) => write!(f, "{why}. Is roost running? Name it with --to"),
-            Self::Refused { status, answer } => write!(f, "refused with status {status}: {answer}"),
-        }
-    }
-}
-
-impl std::error::Error for FilesError {}

@@ -1,6 +1,5 @@
 //! Operator credentials: the token, and the secret that it is derived from.
 
-use std::fmt;
 use std::path::PathBuf;
 
 use boot::secret::{OperatorToken, Secret, SecretError};
@@ -22,11 +21,13 @@ pub struct Proof {
 }
 
 /// Why nothing is proved.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum ProofError {
     /// The settings are refused.
+    #[error(transparent)]
     Config(ConfigError),
     /// There is no secret.
+    #[error("{0}. Name it with --secret-file FILE")]
     Secret(SecretError),
 }
 
@@ -49,14 +50,3 @@ impl Proof {
         Ok(OperatorToken::of(&Secret::read(&file).map_err(ProofError::Secret)?))
     }
 }
-
-impl fmt::Display for ProofError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Config(error) => error.fmt(f),
-            Self::Secret(error) => write!(f, "{error}. Name it with --secret-file FILE"),
-        }
-    }
-}
-
-impl std::error::Error for ProofError {}

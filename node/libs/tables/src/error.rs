@@ -14,25 +14,43 @@ pub struct TableError {
 }
 
 /// What is wrong with a table.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum Problem {
     /// The file cannot be read.
+    #[error(transparent)]
     Unreadable(io::Error),
     /// There is no row at all.
+    #[error("the file is empty")]
     Empty,
     /// Bytes fit several encodings.
+    #[error(
+        "the text may be {}. Save the file as UTF-8, or name its encoding with --encoding",
+        .candidates.join(" or ")
+    )]
     EncodingUnclear {
         /// The encodings that they fit, by their names.
         candidates: Vec<&'static str>,
     },
     /// Bytes do not fit the encoding of the rest.
+    #[error(
+        "some of the bytes are not {encoding}. Correct the line, or name the encoding of the \
+         file with --encoding"
+    )]
     EncodingBroken {
         /// The name of that encoding.
         encoding: &'static str,
     },
     /// A NUL, which no text has.
+    #[error(
+        "there is a NUL byte, which no text has. Save a workbook as CSV in UTF-8; if the file is \
+         text in UTF-16, set --encoding utf-16le"
+    )]
     Nul,
     /// No column has the name that was asked for.
+    #[error(
+        "expected a column {column:?}, found {found:?}. Add a header, or name the separator \
+         with --separator"
+    )]
     ColumnMissing {
         /// That name.
         column: String,
@@ -40,17 +58,34 @@ pub enum Problem {
         found: Vec<String>,
     },
     /// Several columns have the name that was asked for.
+    #[error("several columns are called {column:?}. Rename all but one")]
     ColumnRepeated {
         /// That name.
         column: String,
     },
     /// Rows above the header may be data or a title.
+    #[error(
+        "the header is here, and the lines above it may be data. Move the header to the first \
+         line, or remove what is above it"
+    )]
     HeaderLate,
     /// A quoted field has no end.
+    #[error(
+        "a field begins with a quote here, and no other quote ends it. Add that, or write a \
+         quote that belongs to the text twice, and quotes around the text"
+    )]
     QuoteUnclosed,
     /// Text follows the quote that ends a field.
+    #[error(
+        "text follows the quote that ends a field. Write quotes that belong to the text twice, \
+         and quotes around the text: \"\"\"Hello\"\", she said\""
+    )]
     QuoteMisplaced,
     /// A row has more or fewer fields than the header.
+    #[error(
+        "expected {expected} fields as in the header, found {found}. Write quotes around texts \
+         with separators or line breaks, or name the separator with --separator"
+    )]
     FieldCount {
         /// How many it has.
         found: usize,
@@ -58,6 +93,10 @@ pub enum Problem {
         expected: usize,
     },
     /// A row is longer than [`crate::row::ROW_BYTES_MAX`].
+    #[error(
+        "the row is longer than {} MiB. Is this a table, and does every quote have a second one?",
+        crate::row::ROW_BYTES_MAX >> 20
+    )]
     RowSize,
 }
 
@@ -96,63 +135,6 @@ impl fmt::Display for TableError {
             write!(f, "{file}: {problem}")
         } else {
             write!(f, "{file}, line {line}: {problem}")
-        }
-    }
-}
-
-impl fmt::Display for Problem {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unreadable(error) => error.fmt(f),
-            Self::Empty => write!(f, "the file is empty"),
-            Self::EncodingUnclear { candidates } => write!(
-                f,
-                "the text may be {}. Save the file as UTF-8, or name its encoding with --encoding",
-                candidates.join(" or ")
-            ),
-            Self::EncodingBroken { encoding } => write!(
-                f,
-                "some of the bytes are not {encoding}. Correct the line, or name the encoding of the \
-                 file with --encoding"
-            ),
-            Self::Nul => write!(
-                f,
-                "there is a NUL byte, which no text has. Save a workbook as CSV in UTF-8; if the file is \
-                 text in UTF-16, set --encoding utf-16le"
-            ),
-            Self::ColumnMissing { column, found } => write!(
-                f,
-                "expected a column {column:?}, found {found:?}. Add a header, or name the separator \
-                 with --separator"
-            ),
-            Self::ColumnRepeated { column } => {
-                write!(f, "several columns are called {column:?}. Rename all but one")
-            }
-            Self::HeaderLate => write!(
-                f,
-                "the header is here, and the lines above it may be data. Move the header to the first \
-                 line, or remove what is above it"
-            ),
-            Self::QuoteUnclosed => write!(
-                f,
-                "a field begins with a quote here, and no other quote ends it. Add that, or write a \
-                 quote that belongs to the text twice, and quotes around the text"
-            ),
-            Self::QuoteMisplaced => write!(
-                f,
-                "text follows the quote that ends a field. Write quotes that belong to the text twice, \
-                 and quotes around the text: \"\"\"Hello\"\", she said\""
-            ),
-            Self::FieldCount { found, expected } => write!(
-                f,
-                "expected {expected} fields as in the header, found {found}. Write quotes around texts \
-                 with separators or line breaks, or name the separator with --separator"
-            ),
-            Self::RowSize => write!(
-                f,
-                "the row is longer than {} MiB. Is this a table, and does every quote have a second one?",
-                crate::row::ROW_BYTES_MAX >> 20
-            ),
         }
     }
 }

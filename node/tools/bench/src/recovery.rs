@@ -1,6 +1,5 @@
 //! Benchmark of recovery: time to open a log and rows at start.
 
-use std::fmt;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -26,14 +25,17 @@ const VALUE_BYTES: usize = 1_024;
 const AT_ONCE: u64 = 32;
 
 /// Why nothing was measured.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum BenchError {
     /// An error of the operating system.
-    Io(io::Error),
+    #[error(transparent)]
+    Io(#[from] io::Error),
     /// The log is not opened.
-    Log(LogError),
+    #[error(transparent)]
+    Log(#[from] LogError),
     /// The rows are not opened, or not written.
-    Engine(EngineError),
+    #[error(transparent)]
+    Engine(#[from] EngineError),
 }
 
 /// Writes `bytes` of log and of rows, closes them, and opens them again. What the system still has in
@@ -117,34 +119,4 @@ fn write_rows(path: &Path, bytes: u64) -> Result<(), BenchError> {
     }
     engine.flush()?;
     Ok(())
-}
-
-impl fmt::Display for BenchError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Io(error) => error.fmt(f),
-            Self::Log(error) => error.fmt(f),
-            Self::Engine(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for BenchError {}
-
-impl From<io::Error> for BenchError {
-    fn from(error: io::Error) -> Self {
-        Self::Io(error)
-    }
-}
-
-impl From<LogError> for BenchError {
-    fn from(error: LogError) -> Self {
-        Self::Log(error)
-    }
-}
-
-impl From<EngineError> for BenchError {
-    fn from(error: EngineError) -> Self {
-        Self::Engine(error)
-    }
 }

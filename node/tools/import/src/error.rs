@@ -1,6 +1,5 @@
 //! Errors of an import, with advice.
 
-use std::fmt;
 use std::io;
 use std::path::PathBuf;
 
@@ -8,9 +7,12 @@ use client::api::ApiError;
 use tables::TableError;
 
 /// Why an import stopped. What was done stays done: the next run goes on behind it.
-#[derive(Debug)]
+///
+/// Each message begins with a stable code, except for answers of roost, which have their own.
+#[derive(Debug, thiserror::Error)]
 pub enum ImportError {
     /// A file cannot be read or written.
+    #[error("file_inaccessible: {path}: {error}")]
     File {
         /// Which file.
         path: PathBuf,
@@ -18,8 +20,10 @@ pub enum ImportError {
         error: io::Error,
     },
     /// A table cannot be read.
-    Table(TableError),
+    #[error("{}: {}", .0.problem.code(), .0)]
+    Table(#[from] TableError),
     /// A line of a file is not what it should be.
+    #[error("line_invalid: {path}, line {line}: {problem}")]
     Line {
         /// Which file.
         path: PathBuf,
@@ -29,6 +33,10 @@ pub enum ImportError {
         problem: String,
     },
     /// The state file belongs to another import.
+    #[error(
+        "state_file_foreign: {path}: the state file belongs to an import with {what}; use another \
+         --state FILE"
+    )]
     OtherImport {
         /// Which file.
         path: PathBuf,
@@ -36,11 +44,16 @@ pub enum ImportError {
         what: &'static str,
     },
     /// There are posts but no people to write them.
+    #[error("people_missing: {path}: there are no people to write the posts")]
     NoPeople {
         /// The file that names the people.
         path: PathBuf,
     },
     /// An author does not learn of all followers in time: posts would not come to them.
+    #[error(
+        "followers_incomplete: {author} has {known} of {expected} followers. Start the import again \
+         to continue"
+    )]
     Unsettled {
         /// The author's handle.
         author: String,
@@ -50,6 +63,9 @@ pub enum ImportError {
         expected: u64,
     },
     /// Feeds do not hold what they should.
+    #[error(
+        "feeds_differ: {feeds} feeds differ from the imported data, for example that of {example}"
+    )]
     Differs {
         /// How many of them.
         feeds: u64,
@@ -57,69 +73,6 @@ pub enum ImportError {
         example: String,
     },
     /// A request came to nothing.
-    Api(ApiError),
-}
-
-impl ImportError {
-    /// The stable name of the error. What roost answered has its own.
-    pub fn code(&self) -> Option<&'static str> {
-        match self {
-            Self::File { .. } => Some("file_inaccessible"),
-            Self::Table(error) => Some(error.problem.code()),
-            Self::Line { .. } => Some("line_invalid"),
-            Self::OtherImport { .. } => Some("state_file_foreign"),
-            Self::NoPeople { .. } => Some("people_missing"),
-            Self::Unsettled { .. } => Some("followers_incomplete"),
-            Self::Differs { .. } => Some("feeds_differ"),
-            Self::Api(_) => None,
-        }
-    }
-}
-
-impl fmt::Display for ImportError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(code) = self.code() {
-            write!(f, "{code}: ")?;
-        }
-        match self {
-            Self::Table(error) => error.fmt(f),
-            Self::File { path, error } => write!(f, "{}: {error}", path.display()),
-            Self::Line { path, line, problem } => {
-                write!(f, "{}, line {line}: {problem}", path.display())
-            }
-            Self::OtherImport { path, what } => write!(
-                f,
-                "{}: the state file belongs to an import with {what}; use another --state FILE",
-                path.display()
-            ),
-            Self::NoPeople { path } => {
-                write!(f, "{}: there are no people to write the posts", path.display())
-            }
-            Self::Unsettled { author, known, expected } => write!(
-                f,
-                "{author} has {known} of {expected} followers. Start the import again to continue"
-            ),
-            Self::Differs { feeds, example } => {
-                write!(
-                    f,
-                    "{feeds} feeds differ from the imported data, for example that of {example}"
-                )
-            }
-            Self::Api(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for ImportError {}
-
-impl From<TableError> for ImportError {
-    fn from(error: TableError) -> Self {
-        Self::Table(error)
-    }
-}
-
-impl From<ApiError> for ImportError {
-    fn from(error: ApiError) -> Self {
-        Self::Api(error)
-    }
+    #[error(transparent)]
+    Api(#[from] ApiError),
 }

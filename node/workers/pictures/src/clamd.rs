@@ -1,6 +1,5 @@
 //! Client of clamd, the daemon of the virus scanner `ClamAV`. Source: `clamd(8)`, command INSTREAM.
 
-use std::fmt;
 use std::io;
 use std::path::PathBuf;
 use std::pin::pin;
@@ -38,16 +37,9 @@ pub enum Verdict {
 }
 
 /// The text is not a valid address of clamd.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("clamd is \"{0}\"; expected host:port, or the path of a Unix socket")]
 pub struct NoAddress(String);
-
-impl fmt::Display for NoAddress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "clamd is \"{}\"; expected host:port, or the path of a Unix socket", self.0)
-    }
-}
-
-impl std::error::Error for NoAddress {}
 
 impl Clamd {
     /// Parses an address: `host:port`, or the path of a Unix socket. An empty one gives `None`: files are not

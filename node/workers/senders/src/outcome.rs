@@ -8,11 +8,16 @@ use std::time::Duration;
 pub struct Sent;
 
 /// Why a message was not sent, by what is to be done. Each says why, for the log.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum NotSent {
     /// The target does not exist any more: delete it.
+    #[error("the target is gone: {0}")]
     Gone(String),
     /// Another attempt may succeed, with the same key.
+    #[error(
+        "try again {}: {why}",
+        .after.map_or("later".to_owned(), |it| format!("in {} s", it.as_secs()))
+    )]
     Later {
         /// Why this one has not.
         why: String,
@@ -20,11 +25,14 @@ pub enum NotSent {
         after: Option<Duration>,
     },
     /// The service refuses this message: drop it, and keep the target.
+    #[error("message refused: {0}")]
     Refused(String),
     /// The service refuses our settings, or there are none: no message can be sent until an operator mends them. The
     /// channel pauses, and targets stay.
+    #[error("channel misconfigured: {0}")]
     Misconfigured(String),
     /// It may have been sent: another attempt might show it twice.
+    #[error("it may have been sent: {0}")]
     Unknown(String),
 }
 
@@ -34,20 +42,3 @@ impl NotSent {
         Self::Later { why: why.to_string(), after: None }
     }
 }
-
-impl fmt::Display for NotSent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Gone(why) => write!(f, "the target is gone: {why}"),
-            Self::Later { why, after: None } => write!(f, "try again later: {why}"),
-            Self::Later { why, after: Some(after) } => {
-                write!(f, "try again in {} s: {why}", after.as_secs())
-            }
-            Self::Refused(why) => write!(f, "message refused: {why}"),
-            Self::Misconfigured(why) => write!(f, "channel misconfigured: {why}"),
-            Self::Unknown(why) => write!(f, "it may have been sent: {why}"),
-        }
-    }
-}
-
-impl std::error::Error for NotSent {}

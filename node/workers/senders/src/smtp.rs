@@ -1,6 +1,5 @@
 //! SMTP client (RFC 5321): one connection to a mail relay.
 
-use std::fmt;
 use std::io::{Error, ErrorKind};
 use std::sync::Arc;
 
@@ -44,13 +43,16 @@ pub(crate) struct Reply {
 }
 
 /// Why a step has failed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum SmtpError {
     /// The connection is of no use any more.
-    Broken(Error),
+    #[error(transparent)]
+    Broken(#[from] Error),
     /// The relay has refused it.
+    #[error("{} {}", .0.code, .0.lines.join(" "))]
     Refused(Reply),
     /// The relay cannot do what the settings want.
+    #[error("{0}")]
     Unable(&'static str),
 }
 
@@ -173,20 +175,4 @@ async fn encrypted<S: Stream + 'static>(
     let name = ServerName::try_from(host.to_owned());
     let name = name.map_err(|_malformed| SmtpError::Unable("the host of the relay is no name"))?;
     Ok(TlsConnector::from(tls).connect(name, stream).await?)
-}
-
-impl From<Error> for SmtpError {
-    fn from(error: Error) -> Self {
-        Self::Broken(error)
-    }
-}
-
-impl fmt::Display for SmtpError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Broken(error) => error.fmt(f),
-            Self::Refused(Reply { code, lines }) => write!(f, "{code} {}", lines.join(" ")),
-            Self::Unable(why) => f.write_str(why),
-        }
-    }
 }

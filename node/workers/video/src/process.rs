@@ -30,15 +30,19 @@ pub(crate) struct Process {
 }
 
 /// Why a process has not carried out its order.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum ProcessError {
     /// The system does not start it, or does not say how it has ended.
+    #[error("running media-worker failed: {0}")]
     System(io::Error),
     /// It took too long.
+    #[error("media-worker took too long and was killed")]
     Late,
     /// It has ended without a report.
+    #[error("media-worker ended without a report: {0}")]
     Died(ExitStatus),
     /// It does not keep to the protocol, and how.
+    #[error("media-worker broke the protocol: {0}")]
     Protocol(String),
 }
 

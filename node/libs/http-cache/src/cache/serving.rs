@@ -1,6 +1,5 @@
 //! The cache, from request to response.
 
-use std::error::Error;
 use std::fmt;
 use std::io;
 use std::sync::Arc;
@@ -31,11 +30,13 @@ type Clock = Arc<dyn Fn() -> SystemTime + Send + Sync>;
 type Spawn = Arc<dyn Fn(BoxFuture<'static, ()>) + Send + Sync>;
 
 /// Why an origin has no response.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 pub enum OriginError {
     /// It cannot be reached, or does not speak HTTP.
+    #[error("the origin cannot be reached: {0}")]
     Unreachable(String),
     /// It does not respond in time.
+    #[error("the origin does not respond in time")]
     Late,
 }
 
@@ -156,17 +157,6 @@ impl Cache {
 fn address(site: &str, path_and_query: &str) -> String {
     format!("{site}{path_and_query}")
 }
-
-impl fmt::Display for OriginError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Unreachable(why) => write!(f, "the origin cannot be reached: {why}"),
-            Self::Late => f.write_str("the origin does not respond in time"),
-        }
-    }
-}
-
-impl Error for OriginError {}
 
 impl fmt::Debug for Cache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -1,11 +1,11 @@
 //! Founds a cluster, drives commands through it or leaves it idle, and reports the cost.
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
 use std::time::Duration;
-use std::{fmt, io};
 
 use boot::assembly::StartError;
 use boot::world::Used;
@@ -62,13 +62,16 @@ impl Default for Load {
 }
 
 /// Why nothing was measured.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum BenchError {
     /// A node does not start.
-    Start(StartError),
+    #[error(transparent)]
+    Start(#[from] StartError),
     /// An error of the operating system.
-    Io(io::Error),
+    #[error(transparent)]
+    Io(#[from] io::Error),
     /// A shard does not answer through a node.
+    #[error("shard {shard} does not answer through node {node}: {last:?}")]
     Silent {
         /// Which shard.
         shard: u32,
@@ -200,30 +203,4 @@ fn figures(load: &Load, spent: &Spent, lasted: &[Duration]) -> Vec<Figure> {
 
 fn figure(metric: &'static str, value: f64, unit: &'static str) -> Figure {
     Figure::new("cluster", metric, value, unit)
-}
-
-impl fmt::Display for BenchError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Start(error) => error.fmt(f),
-            Self::Io(error) => error.fmt(f),
-            Self::Silent { shard, node, last } => {
-                write!(f, "shard {shard} does not answer through node {node}: {last:?}")
-            }
-        }
-    }
-}
-
-impl std::error::Error for BenchError {}
-
-impl From<StartError> for BenchError {
-    fn from(error: StartError) -> Self {
-        Self::Start(error)
-    }
-}
-
-impl From<io::Error> for BenchError {
-    fn from(error: io::Error) -> Self {
-        Self::Io(error)
-    }
 }

@@ -48,17 +48,22 @@ pub(super) struct Cluster {
 }
 
 /// Why nothing was measured.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum ServedError {
     /// The operator's credentials are missing or unusable.
-    Proof(ProofError),
+    #[error(transparent)]
+    Proof(#[from] ProofError),
     /// An error of the operating system.
-    Io(io::Error),
+    #[error(transparent)]
+    Io(#[from] io::Error),
     /// The request for the cluster's layout failed.
-    Api(ApiError),
+    #[error(transparent)]
+    Api(#[from] ApiError),
     /// The cluster's answer has an unknown format.
-    Answer(serde_json::Error),
+    #[error("the node runs another release: {0}")]
+    Answer(#[from] serde_json::Error),
     /// Something was refused that never should be, or the cluster is not what is needed.
+    #[error("{0}")]
     Other(String),
 }
 
@@ -112,42 +117,4 @@ pub(super) async fn register(api: &Api) -> Result<String, ServedError> {
 /// So many, for people.
 fn nodes(count: u16) -> String {
     if count == 1 { "a node".to_owned() } else { format!("{count} nodes") }
-}
-
-impl std::fmt::Display for ServedError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Proof(error) => error.fmt(f),
-            Self::Io(error) => error.fmt(f),
-            Self::Api(error) => error.fmt(f),
-            Self::Answer(error) => write!(f, "the node runs another release: {error}"),
-            Self::Other(what) => f.write_str(what),
-        }
-    }
-}
-
-impl std::error::Error for ServedError {}
-
-impl From<ProofError> for ServedError {
-    fn from(error: ProofError) -> Self {
-        Self::Proof(error)
-    }
-}
-
-impl From<io::Error> for ServedError {
-    fn from(error: io::Error) -> Self {
-        Self::Io(error)
-    }
-}
-
-impl From<ApiError> for ServedError {
-    fn from(error: ApiError) -> Self {
-        Self::Api(error)
-    }
-}
-
-impl From<serde_json::Error> for ServedError {
-    fn from(error: serde_json::Error) -> Self {
-        Self::Answer(error)
-    }
 }
