@@ -1,24 +1,21 @@
 //! IP network in CIDR notation, or a single address.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::str::FromStr;
+
+use ipnet::Ipv6Net;
 
 /// Bits before an IPv4 address that is written as IPv6: `::ffff:0:0/96`.
 const MAPPED_BITS: u8 = 96;
 
 /// IP network: `10.0.0.0/8`, `fd00::/8`. An address alone is a network of one.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub struct Network {
-    /// As IPv6, with every bit behind the prefix 0.
-    first: u128,
-    /// Bits of `first` that count.
-    prefix: u8,
-}
+pub struct Network(Ipv6Net);
 
 impl Network {
     /// Whether an address belongs to it. An IPv4 address is the same when it is written as IPv6.
     pub fn contains(&self, address: IpAddr) -> bool {
-        mapped(address) & mask(self.prefix) == self.first
+        self.0.contains(&mapped(address))
     }
 }
 
@@ -27,30 +24,24 @@ impl FromStr for Network {
 
     fn from_str(text: &str) -> Result<Self, ()> {
         let (address, bits) = text.split_once('/').map_or((text, None), |it| (it.0, Some(it.1)));
+        // The parser of `ipnet` would take `010.0.0.0/8`, which other programs read as octal.
         let address: IpAddr = address.parse().or(Err(()))?;
-        let (before, most) = if address.is_ipv4() { (MAPPED_BITS, 32) } else { (0, 128) };
-        let is_number = |it: &&str| it.bytes().all(|it| it.is_ascii_digit());
-        let bits = match bits {
-            None => most,
-            Some(bits) => {
-                bits.parse().ok().filter(|it| *it <= most && is_number(&bits)).ok_or(())?
-            }
+        let before = if address.is_ipv4() { MAPPED_BITS } else { 0 };
+        let prefix = match bits {
+            None => 128,
+            Some(bits) if bits.starts_with('+') => return Err(()),
+            Some(bits) => before.saturating_add(bits.parse().or(Err(()))?),
         };
-        let prefix = before + bits;
-        Ok(Self { first: mapped(address) & mask(prefix), prefix })
+        Ipv6Net::new(mapped(address), prefix).map(|it| Self(it.trunc())).or(Err(()))
     }
 }
 
 /// An address as IPv6.
-fn mapped(address: IpAddr) -> u128 {
+fn mapped(address: IpAddr) -> Ipv6Addr {
     match address {
-        IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
-        IpAddr::V6(address) => address.to_bits(),
+        IpAddr::V4(address) => address.to_ipv6_mapped(),
+        IpAddr::V6(address) => address,
     }
-}
-
-fn mask(prefix: u8) -> u128 {
-    u128::MAX.checked_shl(128 - u32::from(prefix)).unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -83,8 +74,8 @@ mod tests {
 
     #[test]
     fn what_is_no_network_is_refused() {
-        for text in ["", "a", "10.0.0.0/33", "::/129", "10.0.0.0/", "10.0.0.0/+8", "10.0.0/8", "/8"]
-        {
+        let prefixes = ["10.0.0.0/33", "10.0.0.0/255", "::/129", "10.0.0.0/", "10.0.0.0/+8"];
+        for text in ["", "a", "10.0.0/8", "010.0.0.0/8", "/8"].into_iter().chain(prefixes) {
             assert_eq!(text.parse::<Network>(), Err(()), "{text}");
         }
     }
