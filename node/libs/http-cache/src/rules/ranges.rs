@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use http::header::{ETAG, HeaderMap, IF_RANGE, LAST_MODIFIED, RANGE};
+use http_range_header::parse_range_header;
 
 /// What a client gets of a stored response.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -28,18 +29,13 @@ pub fn part(request: &HeaderMap, stored: &HeaderMap, length: u64) -> Part {
     if !request.get(IF_RANGE).is_none_or(is_current) {
         return Part::Whole;
     }
-    let Some((first, last)) = range.strip_prefix("bytes=").and_then(|it| it.split_once('-')) else {
+    let Some(ranges) = parse_range_header(range).ok().filter(|it| it.len() == 1) else {
         return Part::Whole;
     };
-    let number = |it: &str| it.trim().parse::<u64>().ok();
-    let range = match (number(first), number(last)) {
-        (Some(first), Some(last)) if last < first => return Part::Whole,
-        (Some(first), Some(last)) => first..last.saturating_add(1).min(length),
-        (Some(first), None) if last.trim().is_empty() => first..length,
-        (None, Some(count)) if first.trim().is_empty() => length.saturating_sub(count)..length,
-        _ => return Part::Whole,
-    };
-    if range.is_empty() { Part::Unsatisfiable } else { Part::Bytes(range) }
+    match ranges.validate(length).as_deref() {
+        Ok([range]) => Part::Bytes(*range.start()..range.end() + 1),
+        _ => Part::Unsatisfiable,
+    }
 }
 
 #[cfg(test)]
@@ -50,6 +46,7 @@ mod tests {
     fn ranges_are_parts_of_what_is_stored() {
         let cases = [
             ("bytes=0-1", Part::Bytes(0..2)),
+            ("Bytes=0-1", Part::Bytes(0..2)),
             ("bytes=1-", Part::Bytes(1..10)),
             ("bytes=-3", Part::Bytes(7..10)),
             ("bytes=-30", Part::Bytes(0..10)),
@@ -59,6 +56,7 @@ mod tests {
             ("bytes=-0", Part::Unsatisfiable),
             ("bytes=3-1", Part::Whole),
             ("bytes=0-1,3-4", Part::Whole),
+            ("bytes=+0-1", Part::Whole),
             ("bytes=a-1", Part::Whole),
             ("bytes=-", Part::Whole),
             ("lines=0-1", Part::Whole),
