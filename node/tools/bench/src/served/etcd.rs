@@ -1,18 +1,30 @@
 //! Writes to etcd over gRPC: what roost is compared with.
+//!
+//! A unary call is a POST over HTTP/2. Source: `doc/PROTOCOL-HTTP2.md` of gRPC.
 
+use std::sync::Arc;
+
+use axum::http::header::{CONTENT_TYPE, TE};
+use axum::http::{Request, Uri};
+use boot::world;
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioExecutor;
 use prost::Message;
-use tonic::Request;
-use tonic::client::Grpc;
-use tonic::codegen::http::uri::PathAndQuery;
-use tonic::transport::{Channel, Endpoint};
-use tonic_prost::ProstCodec;
+use tokio::time::timeout;
 
 use super::target::ServedError;
-use super::way::{ANSWER_MAX, Outcome, Write};
+use super::way::{ANSWER_MAX, NO_ANSWER, Outcome, Write};
 
-/// A way to all members in turn. Clones share its connections.
+/// Client with one connection to each member. Clones share the connections.
 #[derive(Clone)]
-pub(super) struct Etcd(Grpc<Channel>);
+pub(super) struct Etcd {
+    client: Client<HttpConnector, Full<Bytes>>,
+    /// Address of `Put` at each member.
+    puts: Arc<[Uri]>,
+}
 
 /// What etcd's `Put` takes, as far as it is used.
 #[derive(Clone, PartialEq, Message)]
@@ -23,34 +35,45 @@ struct Put {
     value: Vec<u8>,
 }
 
-/// What it answers; nothing of it matters here.
-#[derive(Clone, PartialEq, Message)]
-struct Done {}
-
 impl Etcd {
-    /// One that connects to every member when it is needed.
+    /// A client that connects to a member at its first write there. `urls` is not empty.
     pub(super) fn new(urls: &[String]) -> Result<Self, ServedError> {
-        let endpoint = |url: &String| Endpoint::from_shared(url.clone());
-        let endpoints: Result<Vec<_>, _> = urls.iter().map(endpoint).collect();
-        let endpoints = endpoints.map_err(|error| ServedError::Other(error.to_string()))?;
-        let timed = endpoints.into_iter().map(|it| it.timeout(ANSWER_MAX));
-        Ok(Self(Grpc::new(Channel::balance_list(timed))))
+        let put = |url: &String| format!("{}/etcdserverpb.KV/Put", url.trim_end_matches('/'));
+        let puts: Result<Arc<[Uri]>, _> = urls.iter().map(|it| put(it).parse()).collect();
+        let puts = puts.map_err(|_malformed| ServedError::Other("invalid URI".to_owned()))?;
+        let mut connector = HttpConnector::new();
+        connector.set_nodelay(true);
+        let client = Client::builder(TokioExecutor::new()).http2_only(true).build(connector);
+        Ok(Self { client, puts })
     }
 
-    /// Sends a write, and waits for the answer. etcd does not report the probe's write count.
-    pub(super) async fn write(&mut self, write: &Write) -> Outcome {
-        let put = Put {
-            key: format!("probe/{}", write.probe).into_bytes(),
-            value: write.value.as_bytes().to_vec(),
-        };
-        if let Err(error) = self.0.ready().await {
-            return Outcome::Again(error.to_string());
+    /// Sends a write to a random member, and waits for the answer. etcd reports no count of writes.
+    pub(super) async fn write(&self, write: &Write) -> Outcome {
+        match timeout(ANSWER_MAX, self.call(write)).await {
+            Ok(Some(status)) if status == "0" => Outcome::Done(0),
+            Ok(Some(status)) => Outcome::Again(format!("grpc_status_{status}")),
+            Ok(None) => Outcome::Again("connection_broken".to_owned()),
+            Err(_late) => Outcome::Again(NO_ANSWER.to_owned()),
         }
-        let path = PathAndQuery::from_static("/etcdserverpb.KV/Put");
-        let answer = self.0.unary(Request::new(put), path, ProstCodec::<Put, Done>::default());
-        match answer.await {
-            Ok(_) => Outcome::Done(0),
-            Err(status) => Outcome::Again(status.code().to_string()),
-        }
+    }
+
+    /// Calls `Put`, and yields its gRPC status, if one arrives.
+    async fn call(&self, write: &Write) -> Option<String> {
+        let key = format!("probe/{}", write.probe).into_bytes();
+        let put = Put { key, value: write.value.as_bytes().to_vec() }.encode_to_vec();
+        let length = u32::try_from(put.len()).expect("values are small");
+        // The first byte says that the message is not compressed.
+        let message = [&[0][..], &length.to_be_bytes(), &put].concat();
+        let member = usize::try_from(world::chance() % self.puts.len() as u64).ok()?;
+        let request = Request::post(&self.puts[member])
+            .header(CONTENT_TYPE, "application/grpc")
+            .header(TE, "trailers")
+            .body(Full::from(message))
+            .expect("the address is parsed, and the headers are constants");
+        let (head, body) = self.client.request(request).await.ok()?.into_parts();
+        let body = body.collect().await.ok()?;
+        // An error may come without a body, and then has its status among the headers.
+        let status = body.trailers().unwrap_or(&head.headers).get("grpc-status")?;
+        status.to_str().ok().map(str::to_owned)
     }
 }

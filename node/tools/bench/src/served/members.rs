@@ -60,7 +60,7 @@ impl Members {
     }
 
     async fn settle(&self) -> Result<(), ServedError> {
-        let mut etcd = Etcd::new(&self.urls)?;
+        let etcd = Etcd::new(&self.urls)?;
         let write = Write { probe: 0, value: "".into(), key: String::new() };
         for _ in 0..POLLS_MAX {
             if matches!(etcd.write(&write).await, Outcome::Done(_)) {
