@@ -8,7 +8,7 @@ const RESERVED: usize = 64;
 /// Most files for rows: more only save opening them again.
 const ROWS_MAX: usize = 900;
 
-/// Fewest of each kind, however few there are.
+/// Smallest share of each kind, however low the limit is.
 const LEAST: usize = 16;
 
 /// Shares in the files that a process may have open.

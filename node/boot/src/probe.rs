@@ -18,7 +18,7 @@ contract! {
     }
 }
 
-/// Where operators find this.
+/// HTTP routes of probes, for operators.
 pub fn routes() -> Vec<Route> {
     let (path, of) = ("/v1/operator/probes/{number}", Of::Path("number"));
     vec![

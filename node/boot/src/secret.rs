@@ -17,7 +17,7 @@ const SECRET_BYTES_MAX: usize = 4_096;
 /// How the operator's token begins.
 const OPERATOR_PREFIX: &str = "roost_operator_";
 
-/// What all nodes of a cluster know, and nobody else. `Debug` does not show it.
+/// The secret that all nodes of a cluster share. `Debug` does not show it.
 #[derive(Clone)]
 pub struct Secret(Vec<u8>);
 
@@ -36,17 +36,17 @@ pub enum SecretError {
 }
 
 impl Secret {
-    /// One that nobody knows.
+    /// A new random secret.
     pub fn random() -> Self {
         Self(hex(&world::secret()).into_bytes())
     }
 
-    /// One that is known already.
+    /// A secret with the given value.
     pub fn of(bytes: &[u8]) -> Self {
         Self(bytes.to_vec())
     }
 
-    /// Reads the one in a file, without the space around it.
+    /// Reads the secret in a file, without surrounding white space.
     ///
     /// # Errors
     ///
@@ -60,7 +60,7 @@ impl Secret {
         Ok(Self(secret.to_vec()))
     }
 
-    /// Reads the one in a file; makes it, if there is none, so that only its owner can read it.
+    /// Reads the secret in a file. A missing file is created, readable by its owner only.
     ///
     /// # Errors
     ///
@@ -84,7 +84,7 @@ impl Secret {
         &self.0
     }
 
-    /// What follows from it for one purpose, and tells nothing of it.
+    /// Derives a key for one purpose. The key reveals nothing of the secret.
     pub fn derive(&self, purpose: &str) -> [u8; DIGEST_BYTES] {
         sha256(&[b"roost ", purpose.as_bytes(), &[0], &self.0].concat())
     }
@@ -111,7 +111,7 @@ impl OperatorToken {
         &self.0
     }
 
-    /// Whether a text is this token. Compares digests: the time tells nothing about the token.
+    /// Whether a text is this token. Compares digests, so that timing reveals nothing of the token.
     pub fn is(&self, text: &str) -> bool {
         same(&sha256(self.0.as_bytes()), &sha256(text.as_bytes()))
     }
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn purposes_do_not_tell_of_each_other() {
+    fn purposes_have_independent_keys() {
         let secret = Secret::random();
         assert_ne!(secret.derive("operator"), secret.derive("repeats"));
         assert_eq!(format!("{secret:?}"), "Secret(..)");

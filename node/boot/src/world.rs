@@ -10,7 +10,7 @@ use tasks::Shared;
 /// Length of a secret, in bytes: 256 bits, which nobody guesses.
 pub const SECRET_BYTES: usize = 32;
 
-/// What the system's clock says.
+/// Current time of the system clock.
 ///
 /// # Panics
 ///
@@ -37,7 +37,7 @@ pub fn wall() -> SystemTime {
     SystemTime::now()
 }
 
-/// 32 bytes that nobody can guess.
+/// 32 cryptographically random bytes.
 ///
 /// # Panics
 ///
@@ -48,7 +48,7 @@ pub fn secret() -> [u8; SECRET_BYTES] {
     bytes
 }
 
-/// Fills a buffer with bytes that nobody can guess.
+/// Fills a buffer with cryptographically random bytes.
 ///
 /// # Panics
 ///
@@ -58,8 +58,8 @@ pub fn fill(bytes: &mut [u8]) {
     getrandom::fill(bytes).expect("the system has entropy");
 }
 
-/// 64 bits by chance: for ids, of which there may be many thousands in a second. They are drawn ahead, as the
-/// system takes longer to be asked than to answer.
+/// 64 random bits, for ids. They are drawn in batches: there may be many thousands of ids in a second, and
+/// a system call costs more than the bytes that it yields.
 ///
 /// # Panics
 ///
@@ -76,15 +76,15 @@ pub fn chance() -> u64 {
     })
 }
 
-/// Numbers that are drawn at once.
+/// Random numbers in a batch.
 const DRAWN_AHEAD: usize = 64;
 
-/// Names a disk that is new.
+/// A random id for a new disk.
 pub fn disk() -> u128 {
     u128::from(chance()) << 64 | u128::from(chance())
 }
 
-/// An id for something that begins now.
+/// A new id with the current time.
 pub fn id() -> Id {
     Id::random(now(), chance())
 }
@@ -92,66 +92,66 @@ pub fn id() -> Id {
 /// Fields between the name of a process and the time that it has used, in its `stat`.
 const OF_PROCESS: usize = 11;
 
-/// The same for the time that its children have used.
+/// Fields between the name of a process and the time that its children have used, in its `stat`.
 const OF_CHILDREN: usize = 13;
 
-/// What a thread or process has used.
+/// CPU time and wall-clock time of a thread or process.
 #[derive(Clone, Copy, Debug)]
 pub struct Used {
-    /// Time on a core.
+    /// CPU time.
     pub cpu: Duration,
-    /// Time on the wall.
+    /// Wall-clock time.
     pub wall: Duration,
 }
 
 impl Used {
-    /// Since this thread and this machine began.
+    /// CPU time of this thread, and wall-clock time since 1970.
     ///
     /// # Panics
     ///
-    /// Where the system does not tell: it has to be Linux.
+    /// On systems other than Linux.
     #[expect(clippy::disallowed_methods, reason = "this is where the clock is read")]
     pub fn now() -> Self {
-        let told = std::fs::read_to_string("/proc/thread-self/schedstat").expect("this is Linux");
-        let nanos = told.split(' ').next().and_then(|it| it.parse().ok());
+        let text = std::fs::read_to_string("/proc/thread-self/schedstat").expect("this is Linux");
+        let nanos = text.split(' ').next().and_then(|it| it.parse().ok());
         let cpu = Duration::from_nanos(nanos.expect("the first number is nanoseconds on a core"));
         let wall = SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970");
         Self { cpu, wall }
     }
 
-    /// By all threads of this process, those that have ended among them, in steps of 10 ms.
+    /// CPU time of all threads of this process, including ended ones, in steps of 10 ms.
     ///
     /// # Panics
     ///
-    /// Where the system does not tell: it has to be Linux.
+    /// On systems other than Linux.
     pub fn by_process() -> Self {
         Self::at("/proc/self/stat", OF_PROCESS).expect("this is Linux")
     }
 
-    /// By all threads of another process, in steps of 10 ms; none if there is no such process.
+    /// CPU time of all threads of another process, in steps of 10 ms; none if there is no such process.
     pub fn by(pid: i32) -> Option<Self> {
         Self::at(&format!("/proc/{pid}/stat"), OF_PROCESS)
     }
 
-    /// By the processes that another process has started and that have ended; none if there is no such process.
+    /// CPU time of the ended children of another process; none if there is no such process.
     pub fn by_children(pid: i32) -> Option<Self> {
         Self::at(&format!("/proc/{pid}/stat"), OF_CHILDREN)
     }
 
-    /// Adds two fields up. Of those behind the name, so many come before them.
+    /// Sums user and system time, two fields that follow so many others behind the name.
     fn at(file: &str, before: usize) -> Option<Self> {
-        /// What Linux calls a tick when it talks to programs, per second.
+        /// Clock ticks per second in `/proc` (`USER_HZ`).
         const TICKS: u64 = 100;
-        let told = std::fs::read_to_string(file).ok()?;
+        let text = std::fs::read_to_string(file).ok()?;
         // The second field is a name in parentheses, and may hold anything.
-        let (_, numbers) = told.rsplit_once(')').expect("the name ends");
+        let (_, numbers) = text.rsplit_once(')').expect("the name ends");
         let ticks = numbers.split_ascii_whitespace().skip(before).take(2).map(str::parse::<u64>);
         let ticks: u64 = ticks.map(|it| it.expect("user and system are numbers")).sum();
         let wall = Self::now().wall;
         Some(Self { cpu: Duration::from_millis(ticks * 1_000 / TICKS), wall })
     }
 
-    /// What was used between two moments.
+    /// Usage between two readings.
     #[must_use]
     pub fn since(self, before: Self) -> Self {
         let cpu = self.cpu.saturating_sub(before.cpu);
@@ -159,27 +159,27 @@ impl Used {
     }
 }
 
-/// What the machine's cores did, if it is a virtual one: time that programs wanted and its host gave to others
-/// is stolen from it, and what is measured meanwhile says little about the programs.
+/// CPU time of the machine, with steal time: what the host of a virtual machine gave to other guests.
+/// Measurements during much steal time say little about the programs.
 #[derive(Clone, Copy, Debug)]
 pub struct Cores {
     /// Time of all cores, in ticks of the system.
     all: u64,
-    /// Of this what others had.
+    /// Steal time, in ticks.
     stolen: u64,
 }
 
 impl Cores {
-    /// Since this machine began.
+    /// Totals since the machine started.
     ///
     /// # Panics
     ///
-    /// Where the system does not tell: it has to be Linux.
+    /// On systems other than Linux.
     pub fn now() -> Self {
-        let told = std::fs::read_to_string("/proc/stat").expect("this is Linux");
-        let line = told.lines().next().expect("the first line is of all cores");
+        let text = std::fs::read_to_string("/proc/stat").expect("this is Linux");
+        let line = text.lines().next().expect("the first line is of all cores");
         let ticks = line.split_ascii_whitespace().skip(1).map(str::parse::<u64>);
-        // Behind these stands what guests of this machine had, which is in them already.
+        // The remaining fields are guest time, which these include.
         let ticks: Vec<_> = ticks.take(8).map(|it| it.expect("ticks are numbers")).collect();
         Self { all: ticks.iter().sum(), stolen: ticks[7] }
     }
@@ -192,8 +192,7 @@ impl Cores {
     }
 }
 
-/// Lets this process have as many files and connections open as the system allows it: what it begins
-/// with is meant for programs that serve nobody. What is left then is what the machine has set.
+/// Raises the soft limit of open files to the hard limit: the default is too low for a server.
 pub fn raise_files() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
@@ -211,7 +210,7 @@ pub fn files_max() -> usize {
 ///
 /// # Panics
 ///
-/// Where the system does not tell: it has to be Linux.
+/// On systems other than Linux.
 pub fn resident_bytes() -> u64 {
     resident("/proc/self/statm").expect("this is Linux")
 }
@@ -222,9 +221,9 @@ pub fn resident_bytes_of(pid: i32) -> Option<u64> {
 }
 
 fn resident(file: &str) -> Option<u64> {
-    /// What Linux calls a page on the machines that roost runs on.
+    /// Page size on the machines that roost runs on, in bytes.
     const PAGE_BYTES: u64 = 4_096;
-    let told = std::fs::read_to_string(file).ok()?;
-    let pages: Option<u64> = told.split(' ').nth(1).and_then(|it| it.parse().ok());
+    let text = std::fs::read_to_string(file).ok()?;
+    let pages: Option<u64> = text.split(' ').nth(1).and_then(|it| it.parse().ok());
     Some(pages.expect("the second number is resident pages") * PAGE_BYTES)
 }

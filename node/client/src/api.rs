@@ -32,19 +32,19 @@ const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// A request that may be sent several times.
 #[derive(Clone, Debug)]
 pub struct Call {
-    /// How.
+    /// HTTP method.
     pub method: Method,
-    /// Where, with the query string.
+    /// Path, with the query string.
     pub path: String,
     /// The token of an account.
     pub token: Option<String>,
-    /// Makes repeats harmless.
+    /// Idempotency key.
     pub key: String,
-    /// What is sent, if anything is.
+    /// JSON body, if any.
     pub body: Option<Value>,
 }
 
-/// How roost is reached.
+/// HTTP client for the nodes of a cluster.
 #[derive(Clone, Debug)]
 pub struct Api {
     client: Client<HttpConnector, Full<Bytes>>,
@@ -53,36 +53,36 @@ pub struct Api {
     tries_max: u32,
 }
 
-/// Why a request came to nothing.
+/// Why a request failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
-    /// The address is none that can be used.
+    /// The address is invalid.
     #[error("--to is {to:?}; expected an address such as http://127.0.0.1:8080")]
     Address {
-        /// What was given.
+        /// The address as given.
         to: String,
     },
     /// roost cannot be reached, or is not ready, although it was tried again.
     #[error("{what}: {last}. Is roost running? Try again to go on")]
     Unavailable {
-        /// What was tried.
+        /// The request.
         what: String,
-        /// What happened the last time.
+        /// The failure of the last try.
         last: String,
     },
     /// roost refused a request for good.
     #[error("{what}: refused with status {status}: {answer}")]
     Refused {
-        /// What was tried.
+        /// The request.
         what: String,
         /// HTTP status.
         status: u16,
-        /// What roost said.
+        /// The body of the answer.
         answer: String,
     },
 }
 
-/// What came of one try.
+/// Outcome of one try.
 enum Try {
     Done(Value),
     Again(String),
@@ -113,7 +113,7 @@ impl Api {
         Ok(Self { client, to: to.into(), tries_max: TRIES_MAX })
     }
 
-    /// The same, but nothing is tried again.
+    /// Turns retries off.
     #[must_use]
     pub fn once(self) -> Self {
         Self { tries_max: 1, ..self }
@@ -201,13 +201,13 @@ fn judge(status: StatusCode, body: &[u8]) -> Try {
     }
 }
 
-/// Some time up to `most`: those who wait for the same thing do not come back together.
+/// A random pause up to `most`, so that clients do not retry together.
 fn part_of(most: Duration) -> Duration {
     let micros = u64::try_from(most.as_micros()).expect("pauses are short");
     Duration::from_micros(world::chance() % (micros + 1))
 }
 
-/// An error with what caused it.
+/// The text of an error, with its causes.
 fn chain(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(Some(error), |it| it.source());
     causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")

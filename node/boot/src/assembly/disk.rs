@@ -9,16 +9,15 @@ use std::time::Duration;
 use runtime::disk::Disk;
 use tasks::NodeContext;
 
-/// Between two looks.
-const PERIOD: Duration = Duration::from_millis(250);
+/// Poll interval for free space.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Looks between two counts of what the node itself uses.
-const LOOKS: u32 = 20;
+/// Polls between two measurements of the data folder's size.
+const POLLS_PER_MEASUREMENT: u32 = 20;
 
-/// Looks, as long as the node lives, how much room there is, and whether fewer than so many bytes are
-/// free.
+/// Polls free space as long as the node runs, and marks the disk as full below `min` bytes.
 pub(super) async fn watch(context: NodeContext, folder: PathBuf, min: u64, disk: Arc<Disk>) {
-    for look in (0..LOOKS).cycle() {
+    for poll in (0..POLLS_PER_MEASUREMENT).cycle() {
         match rustix::fs::statvfs(&folder) {
             Ok(found) => {
                 let free = found.f_bavail.saturating_mul(found.f_frsize);
@@ -30,7 +29,7 @@ pub(super) async fn watch(context: NodeContext, folder: PathBuf, min: u64, disk:
             }
             Err(error) => tracing::error!(%error, "reading free disk space failed"),
         }
-        if look == 0 {
+        if poll == 0 {
             match used(&folder) {
                 Ok(bytes) => disk.set_used(bytes),
                 // Files come and go while they are counted.
@@ -39,7 +38,7 @@ pub(super) async fn watch(context: NodeContext, folder: PathBuf, min: u64, disk:
                 }
             }
         }
-        context.sleep(PERIOD).await;
+        context.sleep(POLL_INTERVAL).await;
     }
 }
 

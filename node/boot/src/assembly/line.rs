@@ -13,48 +13,47 @@ use quic::limits::CERTIFICATE_LASTING;
 use super::plan::Connect;
 use crate::world;
 
-/// Certificates of a node, one after the other, while one lasts: one that is good is always at hand.
+/// Renewals within the lifetime of one certificate, so that the node always has a valid one.
 const RENEWALS: u32 = 3;
 
-/// Between two attempts to renew a certificate.
+/// Retry interval for renewing a certificate.
 const RENEWAL_PAUSE: Duration = Duration::from_mins(10);
 
-/// What a way to the other nodes is made of.
+/// Configuration of the transport.
 pub struct Line {
-    /// Who vouches for the node.
+    /// The certificate authority of the cluster.
     pub authority: Arc<Authority>,
-    /// Which node.
+    /// The id of the node.
     pub node: NodeId,
-    /// Where others find it.
+    /// The socket that the node listens on.
     pub socket: UdpSocket,
-    /// Where others are.
+    /// Addresses of the other nodes.
     pub addresses: Addresses,
     /// Answers questions to this address.
     pub answer: Answer,
 }
 
-/// A node that is found at this socket, and finds the others where `addresses` says. Its certificate is
-/// renewed as long as it runs.
+/// A QUIC transport for a node. Its certificate is renewed as long as it runs.
 pub fn over_quic(line: Line) -> Connect {
     with_certificates(line, CERTIFICATE_LASTING)
 }
 
-/// The same, with certificates that last so long.
-fn with_certificates(line: Line, lasting: Duration) -> Connect {
+/// A QUIC transport whose certificates are valid for `ttl`.
+fn with_certificates(line: Line, ttl: Duration) -> Connect {
     Box::new(move |context, deliver| {
         let Line { authority, node, socket, addresses, answer } = line;
-        let identity = authority.issue_for(node, world::wall(), lasting)?;
+        let identity = authority.issue_for(node, world::wall(), ttl)?;
         let socket = system_socket(socket)?;
         let setup =
             Setup { context: context.clone(), identity, socket, addresses, deliver, answer };
         let quic = Quic::start(setup)?;
         let (clock, renewed) = (context.clone(), quic.clone());
         context.spawn(async move {
-            let mut pause = lasting / RENEWALS;
+            let mut pause = ttl / RENEWALS;
             loop {
                 clock.sleep(pause).await;
-                pause = match renew(&authority, node, lasting, &renewed) {
-                    Ok(()) => lasting / RENEWALS,
+                pause = match renew(&authority, node, ttl, &renewed) {
+                    Ok(()) => ttl / RENEWALS,
                     Err(error) => {
                         tracing::error!(error, "renewing the node certificate failed");
                         RENEWAL_PAUSE
@@ -66,17 +65,12 @@ fn with_certificates(line: Line, lasting: Duration) -> Connect {
     })
 }
 
-fn renew(
-    authority: &Authority,
-    node: NodeId,
-    lasting: Duration,
-    quic: &Quic,
-) -> Result<(), String> {
-    let identity = authority.issue_for(node, world::wall(), lasting);
+fn renew(authority: &Authority, node: NodeId, ttl: Duration, quic: &Quic) -> Result<(), String> {
+    let identity = authority.issue_for(node, world::wall(), ttl);
     quic.renew(&identity.map_err(|error| error.to_string())?).map_err(|error| error.to_string())
 }
 
-/// Answers nothing: for nodes that know all there is to know.
+/// Answers no questions: for nodes that need no peer discovery.
 pub fn say_nothing() -> Answer {
     Arc::new(|_, _| Box::pin(async { Bytes::new() }))
 }
@@ -93,7 +87,7 @@ mod tests {
     use super::*;
 
     /// Short, and still so long that a busy machine renews in time. Certificates are good to the second.
-    const LASTING: Duration = Duration::from_secs(3);
+    const TTL: Duration = Duration::from_secs(3);
 
     /// Where each node is: the first one has the number 1.
     type Places = [SocketAddr; 2];
@@ -106,7 +100,7 @@ mod tests {
     }
 
     impl Node {
-        fn start(number: u32, socket: UdpSocket, places: Places, lasting: Duration) -> Self {
+        fn start(number: u32, socket: UdpSocket, places: Places, ttl: Duration) -> Self {
             let authority = Authority::of("here", b"a secret that is long enough").unwrap();
             let addresses = move |node: NodeId| {
                 let place = usize::try_from(node.0 - 1).ok()?;
@@ -122,12 +116,12 @@ mod tests {
             let (context, (sender, arrived)) =
                 (NodeContext::new(number.into(), Drift::default()), unbounded_channel());
             let deliver = move |from, _| sender.send(from).unwrap_or(());
-            let connect = with_certificates(line, lasting);
+            let connect = with_certificates(line, ttl);
             let transport = connect(&context, Arc::new(deliver)).unwrap();
             Self { transport, arrived, _home: context }
         }
 
-        /// Says something until it arrives: what is sent before the peer is there does not.
+        /// Sends a message until it arrives: messages are lost while the peer is not up.
         async fn reaches(&self, number: u32, other: &mut Self) {
             for _ in 0..100 {
                 self.transport.send(NodeId(number), Lane::usual(0), Bytes::from_static(b"there?"));
@@ -145,8 +139,8 @@ mod tests {
         let sockets = [(); 2].map(|()| UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).unwrap());
         let places = sockets.each_ref().map(|it| it.local_addr().unwrap());
         let [one, two] = sockets;
-        let mut old = Node::start(1, one, places, LASTING);
-        sleep(2 * LASTING).await;
+        let mut old = Node::start(1, one, places, TTL);
+        sleep(2 * TTL).await;
         let mut late = Node::start(2, two, places, CERTIFICATE_LASTING);
         late.reaches(1, &mut old).await;
         old.reaches(2, &mut late).await;

@@ -20,9 +20,9 @@ use wal::folder::Folder;
 
 use super::stamp::StampError;
 
-/// What a node is made of.
+/// Configuration of a node's parts.
 pub struct Plan {
-    /// Which node.
+    /// The id of the node.
     pub node: NodeId,
     /// Its name, which its data folder says too.
     pub name: String,
@@ -38,37 +38,37 @@ pub struct Plan {
     pub engine: engine_fjall::Options,
     /// Threads that run groups and shards, 1 at least.
     pub threads: usize,
-    /// Opens the way to the other nodes.
+    /// Opens the transport to the other nodes.
     pub connect: Connect,
-    /// What can be run.
+    /// The kinds of entities that the node runs.
     pub registry: Arc<Registry>,
     /// Limits of the executors.
     pub knobs: Knobs,
     /// Time and sizes of the groups.
     pub timing: Timing,
-    /// A node that is silent for so long holds nothing any more.
+    /// A node that is silent for so long is assigned no replicas.
     pub replace_after: Duration,
-    /// How much of the disk it takes, and leaves.
+    /// Limits of disk usage.
     pub room: Room,
-    /// Told of every change of rows.
+    /// Notified of every change of rows.
     pub watch: Watch,
-    /// Told when the node cannot go on, and why. What it does from then on cannot be trusted.
+    /// Called with the reason of a fatal error. The node cannot be trusted from then on.
     pub on_failure: OnFailure,
 }
 
-/// Told when a node cannot go on.
+/// Callback for a fatal error of a node.
 pub type OnFailure = Arc<dyn Fn(&str) + Send + Sync>;
 
-/// Opens the way to the other nodes, as a part of the node, and hands what comes from them to the node.
+/// Opens the transport as a part of the node, and delivers incoming messages to the node.
 pub type Connect = Box<dyn FnOnce(&NodeContext, Deliver) -> Result<Arc<dyn Transport>, StartError>>;
 
-/// How much of a disk a node takes, and leaves.
+/// Limits of a node's disk usage.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct Room {
     /// Bytes of the log above which it is shortened: what a node reads again when it starts.
     pub log_bytes_max: u64,
-    /// Below so many bytes free nothing new is taken but what makes room. The engine should refuse below
-    /// half of it: what was taken before still finds room.
+    /// Below so many free bytes only deletes are accepted. The engine should refuse below half of it, so
+    /// that writes accepted earlier still find room.
     pub free_bytes_min: u64,
 }
 
@@ -96,13 +96,13 @@ pub enum StartError {
     /// The rows are not opened.
     #[error(transparent)]
     Engine(#[from] EngineError),
-    /// It cannot prove who it is.
+    /// The node's certificate cannot be issued.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// There is no way to the other nodes.
+    /// The transport does not open.
     #[error("connections to other nodes cannot be set up: {0}")]
     Connect(#[from] quic::endpoint::StartError),
-    /// Its supervisor does not start.
+    /// The node's supervisor does not start.
     #[error("the node does not start: {0}")]
     Node(String),
 }

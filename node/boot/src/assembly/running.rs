@@ -25,11 +25,11 @@ use crate::world::{self, SystemClock};
 /// holds back.
 const DISK_THREADS_MAX: usize = 4;
 
-/// Most broken places of a log that are told of when it is opened.
-const DAMAGE_TOLD_MAX: usize = 8;
+/// Most damaged places of a log that are reported when it is opened.
+const DAMAGE_REPORTED_MAX: usize = 8;
 
-/// How long work that waits for the disk may take when a node stops, before it is left alone.
-const STOP_PATIENCE: Duration = Duration::from_secs(10);
+/// Timeout for blocking disk work when a node stops; after it the work is abandoned.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A node that runs.
 ///
@@ -48,7 +48,7 @@ const STOP_PATIENCE: Duration = Duration::from_secs(10);
 pub struct Running {
     runtime: Runtime,
     node: Node,
-    /// The same, for what comes from others.
+    /// The node as the transport sees it, for incoming messages.
     receiver: Arc<Shared<Option<Node>>>,
     context: NodeContext,
     appender: Appender,
@@ -69,7 +69,7 @@ impl Running {
         let log = (plan.log)(&plan.folder.join("log"))?;
         let options = wal::Options::new(world::chance());
         let (appender, writer, recovered) = wal::open(&log, &options, || {})?;
-        for found in recovered.damage.iter().take(DAMAGE_TOLD_MAX) {
+        for found in recovered.damage.iter().take(DAMAGE_REPORTED_MAX) {
             tracing::warn!(
                 file = found.file,
                 offset = found.offset,
@@ -89,7 +89,7 @@ impl Running {
         let receiver: Arc<Shared<Option<Node>>> = Arc::default();
         let arrivals = Arc::clone(&receiver);
         let deliver = Arc::new(move |from, message| {
-            // Before it has started nothing is for it.
+            // Messages that arrive before the node has started are dropped.
             if let Some(node) = arrivals.with(|it| it.clone()) {
                 node.receive(from, message);
             }
@@ -133,7 +133,7 @@ impl Running {
         &self.node
     }
 
-    /// What its tasks have in common.
+    /// The context that its tasks share.
     pub fn context(&self) -> &NodeContext {
         &self.context
     }
@@ -143,18 +143,18 @@ impl Running {
         self.runtime.handle()
     }
 
-    /// A way in for clients.
+    /// A client for entities.
     pub fn client(&self) -> Client {
         Client::new(&self.node, Arc::new(SystemClock))
     }
 
-    /// Ends it: first others lead what it leads, if there are any, then tasks end, then the log with all
-    /// that was submitted, then the rows.
+    /// Stops the node: hands leadership over, if there are other nodes, then ends the tasks, then the log
+    /// with all that was submitted, then the rows.
     pub fn stop(self) {
         self.runtime.block_on(self.context.scope(self.node.leave()));
         self.node.kill();
         self.receiver.with(Option::take);
-        self.runtime.shutdown_timeout(STOP_PATIENCE);
+        self.runtime.shutdown_timeout(STOP_TIMEOUT);
         self.log.stop(&self.appender);
     }
 }

@@ -17,7 +17,7 @@ const FILE: &str = "stamp.json";
 
 const UNFINISHED: &str = "stamp.json.new";
 
-/// Whose a data folder is.
+/// Identity of a data folder: its cluster, node and disk.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Stamp {
@@ -34,25 +34,25 @@ pub struct Stamp {
     pub number: Option<u32>,
     /// How the cluster is founded. None on a node that has joined one.
     pub founding: Option<Founding>,
-    /// How often a node has started on it.
+    /// Starts of the node on this folder.
     #[serde(default, skip_serializing_if = "is_unused")]
     pub starts: Starts,
-    /// Over the others.
+    /// Checksum of the other fields.
     checksum: String,
 }
 
-/// How a cluster is founded: all that found it have the same.
+/// Parameters for founding a cluster, equal on all founders.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Founding {
     /// How many shards hold the entities.
     pub shards: u32,
     /// How many copies of each there are to be.
     pub copies: u8,
-    /// Those that found it, in the order of their numbers.
+    /// The founders, in the order of their numbers.
     pub founders: Vec<Founder>,
 }
 
-/// One of those that found a cluster.
+/// A founder of a cluster.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Founder {
     /// Its name.
@@ -63,7 +63,7 @@ pub struct Founder {
     pub zone: String,
     /// Its share of the shards, beside those of the others.
     pub weight: u32,
-    /// Where others find it, as `host:port`.
+    /// Its advertised address, as `host:port`.
     pub address: String,
     /// The newest release whose layouts its program can read.
     pub release: u16,
@@ -72,16 +72,16 @@ pub struct Founder {
 /// Why a data folder is not opened. Nothing in it has been changed.
 #[derive(Debug, thiserror::Error)]
 pub enum StampError {
-    /// As the system has it.
+    /// The folder cannot be read or written.
     #[error("{0}: {1}")]
     Io(PathBuf, io::Error),
-    /// It is damaged.
+    /// The stamp file is damaged.
     #[error(
         "data_folder_damaged: {FILE} in {0} cannot be read. Put the file back, or start with \
          an empty folder: the others still have the data."
     )]
     Damaged(PathBuf),
-    /// A later release has written it.
+    /// A later release has written the folder.
     #[error(
         "data_folder_newer: {folder} has form {format}, and this release knows {FORMAT}. Start the \
          release that wrote it, or a later one."
@@ -92,7 +92,7 @@ pub enum StampError {
         /// Its form.
         format: u32,
     },
-    /// It was written before the first release.
+    /// The folder was written before the first release.
     #[error(
         "data_folder_older: {folder} has form {format}, and this release knows {FORMAT}. Start the \
          build that wrote it, or name an empty folder."
@@ -103,7 +103,7 @@ pub enum StampError {
         /// Its form.
         format: u32,
     },
-    /// It belongs to another node or cluster.
+    /// The folder belongs to another node or cluster.
     #[error(
         "data_folder_foreign: {folder} belongs to {what} {found}, not to {expected}. If {cause} has \
          changed, keep the old one: --{setting} {found}, or {setting} = \"{found}\" in the \
@@ -116,12 +116,12 @@ pub enum StampError {
         folder: PathBuf,
         /// `cluster` or `node`.
         what: &'static str,
-        /// Whose it is.
+        /// The name in the stamp.
         found: String,
-        /// Whose it should be.
+        /// The name in the settings.
         expected: String,
     },
-    /// There is data in it, and nothing says whose.
+    /// The folder has data, but no stamp.
     #[error(
         "data_folder_unknown: {0} is not empty, and nothing in it says whose it is. Name an \
          empty folder."
@@ -162,7 +162,7 @@ impl Stamp {
     }
 
     fn read(folder: &Path, text: &str) -> Result<Self, StampError> {
-        /// What every release can read.
+        /// The part of a stamp that every release can read.
         #[derive(Deserialize)]
         struct Any {
             format: u32,
@@ -197,7 +197,7 @@ impl Stamp {
         Ok(stamp)
     }
 
-    /// The node has got its number, and keeps it with its disk.
+    /// Stores the number that the node was given.
     ///
     /// # Errors
     ///
@@ -212,7 +212,7 @@ impl Stamp {
         self.put(folder)
     }
 
-    /// A node starts on the folder; `mark` is drawn by chance.
+    /// Records a start of the node; `mark` is random.
     ///
     /// # Errors
     ///
@@ -222,7 +222,7 @@ impl Stamp {
         self.put(folder).inspect_err(|_| self.starts.take_back())
     }
 
-    /// The cluster has heard of the last start.
+    /// Records that the cluster has acknowledged the last start.
     ///
     /// # Errors
     ///
@@ -232,7 +232,7 @@ impl Stamp {
         self.put(folder)
     }
 
-    /// The last start counts as none.
+    /// Removes the record of the last start.
     ///
     /// # Errors
     ///
@@ -259,7 +259,7 @@ fn is_unused(starts: &Starts) -> bool {
     starts.count == 0
 }
 
-/// Writes it whole or not at all, whenever the power fails.
+/// Writes the stamp atomically, also across a power failure.
 fn write(folder: &Path, unfinished: &str, text: &str) -> io::Result<()> {
     let path = folder.join(unfinished);
     let mut file = File::create(&path)?;
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_name_is_told_with_the_setting_that_keeps_it() {
+    fn a_changed_name_is_reported_with_the_setting_that_keeps_it() {
         let folder = stamped("renamed");
         let cases =
             [(("home", "n2"), "--name n1, or name = \"n1\""), (("away", "n1"), "--cluster home,")];

@@ -14,26 +14,26 @@ use super::presence::record;
 use super::returning::ReturnError;
 use crate::assembly::{Founder, Stamp};
 
-/// Between two attempts.
+/// Retry interval for requests to the meta group.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Between two looks whether the cluster still knows where this node is, and that it is the one.
+/// Poll interval for checking the cluster's record of this node: its address and its identity.
 const PERIOD: Duration = Duration::from_secs(5);
 
-/// What a node has to say.
+/// What a node registers in the meta group.
 pub struct Announcement {
     /// Its number.
     pub number: NodeId,
-    /// As which it stands there. An address that is empty is the one from last time.
+    /// Its member record. An empty address keeps the previous one.
     pub me: Founder,
     /// The cluster, by its name.
     pub cluster: String,
-    /// Its folder, and what that says of it.
+    /// Its data folder, with the stamp.
     pub folder: (PathBuf, Stamp),
 }
 
-/// Founds the cluster together with the others, if there is none yet; then keeps what it knows of this node
-/// true. Ends when the cluster has no place for the node, and says why.
+/// Founds the cluster with the other founders, if there is none yet; then keeps this node's record up to
+/// date. Ends with the reason when the cluster rejects the node.
 pub async fn announce(router: Router, mut said: Announcement) -> String {
     found(&router, &said).await;
     let context = router.peers().context().clone();
@@ -73,8 +73,8 @@ async fn found(router: &Router, said: &Announcement) {
     }
 }
 
-/// Has the cluster know that this node has started, unless it does. Refuses if the node has started somewhere
-/// else since.
+/// Reports this start to the cluster, unless it is acknowledged already. Refuses if the node has started
+/// somewhere else since.
 async fn resume(router: &Router, said: &mut Announcement) -> Result<(), ReturnError> {
     let (number, (folder, stamp)) = (said.number, &mut said.folder);
     let known = router.roster().starts.get(&number).copied();
@@ -102,8 +102,8 @@ async fn resume(router: &Router, said: &mut Announcement) -> Result<(), ReturnEr
     }
 }
 
-/// What the cluster should know of this node, if that is something else than it does. Its share of the
-/// shards is an operator's business from then on.
+/// The new record of this node, if it differs from the cluster's. Its share of the shards is kept: only
+/// operators change that.
 fn changed(router: &Router, number: NodeId, me: &Founder) -> Option<NodeRecord> {
     let cluster = router.roster();
     let Some(known) = cluster.nodes.get(&number) else {

@@ -4,7 +4,7 @@
 use super::presence::{Presence, Stage};
 use crate::assembly::{Founder, Founding};
 
-/// What to do.
+/// The next step of the bootstrap.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Decision {
     /// Take part in founding the cluster, as this number.
@@ -20,11 +20,11 @@ pub enum Decision {
     Wait(String),
 }
 
-/// What a peer has said, by the address that it was asked at.
+/// A peer's address, and its answer.
 pub(super) type Said = (String, Result<Presence, String>);
 
-/// Decides. Only the first peer founds a cluster, and only when all are there, empty, and were told to
-/// meet the same: two clusters could come into being otherwise, each of them sound.
+/// Decides the next step. Only the first peer founds a cluster, and only when all peers answer, are empty,
+/// and have the same list of peers: otherwise two clusters could form, each of them sound.
 pub fn decide(me: &Presence, said: &[Said]) -> Decision {
     let there = || said.iter().filter_map(|(address, it)| Some((address, it.as_ref().ok()?)));
     if let Some((address, _)) = there().find(|(_, it)| it.name == me.name && it.disk != me.disk) {
@@ -57,7 +57,7 @@ fn place(founders: &[Founder], me: &Presence) -> Option<u32> {
     u32::try_from(at + 1).ok()
 }
 
-/// Founds a cluster, if this is the one to do so, and everybody is there.
+/// Founds a cluster, if this node is the first peer and all peers have answered.
 fn found(me: &Presence, said: &[Said]) -> Decision {
     let absent = |(address, it): &Said| it.as_ref().err().map(|why| format!("{address}: {why}"));
     let absent: Vec<_> = said.iter().filter_map(absent).collect();

@@ -21,65 +21,65 @@ use super::returning::{ReturnError, come_back};
 use crate::assembly::{Founding, Stamp, StampError};
 use crate::world;
 
-/// How long a peer may take to answer.
+/// Timeout for a peer's answer.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
-/// How long a node that is let in may have to wait for the answer.
+/// Timeout for a request to join.
 const JOIN_MAX: Duration = Duration::from_secs(15);
 
-/// Between two rounds of questions.
+/// Poll interval of peer discovery.
 const PAUSE: Duration = Duration::from_millis(300);
 
 /// How long others may take to hear that this node begins.
 const FAREWELL_MAX: Duration = Duration::from_millis(50);
 
-/// How often what a node waits for is said again although nothing has changed.
-const SAY_AGAIN: Duration = Duration::from_secs(10);
+/// Interval at which an unchanged reason for waiting is reported again.
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// What a node has when it meets the others.
+/// Inputs of peer discovery.
 pub struct Meeting<'a> {
     /// Its data folder.
     pub folder: &'a Path,
-    /// What the folder says. Its number and those that found are added.
+    /// The folder's stamp. The node's number and the founders are added to it.
     pub stamp: &'a mut Stamp,
-    /// Who this node is.
+    /// The identity of this node.
     pub me: Presence,
-    /// Where others find it, if it was told; otherwise at the peer that turns out to be it.
+    /// Its advertised address. If empty, the address of the peer that turns out to be this node is used.
     pub advertise: &'a str,
-    /// Who vouches for nodes.
+    /// The certificate authority of the cluster.
     pub authority: &'a Authority,
-    /// Where others find it.
+    /// The socket that the node listens on.
     pub socket: UdpSocket,
-    /// Told what the node waits for, whenever that changes.
+    /// Notified of what the node waits for, whenever that changes.
     pub waits: &'a dyn Fn(&str),
 }
 
-/// Why a node does not come to be a part of a cluster.
+/// Why founding or joining a cluster failed.
 #[derive(Debug, thiserror::Error)]
 pub enum MeetingError {
-    /// The system refuses something.
+    /// A system call failed.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// The secret is none.
+    /// The secret is invalid.
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// The way to the others does not open.
+    /// The transport does not open.
     #[error("connections to other nodes cannot be set up: {0}")]
     Quic(#[from] quic::endpoint::StartError),
     /// The data folder cannot be written.
     #[error(transparent)]
     Stamp(#[from] StampError),
-    /// The node does not go on with its folder.
+    /// The restart check has refused the data folder.
     #[error(transparent)]
     Return(#[from] ReturnError),
 }
 
-/// Meets the peers, until this node has a number. A folder that has one already needs no peer, but those that
-/// are there may know that it is not the one that the node had.
+/// Runs peer discovery until this node has a number. A folder that has one already needs no peer, but peers
+/// that answer may know that the folder is outdated.
 ///
 /// # Errors
 ///
-/// [`MeetingError`]. Waiting is none: it is said, and goes on.
+/// [`MeetingError`]. Waiting is no error: it is reported, and goes on.
 pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
     let Meeting { folder, stamp, me, advertise, authority, socket, waits } = meeting;
     let identity = authority.issue(stamp.number.map_or(UNASSIGNED, NodeId), world::wall())?;
@@ -90,7 +90,7 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
             tracing::warn!(%error, "writing the start count to the data folder failed");
         }
         if let Err(error) = way.open(async |quic, _| come_back(quic, stamp, &me).await)? {
-            // However often it is tried, the folder must not forget what it is told by.
+            // Refused starts must not displace the marks by which the cluster recognises the folder.
             stamp.take_start_back(folder)?;
             return Err(error.into());
         }
@@ -105,7 +105,7 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
     Ok(NodeId(number))
 }
 
-/// The way to the others before the node runs: it asks, and says who it is.
+/// The transport before the node runs: it asks peers, and answers with this node's presence.
 struct DiscoveryEndpoint {
     identity: Identity,
     socket: UdpSocket,
@@ -113,7 +113,7 @@ struct DiscoveryEndpoint {
 }
 
 impl DiscoveryEndpoint {
-    /// Opens it for as long as something is asked.
+    /// Opens the transport for the duration of some questions.
     fn open<T>(self, ask: impl AsyncFnOnce(&Quic, &NodeContext) -> T) -> Result<T, MeetingError> {
         let Self { identity, socket, here } = self;
         let runtime = Builder::new_current_thread().enable_all().build()?;
@@ -157,7 +157,7 @@ async fn ask_until_clear(
     advertise: &str,
     waits: &dyn Fn(&str),
 ) -> (u32, Option<Founding>) {
-    let (mut told, mut at) = (String::new(), context.now());
+    let (mut reported, mut at) = (String::new(), context.now());
     loop {
         let said = join_all(me.peers.iter().map(|peer| who(quic, peer))).await;
         let why = match decide(me, &said) {
@@ -168,9 +168,9 @@ async fn ask_until_clear(
             },
             Decision::Wait(why) => why,
         };
-        if why != told || context.now() - at >= SAY_AGAIN {
+        if why != reported || context.now() - at >= REPORT_INTERVAL {
             waits(&why);
-            (told, at) = (why, context.now());
+            (reported, at) = (why, context.now());
         }
         context.sleep(PAUSE).await;
     }
@@ -187,7 +187,8 @@ async fn who(quic: &Quic, address: &str) -> Said {
     (address.to_owned(), said)
 }
 
-/// Asks a node of the cluster to be let in. Where this node is, its own answer has shown.
+/// Asks a node of the cluster to let this one join. This node's address is the advertised one, or else the
+/// one at which it answered itself.
 async fn join(
     quic: &Quic,
     address: &str,
@@ -197,9 +198,10 @@ async fn join(
 ) -> Result<u32, String> {
     let is_me = |(_, it): &&Said| it.as_ref().is_ok_and(|it| it.disk == me.disk);
     let own = said.iter().find(is_me).map(|(address, _)| &address[..]);
-    let told = Some(advertise).filter(|it| !it.is_empty());
-    let own =
-        told.or(own).ok_or("none of --peers is this node: say where it is with --advertise")?;
+    let advertised = Some(advertise).filter(|it| !it.is_empty());
+    let own = advertised
+        .or(own)
+        .ok_or("none of --peers is this node: say where it is with --advertise")?;
     let question = encode(&Question::Join(me.at(own)));
     let (_, answer) = quic.ask(address, question, JOIN_MAX).await?;
     match decode(&answer)? {

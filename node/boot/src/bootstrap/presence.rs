@@ -10,30 +10,30 @@ use crate::assembly::{Founder, Founding};
 /// A question to the node at an address.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) enum Question {
-    /// Who is there?
+    /// Asks for the node's presence.
     Who,
     /// May this node join?
     Join(Founder),
     /// May this node go on with the folder that has these starts, as far as is known there?
     Return(Starts),
-    /// May it, and may the cluster know that it has?
+    /// Asks as `Return` does, and has the cluster record the start.
     Resume(Starts),
 }
 
-/// What is answered.
+/// The answer to a [`Question`].
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub(super) enum Answer {
-    /// This node is there.
+    /// The presence of the node that was asked.
     Here(Presence),
-    /// It has joined under this number.
+    /// The asking node has joined under this number.
     Joined(u32),
-    /// It has not, and why.
+    /// Joining was refused, for this reason.
     Refused(String),
-    /// Whether it may go on with its folder.
+    /// Whether the asking node may go on with its folder.
     Resume(Result<(), ReturnError>),
 }
 
-/// Who a node is, and how far it has come.
+/// Identity and bootstrap stage of a node.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub struct Presence {
     /// Its name.
@@ -44,31 +44,31 @@ pub struct Presence {
     pub zone: String,
     /// Its share of the shards.
     pub weight: u32,
-    /// Whom it was told to meet, in this order.
+    /// Its configured peers, in order.
     pub peers: Vec<String>,
     /// How many shards it would found a cluster with.
     pub shards: u32,
-    /// How many copies of each.
+    /// How many replicas each shard would have.
     pub copies: u8,
     /// The newest release whose layouts its program can read.
     pub release: u16,
-    /// How far it has come.
+    /// Its bootstrap stage.
     pub stage: Stage,
 }
 
-/// How far a node has come.
+/// Bootstrap stage of a node.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Stage {
     /// It has no data, and belongs to no cluster yet.
     Empty,
     /// It is about to found the cluster, itself among the founders.
     Founding(Founding),
-    /// It belongs to a cluster that there is.
+    /// It belongs to an existing cluster.
     Founded,
 }
 
 impl Presence {
-    /// The same, with the address where it was found.
+    /// This node's description, with the address where it was found.
     pub fn at(&self, address: &str) -> Founder {
         let Self { name, disk, zone, weight, release, .. } = self.clone();
         Founder { name, disk, zone, weight, address: address.to_owned(), release }
@@ -78,7 +78,7 @@ impl Presence {
 /// A node as the cluster keeps it.
 pub(super) fn record(founder: &Founder) -> NodeRecord {
     let Founder { name, disk, zone, weight, address, release } = founder.clone();
-    // What is no number was not written by a node, and names no disk.
+    // A disk id that does not parse was not written by a node, and names no disk.
     let disk = u128::from_str_radix(&disk, 16).unwrap_or(0);
     NodeRecord { name, disk, zone, weight, address, release }
 }

@@ -15,35 +15,35 @@ use super::presence::{Answer, Presence, Question, Stage, decode, encode, record}
 use super::returning::ReturnError;
 use crate::assembly::Founding;
 
-/// Answers questions to a node's address. Clones are the same.
+/// Answers questions to a node's address. Clones share their state.
 #[derive(Clone)]
 pub struct Reception(Arc<Inner>);
 
 struct Inner {
     me: Presence,
     founding: Option<Founding>,
-    /// Once the node runs.
+    /// Set once the node runs.
     router: Shared<Option<Router>>,
 }
 
 impl Reception {
-    /// For a node that is this one. Those that found the cluster are known before anything else is.
+    /// A reception for this node. At first it knows only the founders.
     pub fn new(me: Presence, founding: Option<Founding>) -> Self {
         Self(Arc::new(Inner { me, founding, router: Shared::default() }))
     }
 
-    /// The node runs.
+    /// Registers the node once it runs.
     pub fn open(&self, router: Router) {
         self.0.router.with(|it| *it = Some(router));
     }
 
-    /// Where nodes are: as the cluster has it, or as those that founded it had.
+    /// Addresses of nodes: from the cluster's records, or else from the founders'.
     pub fn addresses(&self) -> Addresses {
         let inner = Arc::clone(&self.0);
         Arc::new(move |node| inner.address(node))
     }
 
-    /// Answers those that ask.
+    /// The handler for questions of peers.
     pub fn answer(&self) -> Answering {
         let inner = Arc::clone(&self.0);
         Arc::new(move |requester, question| {
@@ -85,7 +85,7 @@ impl Inner {
         Presence { stage, ..self.me.clone() }
     }
 
-    /// What is known here may be old, but it was so: a folder that has not been part of it never will be.
+    /// The local record may be stale, but it was true once: a folder that it rules out stays ruled out.
     fn may_return(&self, requester: Requester, starts: &Starts) -> Result<(), ReturnError> {
         let known = self.router().and_then(|it| it.roster().starts.get(&requester.node).copied());
         if known.is_some_and(|it| !starts.include(it)) {

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::presence::{Answer, Presence, Question, decode, encode};
 use crate::assembly::Stamp;
 
-/// How long others may take to answer. Nodes that are away do not: the meta group has the last word.
+/// Timeout for the answers of peers. Absent nodes are skipped: the meta group decides in the end.
 const ANSWER_MAX: Duration = Duration::from_millis(500);
 
 /// Why a node does not go on with its folder.
@@ -30,8 +30,8 @@ pub enum ReturnError {
     Doubled(String),
 }
 
-/// Asks all that are known whether they know better, and then has the cluster know that the node has
-/// started. Without an answer, that is done later.
+/// Asks all known nodes whether this folder is outdated, and then reports the start to the cluster. Without
+/// an answer, the start is reported later.
 pub(super) async fn come_back(
     quic: &Quic,
     stamp: &Stamp,

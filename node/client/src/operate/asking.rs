@@ -22,22 +22,22 @@ pub struct Asking {
     pub(super) json: bool,
 }
 
-/// Why there is no answer.
+/// Why an operator command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum OperateError {
-    /// Nothing proves who asks.
+    /// The operator token cannot be derived.
     #[error(transparent)]
     Proof(#[from] ProofError),
-    /// The request came to nothing.
+    /// The request failed.
     #[error(transparent)]
     Api(#[from] ApiError),
-    /// The answer is none that this release knows.
+    /// The answer has a format that this release does not know.
     #[error("the node runs another release: {0}")]
     Answer(serde_json::Error),
 }
 
 impl Asking {
-    /// Asks for the list at a path, as it is and as this release reads it.
+    /// Gets the list at a path, both as raw JSON and parsed.
     pub(super) async fn list<T: DeserializeOwned>(
         &self,
         name: &str,
@@ -47,7 +47,7 @@ impl Asking {
         Ok((answer, list.map_err(OperateError::Answer)?))
     }
 
-    /// Has something done.
+    /// Sends a `PUT` to a path of operators.
     pub(super) async fn put(&self, name: &str, body: Value) -> Result<Value, OperateError> {
         self.send(Method::PUT, name, Some(body)).await
     }

@@ -29,7 +29,7 @@ Examples:
 A consumer that has fallen behind misses events that are no longer kept: it has to rebuild.";
 
 impl Consumers {
-    /// Asks, and prints the answer.
+    /// Requests the status of the consumers, and prints it.
     ///
     /// # Errors
     ///

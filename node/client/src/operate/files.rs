@@ -77,7 +77,7 @@ For buckets and keys use a client of S3, such as rclone.";
 /// Bytes that are read of a file at once.
 const PIECE_BYTES: usize = 256 * 1024;
 
-/// Why a command came to nothing.
+/// Why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum FilesError {
     /// A file on this machine cannot be read or written.
@@ -86,12 +86,12 @@ pub enum FilesError {
     /// roost cannot be reached.
     #[error("{0}. Is roost running? Name it with --to")]
     Unreachable(String),
-    /// roost has refused it.
+    /// roost has refused the request.
     #[error("refused with status {status}: {answer}")]
     Refused {
         /// HTTP status.
         status: u16,
-        /// What roost said.
+        /// The body of the answer.
         answer: String,
     },
 }
@@ -128,7 +128,7 @@ fn print(text: &[u8]) -> Result<(), FilesError> {
     io::stdout().write_all(text).map_err(|error| FilesError::Io("standard output".into(), error))
 }
 
-/// An account as it is reached.
+/// HTTP client for one account.
 struct Account {
     http: Client<HttpConnector, Body>,
     to: String,

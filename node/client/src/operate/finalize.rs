@@ -30,7 +30,7 @@ Upgrade one node after the other: stop it, start the newer program with the same
 `roost shards` says that all serve. Finalize when `roost status` shows the new release for every node.";
 
 impl Finalize {
-    /// Has it done, and says what the release is now.
+    /// Finalizes the upgrade, and prints the current release.
     ///
     /// # Errors
     ///

@@ -71,7 +71,7 @@ impl Jobs {
                 self.inspect(queue).await?
             }
         };
-        // Whoever closed the output does not want to know.
+        // A closed output is no failure.
         io::stdout().write_all(text.as_bytes()).ok();
         Ok(())
     }
@@ -133,7 +133,7 @@ fn read<T: DeserializeOwned>(answer: &Value) -> Result<T, OperateError> {
     T::deserialize(answer).map_err(OperateError::Answer)
 }
 
-/// What is said when partitions have not answered.
+/// Warning about partitions that have not answered.
 fn missing(silent_partitions: u32) -> String {
     match silent_partitions {
         0 => String::new(),

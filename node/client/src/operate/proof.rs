@@ -6,7 +6,7 @@ use boot::secret::{OperatorToken, Secret, SecretError};
 use clap::Args;
 use config::ConfigError;
 
-/// Where `roost dev` keeps the secret, unless it was told otherwise.
+/// Default path of the secret of `roost dev`.
 const DEV_SECRET: &str = "data/secret";
 
 /// Where the secret of the cluster is: the token of operators follows from it.
@@ -20,7 +20,7 @@ pub struct Proof {
     config: Option<PathBuf>,
 }
 
-/// Why nothing is proved.
+/// Why the operator token cannot be derived.
 #[derive(Debug, thiserror::Error)]
 pub enum ProofError {
     /// The settings are refused.
@@ -32,7 +32,7 @@ pub enum ProofError {
 }
 
 impl Proof {
-    /// The secret in this file.
+    /// Credentials from the secret in this file.
     pub fn of(secret_file: PathBuf) -> Self {
         Self { secret_file: Some(secret_file), config: None }
     }

@@ -26,7 +26,7 @@ Replicas are shown as node:applied, the applied log index, and as node:- if the 
 respond. A lower index than that of the others is replication lag.";
 
 impl Shards {
-    /// Asks, and prints the answer.
+    /// Requests the status of the shards, and prints it.
     ///
     /// # Errors
     ///

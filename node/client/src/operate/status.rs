@@ -10,7 +10,7 @@ use super::shards;
 use super::table::{Table, bytes, or_dash, yes};
 use crate::status::NodeStatus;
 
-/// What two nodes can do: `roost node`, `roost dev` and `roost status` tell it to operators of two.
+/// Note on the limits of a cluster of two nodes, shown by `roost node`, `roost dev` and `roost status`.
 pub const TWO_NODES: &str = "Two nodes lose nothing, but stop while either is away. A third one \
                                     lets them go on without any one of the three.";
 
@@ -30,7 +30,7 @@ Examples:
 The shards are those of `roost shards`, whose help says how replicas are written.";
 
 impl Status {
-    /// Asks, and prints the answer.
+    /// Requests the status of the cluster, and prints it.
     ///
     /// # Errors
     ///
@@ -42,7 +42,7 @@ impl Status {
             let both = json!({ "nodes": of_nodes["nodes"], "shards": of_shards["shards"] });
             format!("{both}\n")
         } else {
-            format!("{}\n{}", told(&nodes), shards::table(&shards))
+            format!("{}\n{}", report(&nodes), shards::table(&shards))
         };
         // A closed output is no failure.
         io::stdout().write_all(text.as_bytes()).ok();
@@ -50,8 +50,8 @@ impl Status {
     }
 }
 
-/// The nodes, and what two of them can do.
-fn told(nodes: &[NodeStatus]) -> String {
+/// The table of nodes, with a note if there are two.
+fn report(nodes: &[NodeStatus]) -> String {
     let table = table(nodes);
     if nodes.len() == 2 { format!("{table}\n{TWO_NODES}\n") } else { table }
 }
@@ -87,7 +87,7 @@ fn table(nodes: &[NodeStatus]) -> String {
     table.to_string()
 }
 
-/// How far its clock is ahead of the middle one, to a millisecond, and whether that is too much.
+/// A node's clock offset from the median, to a millisecond, and whether that is too much.
 fn clock(node: &NodeStatus) -> String {
     let ahead = node.clock_ahead_ms.map_or("-".to_owned(), |ahead| {
         let (sign, apart) = (if ahead < 0 { '-' } else { '+' }, ahead.unsigned_abs());

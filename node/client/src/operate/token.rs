@@ -24,7 +24,7 @@ Examples:
   curl -H \"Authorization: Bearer $(roost token)\" http://127.0.0.1:8080/metrics";
 
 impl Token {
-    /// Prints it.
+    /// Prints the token.
     ///
     /// # Errors
     ///
