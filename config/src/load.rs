@@ -67,9 +67,11 @@ struct List {
     of: fn(&mut Config) -> &mut Vec<String>,
 }
 
-/// Variables that begin as ours do but belong to the tests of roost.
-const FOREIGN: [&str; 15] = [
-    "ROOST_TEST_DATA",
+/// Variables with this prefix belong to the tests of roost, and are no settings.
+const TEST_PREFIX: &str = "ROOST_TEST_";
+
+/// Variables of tests without that prefix, which released programs ignore. The list is closed.
+const FOREIGN: [&str; 14] = [
     "ROOST_NIGHTLY",
     "ROOST_FUZZ_SECONDS",
     "ROOST_PROMTOOL",
@@ -234,7 +236,8 @@ pub(crate) fn apply_environment(
     variables: impl Iterator<Item = [String; 2]>,
 ) -> Result<(), ConfigError> {
     for [name, text] in variables {
-        if !name.starts_with(PREFIX) || FOREIGN.contains(&name.as_str()) {
+        let is_of_tests = name.starts_with(TEST_PREFIX) || FOREIGN.contains(&name.as_str());
+        if !name.starts_with(PREFIX) || is_of_tests {
             continue;
         }
         if name == SETTINGS_VARIABLE {
@@ -350,6 +353,7 @@ mod tests {
             ("ROOST_REQUEST_TIMEOUT_SECONDS", "3"),
             ("ROOST_SETTINGS", "posts.a=7,posts.b=8"),
             ("ROOST_NIGHTLY", "1"),
+            ("ROOST_TEST_ANY_TOOL", "x"),
             ("PATH", "x"),
         ]);
         let config = config.unwrap();

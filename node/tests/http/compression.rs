@@ -1,14 +1,14 @@
 //! WebSocket compression (`permessage-deflate`), with Python's `websockets` as the client.
 
-use std::io::{Write as _, stderr};
 use std::process::Command;
 
 use config::Config;
+use testkit::tool;
 use tokio::task::spawn_blocking;
 use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 
-use crate::rig::{Rig, quick, rig, variable};
+use crate::rig::{Rig, quick, rig};
 
 const EXTENSIONS: &str = "sec-websocket-extensions";
 
@@ -60,10 +60,7 @@ async fn the_first_valid_offer_is_accepted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_are_compressed_both_ways_within_the_limit() {
-    let Some(python) = variable("ROOST_CENTRIFUGE_PYTHON") else {
-        writeln!(stderr(), "SKIP deflate.py: ROOST_CENTRIFUGE_PYTHON names no Python").ok();
-        return;
-    };
+    let Some(python) = tool("ROOST_TEST_CENTRIFUGE_PYTHON") else { return };
     let rig = start().await;
     let mut command = Command::new(python);
     command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/http/clients/deflate.py"));

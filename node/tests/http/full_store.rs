@@ -3,11 +3,11 @@
 
 use std::env::current_exe;
 use std::fs;
-use std::io::{Write, stderr};
 use std::path::Path;
 use std::process::Command;
 
 use config::Config;
+use testkit::skip;
 
 use crate::files::{fetch, processed, upload};
 use crate::rig::{Rig, ask, folder, quick};
@@ -37,9 +37,7 @@ fn a_full_disk_refuses_uploads_and_keeps_nothing_of_them() {
             let said = String::from_utf8_lossy(&output.stdout);
             assert!(said.contains("ok. 1 passed"), "{said}");
         }
-        other => {
-            writeln!(stderr(), "SKIP full disk: nothing can be mounted here: {other:?}").ok();
-        }
+        other => skip(&format!("no file system can be mounted: {other:?}")),
     }
 }
 

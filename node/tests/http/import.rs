@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::io::{Write as _, stderr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use client::api::ApiError;
 use import::{Form, Import, ImportError};
+use testkit::{by_day_or_night, is_night};
 
-use crate::oracle::{Expected, Imported, next, tokens};
-use crate::rig::{Rig, ask, folder, rig, variable};
+use crate::oracle::{Expected, Imported, next, real_data, tokens};
+use crate::rig::{Rig, ask, folder, rig};
 
 /// Longest wait until every feed has what was posted, after the import.
 const SETTLING_MAX: Duration = Duration::from_mins(1);
@@ -75,7 +75,7 @@ async fn compare(rig: &Rig, expected: &Expected, tokens: &[String]) {
             assert_eq!(found.collect::<BTreeMap<_, _>>(), right, "the feed of {reader}");
         }
     };
-    let lasting = SETTLING_MAX * if variable("ROOST_NIGHTLY").is_some() { 20 } else { 1 };
+    let lasting = SETTLING_MAX * by_day_or_night(2, 20);
     tokio::time::timeout(lasting, checking).await.expect("all is delivered in time");
 }
 
@@ -140,24 +140,11 @@ async fn what_spreadsheets_save_arrives() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn real_data_arrives() {
-    let data = variable("ROOST_TEST_DATA").map_or_else(
-        || PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../shared/data"),
-        PathBuf::from,
-    );
-    let [follows, posts] = ["follows.txt", "posts-ko.csv"].map(|it| data.join(it));
-    if !follows.exists() || !posts.exists() {
-        writeln!(
-            stderr(),
-            "SKIP real data: it is not in {}; ROOST_TEST_DATA may name its folder",
-            data.display()
-        )
-        .ok();
-        return;
-    }
+    let Some([follows, posts]) = real_data() else { return };
     let (rig, folder) = (rig().await, folder("import-real"));
     let mut import = import(&rig, &folder, &follows, &posts);
     import.concurrency = 32;
-    if variable("ROOST_NIGHTLY").is_none() {
+    if !is_night() {
         (import.people_max, import.posts_max) = (400, 1_500);
     }
     let summary = import.clone().import().await.expect("it is imported");

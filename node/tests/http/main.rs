@@ -23,6 +23,8 @@ mod import;
 mod jobs;
 mod limits;
 mod lists;
+#[path = "../shared/media_worker.rs"]
+mod media_worker;
 mod metrics;
 mod namespaces;
 mod notifications;
@@ -30,7 +32,7 @@ mod objects;
 mod openapi;
 mod operations;
 mod operator;
-#[path = "../oracle/import.rs"]
+#[path = "../shared/oracle.rs"]
 mod oracle;
 mod origins;
 mod people;

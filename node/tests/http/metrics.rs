@@ -1,9 +1,11 @@
 //! Figures for Prometheus.
 
-use std::io::{Write, stderr};
+use std::io::Write;
 use std::process::{Command, Stdio};
 
-use crate::rig::{ask, rig, variable};
+use testkit::tool;
+
+use crate::rig::{ask, rig};
 
 #[tokio::test]
 async fn figures_are_for_operators() {
@@ -30,10 +32,7 @@ async fn figures_are_for_operators() {
 
 #[tokio::test]
 async fn promtool_finds_nothing_wrong_with_them() {
-    let Some(promtool) = variable("ROOST_PROMTOOL") else {
-        writeln!(stderr(), "SKIP: ROOST_PROMTOOL does not name a promtool").ok();
-        return;
-    };
+    let Some(promtool) = tool("ROOST_TEST_PROMTOOL") else { return };
     let rig = rig().await;
     rig.register("alice").await;
     let consumer = ask("PUT /v1/operator/shards/0/consumers/search").json("{\"position\": 0}");

@@ -1,7 +1,6 @@
 //! Unmodified clients of S3 use the object storage of an account.
 
 use std::fs;
-use std::io::{Write as _, stderr};
 use std::path::Path;
 use std::process::Command;
 
@@ -14,9 +13,10 @@ use entity::Id;
 use futures::future::join_all;
 use runtime::calls::call;
 use serde_json::{Value, json};
+use testkit::tool;
 use tokio::task::spawn_blocking;
 
-use crate::rig::{Rig, ask, folder, rig, variable};
+use crate::rig::{Rig, ask, folder, rig};
 
 /// Runs a client, and yields what it says. It uses this storage and no other.
 async fn run(mut command: Command) -> String {
@@ -41,10 +41,7 @@ async fn create_key(rig: &Rig, token: &str, body: Value) -> [String; 2] {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn boto3_uses_objects() {
-    let Some(python) = variable("ROOST_SQS_PYTHON") else {
-        writeln!(stderr(), "SKIP objects.py: ROOST_SQS_PYTHON names no Python with boto3").ok();
-        return;
-    };
+    let Some(python) = tool("ROOST_TEST_SQS_PYTHON") else { return };
     let rig = rig().await;
     let token = rig.register("ann").await.token;
     let scope = json!({"label": "reports", "is_read_only": true, "bucket": "photos"});
@@ -74,10 +71,7 @@ fn rclone(program: &str, rig: &Rig, key: &[String; 2], home: &Path, arguments: &
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rclone_synchronises_a_folder() {
-    let Some(program) = variable("ROOST_RCLONE") else {
-        writeln!(stderr(), "SKIP rclone: ROOST_RCLONE names none").ok();
-        return;
-    };
+    let Some(program) = tool("ROOST_TEST_RCLONE") else { return };
     let rig = rig().await;
     let token = rig.register("ann").await.token;
     let key = create_key(&rig, &token, json!({})).await;
@@ -104,10 +98,7 @@ async fn rclone_synchronises_a_folder() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn s3cmd_stores_a_file_in_parts() {
-    let Some(program) = variable("ROOST_S3CMD") else {
-        writeln!(stderr(), "SKIP s3cmd: ROOST_S3CMD names none").ok();
-        return;
-    };
+    let Some(program) = tool("ROOST_TEST_S3CMD") else { return };
     let rig = rig().await;
     let [key, secret] = create_key(&rig, &rig.register("ann").await.token, json!({})).await;
     let (home, host, content) = (folder("s3cmd"), rig.address, vec![7; 6 << 20]);

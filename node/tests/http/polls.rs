@@ -1,10 +1,10 @@
 //! Polls over HTTP and a socket, and the commands that docs/write-a-service.md has its reader type.
 
-use std::io::{Write as _, stderr};
 use std::path::Path;
 use std::process::Command;
 
 use serde_json::{Value, json};
+use testkit::skip;
 use tokio::task::spawn_blocking;
 
 use crate::rig::{ask, browse, rig};
@@ -46,8 +46,7 @@ async fn commands_of_the_tutorial_print_what_it_says() {
     let ran = spawn_blocking(move || command.output()).await.expect("no panic");
     let output = ran.expect("bash is there");
     if output.status.code() == Some(77) {
-        writeln!(stderr(), "SKIP: there is no curl").ok();
-        return;
+        return skip("there is no curl");
     }
     let said = String::from_utf8_lossy(&output.stdout);
     let (said, printed): (Vec<_>, Vec<_>) = (said.lines().collect(), printed.lines().collect());

@@ -1,18 +1,18 @@
 //! Uploaded files and a real virus scanner: clamd, with the signature of the EICAR test file only.
 
-use std::io::{Write, stderr};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
 use std::time::Duration;
 
 use config::Config;
 use serde_json::json;
+use testkit::tool;
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 use tokio::time::sleep;
 
 use crate::files::{processed, upload};
-use crate::rig::{Rig, ask, folder, quick, variable};
+use crate::rig::{Rig, ask, folder, quick};
 
 /// MD5, length and name. Source: the format of `.hdb` files.
 const SIGNATURE: &str = "44d88612fea8a8f36de82e1278abb02f:68:Test-File\n";
@@ -59,10 +59,7 @@ async fn packed(folder: &Path, bytes: &[u8], depth: u32) -> Vec<u8> {
 
 #[tokio::test]
 async fn files_with_a_virus_are_not_shown() {
-    let Some(program) = variable("ROOST_CLAMD") else {
-        writeln!(stderr(), "SKIP: ROOST_CLAMD does not name a clamd").ok();
-        return;
-    };
+    let Some(program) = tool("ROOST_TEST_CLAMD") else { return };
     let free = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("there are ports");
     let address = free.local_addr().expect("it is bound");
     drop(free);

@@ -1,10 +1,11 @@
 //! Schemathesis, told only of `/openapi.json`, finds nothing.
 
-use std::io::{Write as _, stderr};
 use std::path::PathBuf;
 use std::process::Command;
 
-use crate::rig::{Rig, folder, rig, variable};
+use testkit::tool;
+
+use crate::rig::{Rig, folder, rig};
 
 /// Longest run, in seconds. There are two.
 const SECONDS_MAX: &str = "25";
@@ -34,14 +35,7 @@ const OPTIONS: [&str; 16] = [
 
 #[tokio::test(flavor = "multi_thread")]
 async fn schemathesis_finds_nothing() {
-    let Some(st) = variable("ROOST_SCHEMATHESIS") else {
-        writeln!(
-            stderr(),
-            "SKIP schemathesis: ROOST_SCHEMATHESIS does not name the executable `st`"
-        )
-        .ok();
-        return;
-    };
+    let Some(st) = tool("ROOST_TEST_SCHEMATHESIS") else { return };
     let rig = rig().await;
     let alice = rig.register("alice").await;
     let token = format!("Authorization: Bearer {}", alice.token);

@@ -1,20 +1,16 @@
 //! Unmodified clients of SQS use the job queues of an account.
 
-use std::io::{Write as _, stderr};
 use std::process::Command;
 
 use serde_json::json;
+use testkit::{runs_at_night, tool};
 use tokio::task::spawn_blocking;
 
-use crate::rig::{Rig, ask, rig, variable};
+use crate::rig::{Rig, ask, rig};
 
 /// Runs one of our programs for clients in Python. Skips, with a reason, where there are none.
 async fn run(rig: &Rig, script: &str) {
-    let Some(python) = variable("ROOST_SQS_PYTHON") else {
-        writeln!(stderr(), "SKIP {script}: ROOST_SQS_PYTHON names no Python with boto3 and Celery")
-            .ok();
-        return;
-    };
+    let Some(python) = tool("ROOST_TEST_SQS_PYTHON") else { return };
     let token = rig.register("ann").await.token;
     let mut command = Command::new(python);
     command.arg(format!("{}/tests/http/clients/{script}", env!("CARGO_MANIFEST_DIR")));
@@ -32,11 +28,9 @@ async fn boto3_uses_queues() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn celery_runs_a_task_with_retries() {
-    if variable("ROOST_NIGHTLY").is_none() {
-        writeln!(stderr(), "SKIP Celery: its worker takes seconds; ROOST_NIGHTLY asks for it").ok();
-        return;
+    if runs_at_night() {
+        run(&rig().await, "retried.py").await;
     }
-    run(&rig().await, "retried.py").await;
 }
 
 #[tokio::test]

@@ -1,6 +1,5 @@
 //! A node with the real `media-worker`: videos in the web app, and pictures as AVIF.
 
-use std::io::{Write as _, stderr};
 use std::path::Path;
 use std::time::Duration;
 
@@ -9,6 +8,7 @@ use serde_json::json;
 use tokio::process::Command;
 
 use crate::files::{address, fetch, photo, processed};
+use crate::media_worker::media_worker;
 use crate::rig::{Rig, ask, browse, folder, quick};
 
 /// What browsers send for a picture.
@@ -20,14 +20,9 @@ async fn with_program(worker: &Path) -> Rig {
     Rig::start(&Config { media, video, request_timeout: Duration::from_mins(1), ..quick() }).await
 }
 
-/// None, with a reason, where `FFmpeg` is missing.
+/// A node with the real worker. Skips the test where `FFmpeg` is missing.
 async fn equipped() -> Option<Rig> {
-    let worker = Path::new(env!("CARGO_BIN_EXE_roost")).with_file_name("media-worker");
-    if !worker.is_file() || Command::new("ffmpeg").arg("-version").output().await.is_err() {
-        writeln!(stderr(), "SKIP: media-worker is not built, or there is no ffmpeg").ok();
-        return None;
-    }
-    Some(with_program(&worker).await)
+    Some(with_program(&media_worker()?).await)
 }
 
 #[tokio::test]

@@ -1,19 +1,20 @@
 //! Upstreams behind the edge cache of a node.
 
 use std::collections::BTreeMap;
-use std::io::{BufRead, BufReader, Write, stderr};
+use std::io::{BufRead, BufReader, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use config::Config;
 use serde_json::json;
+use testkit::tool;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::sleep;
 
-use crate::rig::{Answer, Ask, Rig, ask, quick, variable};
+use crate::rig::{Answer, Ask, Rig, ask, quick};
 
 /// Tests that contradict the standard, each with the reason.
 const CONTRADICTING: [(&str, &str); 13] = [
@@ -154,11 +155,7 @@ async fn failures_of_upstreams_are_problems() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn http_cache_tests_pass() {
-    let Some(modules) = variable("ROOST_HTTP_CACHE_TESTS") else {
-        writeln!(stderr(), "SKIP: ROOST_HTTP_CACHE_TESTS names no folder with the modules of npm")
-            .ok();
-        return;
-    };
+    let Some(modules) = tool("ROOST_TEST_HTTP_CACHE_TESTS") else { return };
     let mut command = Command::new("node");
     command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/http/clients/http_cache.mjs"));
     command.arg(modules).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());

@@ -4,7 +4,6 @@
 use std::collections::BTreeMap;
 use std::env::current_exe;
 use std::fs;
-use std::io::{Write as _, stderr};
 use std::path::PathBuf;
 use std::process::Command;
 use std::thread::sleep;
@@ -12,6 +11,7 @@ use std::time::Duration;
 
 use boot::assembly::Room;
 use cluster::request::{Answer, Failure};
+use testkit::skip;
 
 use super::rig::{NODES, Nodes, ROOM};
 use super::tally::Clear;
@@ -47,14 +47,14 @@ fn on_small_disk(name: &str, first: &str, second: &str) -> Option<String> {
     let output = match command.output() {
         Ok(output) => output,
         Err(error) => {
-            writeln!(stderr(), "SKIP full disk: there is no unshare: {error}").ok();
+            skip(&format!("there is no unshare: {error}"));
             return None;
         }
     };
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
     let errors = String::from_utf8_lossy(&output.stderr);
     if !said.contains("running 1 test") {
-        writeln!(stderr(), "SKIP full disk: no file system can be mounted here: {errors}").ok();
+        skip(&format!("no file system can be mounted here: {errors}"));
         return None;
     }
     assert!(output.status.success(), "{said}\n{errors}");

@@ -13,7 +13,7 @@ use crate::follower::{Follower, script};
 fn a_chat_goes_on_when_its_node_is_killed() {
     let (runtime, mut cluster) = (Runtime::new().unwrap(), Cluster::new("chatted", 3));
     let balancer = runtime.block_on(Balancer::start(vec![cluster.url("n1")]));
-    let clients = Follower::start("ROOST_CENTRIFUGE_JS", |modules| {
+    let clients = Follower::start("ROOST_TEST_CENTRIFUGE_JS", |modules| {
         let mut node = Command::new("node");
         node.args([&script("chat.mjs"), modules, &balancer.address.to_string()]);
         node

@@ -3,11 +3,12 @@
 use std::process::Command;
 
 use serde_json::Value;
+use testkit::tool;
 use tokio::runtime::Builder;
 
 use crate::balancer::Balancer;
 use crate::cluster::Cluster;
-use crate::follower::{Follower, named_by, page};
+use crate::follower::{Follower, page};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -23,7 +24,7 @@ fn says(shown: &Value, sentence: &str) -> bool {
 
 #[test]
 fn a_killed_node_is_seen_and_that_others_lead() {
-    let Some(browser) = named_by("ROOST_CHROMIUM") else { return };
+    let Some(browser) = tool("ROOST_TEST_CHROMIUM") else { return };
     let mut cluster = Cluster::new("console", 3);
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.expect("the system has threads");
@@ -34,7 +35,7 @@ fn a_killed_node_is_seen_and_that_others_lead() {
         command.args([&page("console.mjs"), modules, &browser, &url, cluster.operator()]);
         command
     };
-    let Some(mut page) = Follower::start("ROOST_CENTRIFUGE_JS", open) else { return };
+    let Some(mut page) = Follower::start("ROOST_TEST_CENTRIFUGE_JS", open) else { return };
     page.wait_for(|it| it["problem"] == "That is not the operator token of this cluster.");
     page.wait_for(|it| says(it, "3 of 3 nodes, all 4 shards led") && serving(it).is_some());
     let node = page.heard.last().and_then(serving).expect("it is served").to_owned();

@@ -1,12 +1,12 @@
 //! Programs of others that follow what happens, and say it.
 
-use std::env;
-use std::io::{BufRead, BufReader, Write as _, stderr};
+use std::io::{BufRead, BufReader, Write as _};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 use serde_json::Value;
+use testkit::tool;
 
 /// How long nothing may come.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -22,7 +22,7 @@ pub(crate) struct Follower {
 impl Follower {
     /// Starts it. None, with a reason, where it is not there.
     pub(crate) fn start(variable: &str, run: impl FnOnce(&str) -> Command) -> Option<Self> {
-        let place = named_by(variable)?;
+        let place = tool(variable)?;
         let mut child = run(&place);
         let child = child.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
         let mut child = child.expect("it starts");
@@ -69,16 +69,6 @@ impl Drop for Follower {
         self.child.kill().ok();
         self.child.wait().map(drop).ok();
     }
-}
-
-/// Where a client of others is. None, with a reason, where there is none.
-pub(crate) fn named_by(variable: &str) -> Option<String> {
-    #[expect(clippy::disallowed_methods, reason = "tests are told where clients are")]
-    let place = env::var(variable).ok().filter(|it| !it.is_empty());
-    if place.is_none() {
-        writeln!(stderr(), "SKIP: {variable} does not name the client").ok();
-    }
-    place
 }
 
 /// Where a program is that uses the web app in a browser.

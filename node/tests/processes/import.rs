@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
-use std::io::{Write as _, stderr};
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{env, fs};
 
 use axum::http::Method;
 use serde_json::Value;
+use testkit::runs_at_night;
 use tokio::process::{Child, Command};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
@@ -18,7 +18,7 @@ use tokio::time::{sleep, timeout};
 use crate::balancer::Balancer;
 use crate::client::Client;
 use crate::cluster::Cluster;
-use crate::oracle::{Expected, Imported, tokens};
+use crate::oracle::{Expected, Imported, real_data, tokens};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -206,26 +206,10 @@ fn an_import_outlives_every_node_and_every_feed_is_whole() {
 
 #[test]
 fn an_import_of_real_data_outlives_every_node() {
-    #[expect(clippy::disallowed_methods, reason = "tests are told where data are, and how long")]
-    let variable = |name: &str| env::var(name).ok().filter(|it| !it.is_empty());
-    if variable("ROOST_NIGHTLY").is_none() {
-        writeln!(stderr(), "SKIP real data: it takes minutes; ROOST_NIGHTLY asks for it").ok();
+    if !runs_at_night() {
         return;
     }
-    let data = variable("ROOST_TEST_DATA").map_or_else(
-        || PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../shared/data"),
-        PathBuf::from,
-    );
-    let [follows, posts] = ["follows.txt", "posts-ko.csv"].map(|it| data.join(it));
-    if !follows.exists() || !posts.exists() {
-        writeln!(
-            stderr(),
-            "SKIP real data: it is not in {}; ROOST_TEST_DATA may name it",
-            data.display()
-        )
-        .ok();
-        return;
-    }
+    let Some([follows, posts]) = real_data() else { return };
     let (people_max, posts_max) = (usize::MAX, usize::MAX);
     run(
         "imported-real",

@@ -4,7 +4,6 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{Write as _, stderr};
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
@@ -13,6 +12,7 @@ use axum::http::Method;
 use chaos::process::Specially;
 use futures::{SinkExt, StreamExt};
 use serde_json::{Value, json};
+use testkit::skip;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::runtime::Builder;
@@ -152,7 +152,7 @@ async fn emulate(cluster: &Cluster, anybody: &Client) {
 fn follow(url: &str, author: &Author) -> Vec<Follower> {
     let what = [url, author.token(), &format!("feed:{}", author.user()), HANDLE, PASSWORD];
     let in_javascript = IN_JAVASCRIPT.into_iter().map(|how| {
-        Follower::start("ROOST_CENTRIFUGE_JS", |modules| {
+        Follower::start("ROOST_TEST_CENTRIFUGE_JS", |modules| {
             let mut command = Command::new("node");
             // Only browsers have server-sent events without that.
             command.args((how[0] == "sse").then_some("--experimental-eventsource"));
@@ -161,7 +161,7 @@ fn follow(url: &str, author: &Author) -> Vec<Follower> {
         })
     });
     let in_python = IN_PYTHON.into_iter().map(|encoding| {
-        Follower::start("ROOST_CENTRIFUGE_PYTHON", |python| {
+        Follower::start("ROOST_TEST_CENTRIFUGE_PYTHON", |python| {
             let mut command = Command::new(python);
             command.args([&script("follow.py"), encoding]).args(what);
             command
@@ -234,7 +234,7 @@ fn clients_of_others_ask_and_go_on_with_another_token_when_theirs_has_expired() 
     let clock = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("expired.clock");
     let specially = match Specially::with_clock(&clock) {
         Ok(specially) => specially,
-        Err(why) => return writeln!(stderr(), "SKIP: {why}").unwrap_or_default(),
+        Err(why) => return skip(&why),
     };
     fs::write(&clock, "+0").expect("it is ours");
     let cluster = Cluster::start("expired", 1, |command| {

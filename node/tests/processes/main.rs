@@ -29,9 +29,11 @@ mod join_refusals;
 mod live_feeds;
 mod load;
 mod login_flood;
+#[path = "../shared/media_worker.rs"]
+mod media_worker;
 mod namespaces;
 mod observability;
-#[path = "../oracle/import.rs"]
+#[path = "../shared/oracle.rs"]
 mod oracle;
 mod pause;
 mod restarts;

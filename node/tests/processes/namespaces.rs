@@ -26,13 +26,13 @@ fn clients_and_back_ends_of_centrifugo_work_across_nodes() {
     let mut cluster =
         Cluster::with("namespaces", 3, &[("REALTIME", &realtime), ("NAMESPACES", NAMESPACES)]);
     let urls = ["n1", "n2", "n3"].map(|it| cluster.url(it));
-    let in_javascript = Follower::start("ROOST_CENTRIFUGE_JS", |modules| {
+    let in_javascript = Follower::start("ROOST_TEST_CENTRIFUGE_JS", |modules| {
         let mut command = Command::new("node");
         command.args(["--experimental-eventsource", &script("namespaces.mjs"), modules, SECRET]);
         command.args(&urls).args(IN_JAVASCRIPT.map(|it| it.join("-")));
         command
     });
-    let in_python = Follower::start("ROOST_CENTRIFUGE_PYTHON", |python| {
+    let in_python = Follower::start("ROOST_TEST_CENTRIFUGE_PYTHON", |python| {
         let mut command = Command::new(python);
         command.args([&script("namespaces.py"), SECRET]).args(&urls);
         command

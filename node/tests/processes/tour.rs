@@ -2,19 +2,20 @@
 
 use std::process::Command;
 
+use testkit::tool;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::balancer::Balancer;
 use crate::cluster::Cluster;
-use crate::follower::{Follower, named_by, page};
-use crate::videos::is_equipped;
+use crate::follower::{Follower, page};
+use crate::media_worker::media_worker;
 
 /// The step after which the node may come back.
 const MEANWHILE: &str = "what is written meanwhile appears once";
 
 #[test]
 fn the_app_goes_on_when_a_node_dies() {
-    if named_by("ROOST_CHROMIUM").is_none() {
+    if tool("ROOST_TEST_CHROMIUM").is_none() {
         return;
     }
     let mut cluster = Cluster::new("tour", 3);
@@ -32,7 +33,7 @@ fn the_app_goes_on_when_a_node_dies() {
 
 #[test]
 fn users_post_chat_and_watch_a_video_although_a_node_dies() {
-    if named_by("ROOST_CHROMIUM").is_none() || !is_equipped() {
+    if tool("ROOST_TEST_CHROMIUM").is_none() || media_worker().is_none() {
         return;
     }
     let mut cluster = Cluster::new("journey", 3);
@@ -48,7 +49,7 @@ fn users_post_chat_and_watch_a_video_although_a_node_dies() {
 
 #[test]
 fn the_app_chats_in_small_and_large_conversations() {
-    if named_by("ROOST_CHROMIUM").is_none() {
+    if tool("ROOST_TEST_CHROMIUM").is_none() {
         return;
     }
     let cluster = Cluster::with("chat-app", 3, &[("SETTINGS", "chat.large_above_members=2")]);
@@ -66,7 +67,7 @@ fn balance(cluster: &Cluster) -> (Runtime, Balancer) {
 
 /// Starts a script that uses the app at a URL.
 fn open(script: &str, url: &str) -> Option<Follower> {
-    Follower::start("ROOST_CENTRIFUGE_JS", |_: &str| {
+    Follower::start("ROOST_TEST_CENTRIFUGE_JS", |_: &str| {
         let mut command = Command::new("node");
         command.arg(page(script)).arg(url);
         command

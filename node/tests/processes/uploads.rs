@@ -24,7 +24,7 @@ fn an_upload_goes_on_when_its_node_is_killed() {
     let (_places, behind) = watch::channel(vec![url.clone()]);
     let anybody = Client::new(&behind);
     let author = runtime.block_on(Author::register(&anybody, 0));
-    let client = Follower::start("ROOST_CENTRIFUGE_JS", |modules| {
+    let client = Follower::start("ROOST_TEST_CENTRIFUGE_JS", |modules| {
         let mut node = Command::new("node");
         node.arg(script("upload.mjs")).args([modules, &url, author.token()]);
         node.arg(MEBIBYTES.to_string());

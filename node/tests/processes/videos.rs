@@ -1,8 +1,6 @@
 //! A video is processed by a cluster of which a node dies, and played with the players of others.
 
 use std::fs;
-use std::io::{Write as _, stderr};
-use std::path::Path;
 use std::process::{Command, Output};
 use std::time::Duration;
 
@@ -17,6 +15,7 @@ use crate::balancer::Balancer;
 use crate::client::Client;
 use crate::cluster::Cluster;
 use crate::follower::{Follower, script};
+use crate::media_worker::media_worker;
 
 /// Length of the video, in seconds, and its frames per second.
 const SECONDS: u32 = 12;
@@ -30,20 +29,6 @@ const READY_MAX: Duration = Duration::from_mins(1);
 
 /// Between two looks.
 const LOOK: Duration = Duration::from_millis(20);
-
-/// Whether videos can be made and processed here. Says why not.
-pub(crate) fn is_equipped() -> bool {
-    let worker = Path::new(env!("CARGO_BIN_EXE_roost")).with_file_name("media-worker");
-    let missing = if !worker.is_file() {
-        "media-worker is not built"
-    } else if Command::new("ffmpeg").arg("-version").output().is_err() {
-        "there is no ffmpeg"
-    } else {
-        return true;
-    };
-    writeln!(stderr(), "SKIP: {missing}").ok();
-    false
-}
 
 fn run(command: &mut Command) -> String {
     let Output { status, stdout, stderr } = command.output().expect("it starts");
@@ -120,7 +105,7 @@ fn check_played(said: &Value) {
 
 #[test]
 fn a_video_is_played_although_the_node_that_encoded_it_died() {
-    if !is_equipped() {
+    if media_worker().is_none() {
         return;
     }
     let mut cluster = Cluster::with("watched", 3, &[("ORIGINS", "*")]);
@@ -154,7 +139,7 @@ fn a_video_is_played_although_the_node_that_encoded_it_died() {
         node.args([&script("watch.mjs"), &address]);
         node
     };
-    if let Some(mut players) = Follower::start("ROOST_CHROMIUM", play) {
+    if let Some(mut players) = Follower::start("ROOST_TEST_CHROMIUM", play) {
         for _ in ["hls.js", "shaka-player"] {
             players.wait_for(|it| it["opened"].is_null());
             check_played(players.heard.last().expect("it has said something"));

@@ -1,17 +1,17 @@
-// What tests in a browser share. ROOST_CHROMIUM names the browser; ROOST_CENTRIFUGE_JS may name the folder with the
+// What tests in a browser share. ROOST_TEST_CHROMIUM names the browser; ROOST_TEST_CENTRIFUGE_JS may name the folder with the
 // modules, when they are not beside this file.
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
-const modules = process.env.ROOST_CENTRIFUGE_JS ?? fileURLToPath(new URL('../node_modules', import.meta.url));
+const modules = process.env.ROOST_TEST_CENTRIFUGE_JS ?? fileURLToPath(new URL('../node_modules', import.meta.url));
 export const require = createRequire(pathToFileURL(join(modules, 'of-tests.cjs')));
 const { chromium } = require(join(modules, 'playwright-core'));
 export const moduleAt = (name) => require.resolve(join(modules, name));
 
 /** Starts the browser, and ends everything when it takes too long. */
 export async function launch(seconds) {
-  const executablePath = process.env.ROOST_CHROMIUM ?? '/usr/bin/chromium';
+  const executablePath = process.env.ROOST_TEST_CHROMIUM ?? '/usr/bin/chromium';
   const browser = await chromium.launch({ executablePath, args: ['--no-sandbox', '--disable-gpu'] });
   const end = () => {
     console.error(`Not done after ${seconds} s.`);

@@ -9,8 +9,7 @@ use simulations::case::{Case, Realm};
 use simulations::mutants::kept;
 use simulations::mutants::list::GAMES;
 use simulations::scenario::Scenario;
-
-use crate::night::by_day_or_night;
+use testkit::by_day_or_night;
 
 /// How long a failure is made smaller, in seconds, by day and at night.
 const SHRUNK_SECONDS: [&str; 2] = ["5", "20"];

@@ -7,8 +7,7 @@ use simulations::oracles::history::{History, Told};
 use simulations::oracles::linear::{self, CONCURRENT_MAX, Fault, OPERATIONS_MAX};
 use simulations::oracles::register::{Asked, Register, Said};
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
-
-use crate::night::by_day_or_night;
+use testkit::by_day_or_night;
 
 /// Histories that are judged.
 const HISTORIES: u64 = 100_000;

@@ -8,12 +8,10 @@
 //! - `mutants`: what is broken on purpose is found
 //! - `failures`: what is done with a failure
 //! - `linear`: two programs judge the same histories
-//! - `night`: whether it is night
 
 mod failures;
 mod linear;
 mod mutants;
-mod night;
 mod nodes;
 mod restored;
 mod scenarios;

@@ -6,8 +6,7 @@ use std::process::Command;
 use simulations::mutants::list::GAMES;
 use simulations::sweep::first_to_find;
 use simulations::world::sabotage::Sabotage;
-
-use crate::night::by_day_or_night;
+use testkit::by_day_or_night;
 
 /// The rarest sabotage is found in about one of a hundred seeds.
 const SEEDS: Range<u64> = 0..1_500;

@@ -9,8 +9,7 @@ use simulations::nodes::plan::Plan;
 use simulations::nodes::run::run;
 use simulations::scenario::Scenario;
 use simulations::workloads::catalogue::FIRST;
-
-use crate::night::by_day_or_night;
+use testkit::by_day_or_night;
 
 /// How long a call may take while shards move: a fsync or two, an election, and the pauses of whoever asks.
 const MOVED_MAX: Duration = Duration::from_millis(100);

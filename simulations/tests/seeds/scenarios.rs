@@ -9,8 +9,7 @@ use simulations::case::{Case, Realm};
 use simulations::regressions;
 use simulations::scenario::Scenario;
 use simulations::{nodes, workloads, world};
-
-use crate::night::by_day_or_night;
+use testkit::by_day_or_night;
 
 /// Where cases go that find something.
 const FOUND: &str = env!("CARGO_TARGET_TMPDIR");

@@ -4,8 +4,7 @@ use simulations::case::{Case, Look, Realm};
 use simulations::nodes::plan::Plan;
 use simulations::nodes::run::run;
 use simulations::nodes::sockets::state::Counts;
-
-use crate::night::by_day_or_night;
+use testkit::by_day_or_night;
 
 /// Where cases go that find something.
 const FOUND: &str = env!("CARGO_TARGET_TMPDIR");

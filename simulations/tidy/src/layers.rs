@@ -8,7 +8,7 @@ use crate::manifest;
 use crate::paths::{Path, paths};
 
 /// Our crates, and which of ours each is built with. A new edge is a decision.
-const LAYERS: [(&str, &[&str]); 43] = [
+const LAYERS: [(&str, &[&str]); 44] = [
     ("entity-derive", &[]),
     ("entity", &["entity-derive"]),
     ("config", &[]),
@@ -140,6 +140,7 @@ const LAYERS: [(&str, &[&str]); 43] = [
     ("chance", &[]),
     ("fuzz", &[]),
     ("seeded-entropy", &[]),
+    ("testkit", &[]),
     ("tidy", &[]),
 ];
 

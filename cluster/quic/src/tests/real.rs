@@ -1,7 +1,6 @@
 //! Nodes, and peers that are not nodes, on real sockets of this machine.
 
 use std::collections::BTreeMap;
-use std::io::{Write as _, stderr};
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,6 +10,7 @@ use bytes::Bytes;
 use cluster::transport::{Class, Lane, MESSAGE_BYTES_MAX, NodeId, Transport};
 use quinn::{Connection, ConnectionError, Endpoint};
 use tasks::{Drift, NodeContext, Shared};
+use testkit::skip;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
 
@@ -166,8 +166,7 @@ async fn datagrams_to_a_busy_node_are_buffered() {
     let _held = system_socket(receiver).unwrap();
     let bytes = rustix::net::sockopt::socket_recv_buffer_size(&same).unwrap();
     if bytes < SOCKET_BYTES {
-        writeln!(stderr(), "SKIP: the system lets only {bytes} bytes wait: net.core.rmem_max").ok();
-        return;
+        return skip(&format!("net.core.rmem_max allows only {bytes} bytes"));
     }
     let mut datagram = vec![0; usize::from(DATAGRAM_BYTES_MAX)];
     for _ in 0..DATAGRAMS {

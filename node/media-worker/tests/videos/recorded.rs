@@ -1,4 +1,4 @@
-//! Clips that cameras have recorded: the samples of imageio, in the folder that `ROOST_CLIPS` names.
+//! Clips that cameras have recorded: the samples of imageio, in the folder that `ROOST_TEST_CLIPS` names.
 
 use std::io::{Write as _, stderr};
 use std::path::{Path, PathBuf};
@@ -15,8 +15,8 @@ const DIFFERENCE_MAX: usize = 3;
 
 #[expect(clippy::disallowed_methods, reason = "it tells a test what is there to test with")]
 fn recorded(name: &str) -> Option<PathBuf> {
-    let Ok(folder) = std::env::var("ROOST_CLIPS") else {
-        writeln!(stderr(), "SKIP {name}: ROOST_CLIPS names no folder").ok();
+    let Ok(folder) = std::env::var("ROOST_TEST_CLIPS") else {
+        writeln!(stderr(), "SKIP {name}: ROOST_TEST_CLIPS names no folder").ok();
         return None;
     };
     Some(Path::new(&folder).join(name))

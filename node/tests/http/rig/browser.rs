@@ -1,22 +1,15 @@
 //! Our programs that open pages in a browser.
 
-use std::io::{Write as _, stderr};
 use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::Value;
+use testkit::tool;
 use tokio::task::spawn_blocking;
 
-use super::machine::variable;
-
-/// Runs one of them, and yields what it has found. None, with a reason, where there is no browser.
+/// Runs a script, and returns what it has found. Skips the test where there is no browser.
 pub(crate) async fn browse(script: &str, arguments: &[&str]) -> Option<Value> {
-    let tools = (variable("ROOST_CENTRIFUGE_JS"), variable("ROOST_CHROMIUM"));
-    let (Some(modules), Some(browser)) = tools else {
-        let why = "ROOST_CHROMIUM and ROOST_CENTRIFUGE_JS do not name a browser and modules";
-        writeln!(stderr(), "SKIP: {why}").ok();
-        return None;
-    };
+    let (modules, browser) = (tool("ROOST_TEST_CENTRIFUGE_JS")?, tool("ROOST_TEST_CHROMIUM")?);
     let scripts = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("web/test");
     let mut command = Command::new("node");
     command.arg(scripts.join(script)).args([modules, browser]).args(arguments);

@@ -2,12 +2,6 @@
 
 use std::path::PathBuf;
 
-/// An environment variable, if it is set.
-#[expect(clippy::disallowed_methods, reason = "it tells a test what is there to test with")]
-pub(crate) fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok()
-}
-
 /// An empty folder of this name, for one test.
 pub(crate) fn folder(name: &str) -> PathBuf {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);

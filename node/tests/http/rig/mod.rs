@@ -16,7 +16,7 @@ mod wire;
 
 pub(crate) use browser::browse;
 pub(crate) use http::{Answer, Ask, ask};
-pub(crate) use machine::{folder, variable};
+pub(crate) use machine::folder;
 pub(crate) use node::{Rig, User, quick, rig};
 pub(crate) use probe::{Count, Probes};
 pub(crate) use wire::{Wire, frame};

@@ -120,8 +120,8 @@ pub(crate) fn outcome(sent: &Result<Sent, NotSent>) -> (&'static str, Option<u64
 /// A command that runs one of our programs with libraries of others; none, with a reason, where there are none.
 pub(crate) fn python(script: &str) -> Option<Command> {
     #[expect(clippy::disallowed_methods, reason = "it tells a test what is there to test with")]
-    let Ok(python) = std::env::var("ROOST_SENDERS_PYTHON") else {
-        writeln!(stderr(), "SKIP {script}: ROOST_SENDERS_PYTHON names no Python for it").ok();
+    let Ok(python) = std::env::var("ROOST_TEST_SENDERS_PYTHON") else {
+        writeln!(stderr(), "SKIP {script}: ROOST_TEST_SENDERS_PYTHON names no Python for it").ok();
         return None;
     };
     let mut command = Command::new(python);

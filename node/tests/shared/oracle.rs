@@ -7,6 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use testkit::{skip, variable};
+
 /// What was imported.
 pub(crate) struct Imported {
     /// The edges.
@@ -90,4 +92,16 @@ pub(crate) fn tokens(state: &Path) -> Vec<String> {
         Some((account["person"].as_u64()?, account["account"]["token"].as_str()?.to_owned()))
     });
     accounts.collect::<BTreeMap<_, _>>().into_values().collect()
+}
+
+/// The files with follows and posts of real people. Skips the test where they are missing.
+pub(crate) fn real_data() -> Option<[PathBuf; 2]> {
+    let beside = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/data");
+    let folder = variable("ROOST_TEST_DATA").map_or_else(beside, PathBuf::from);
+    let files = ["follows.txt", "posts-ko.csv"].map(|it| folder.join(it));
+    if !files.iter().all(|it| it.exists()) {
+        skip(&format!("no real data in {}; ROOST_TEST_DATA may name its folder", folder.display()));
+        return None;
+    }
+    Some(files)
 }

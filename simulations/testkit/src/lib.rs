@@ -1,0 +1,13 @@
+//! Test support that does not depend on roost.
+//!
+//! - `skips`: tools that a test needs, and the one way to skip a test
+//! - `sample`: the part of the nightly tests that runs by day
+//! - `polling`: waiting for a condition
+
+mod polling;
+mod sample;
+mod skips;
+
+pub use polling::{POLL_INTERVAL, POLLS_MAX, TIMEOUT, wait_until};
+pub use sample::{by_day_or_night, is_due, is_night, runs_at_night};
+pub use skips::{skip, tool, variable};
