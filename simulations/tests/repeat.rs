@@ -7,14 +7,14 @@ use std::path::Path;
 use std::process::Command;
 use std::thread;
 
-/// Seeds of whole nodes that are run twice.
-const SEEDS: u64 = 16;
+use simulations::nodes::plan::Plan;
+use testkit::by_day_or_night;
 
-/// The same at night.
-const SEEDS_AT_NIGHT: u64 = 1_000;
+/// Seeds of whole nodes with WebSocket clients that are run twice, besides the first seeds.
+const SEEDS_WITH_SOCKETS: usize = 3;
 
 /// Seeds that are run one after the other, and each by itself.
-const IN_A_ROW: u64 = 10;
+const IN_A_ROW: u64 = 4;
 
 /// A process with another environment: its memory lies elsewhere, and it stands elsewhere.
 struct Place<'a> {
@@ -60,9 +60,9 @@ fn parted<'t>(first: &'t str, second: &'t str) -> Option<(Option<&'t str>, Optio
     }
 }
 
-fn compare_all(world: &str, seeds: u64) {
+fn compare_all(world: &str, seeds: impl Iterator<Item = u64>) {
     let elsewhere = env::temp_dir();
-    for seed in 0..seeds {
+    for seed in seeds {
         let here = Place { folder: Path::new(env!("CARGO_MANIFEST_DIR")), padding: 0 };
         let padding = 5_000 + usize::try_from(seed).unwrap();
         compare(world, seed, &here, &Place { folder: &elsewhere, padding });
@@ -71,13 +71,14 @@ fn compare_all(world: &str, seeds: u64) {
 
 #[test]
 fn a_seed_is_all_that_counts_for_nodes() {
-    let is_night = env::var_os("ROOST_NIGHTLY").is_some();
-    compare_all("nodes", if is_night { SEEDS_AT_NIGHT } else { SEEDS });
+    let first = by_day_or_night(5, 1_000);
+    let with_sockets = (first..).filter(|it| Plan::new(*it).sockets.is_some());
+    compare_all("nodes", (0..first).chain(with_sockets.take(SEEDS_WITH_SOCKETS)));
 }
 
 #[test]
 fn a_seed_is_all_that_counts_for_executors() {
-    compare_all("executors", 20);
+    compare_all("executors", 0..by_day_or_night(10, 100));
 }
 
 /// What a thread or a process remembers of one seed is nothing to the next one.

@@ -1,4 +1,4 @@
-//! What goes wrong on machines, with whole processes under load: some of the faults of `chaos`.
+//! Faults of machines, injected into real processes under load by `chaos`.
 
 use std::env::current_exe;
 use std::path::PathBuf;
@@ -7,48 +7,66 @@ use std::time::Duration;
 use chaos::faults::FAULTS;
 use chaos::run::{Plan, run};
 use chaos::wires;
-use testkit::skip;
+use testkit::{is_due, skip};
 use tokio::sync::watch;
+
+/// The faults of `./dev test`, which take turns.
+const ROTATING: [&str; 5] = ["clock", "fsync", "strangers", "full", "cut"];
 
 #[test]
 fn a_node_with_clock_skew_leads_nothing_and_calls_no_election() {
-    happens("clock");
+    if has_turn("clock") {
+        inject("clock");
+    }
 }
 
 #[test]
 fn a_disk_that_fails_ends_a_node_and_nothing_else() {
-    happens("fsync");
+    if has_turn("fsync") {
+        inject("fsync");
+    }
 }
 
 #[test]
 fn strangers_are_refused_and_named_and_cost_little() {
-    happens("strangers");
+    if has_turn("strangers") {
+        inject("strangers");
+    }
 }
 
 #[test]
 fn disks_that_are_full_refuse_and_lose_nothing() {
-    happens_between_wires("full", "faults::disks_are_full");
+    inject_in_namespaces("full", "faults::disks_are_full");
 }
 
 #[test]
 #[ignore = "a part of another test"]
 fn disks_are_full() {
-    happens("full");
+    inject("full");
 }
 
 #[test]
 fn nodes_that_are_cut_off_lose_nothing_and_say_nothing_that_is_old() {
-    happens_between_wires("cut", "faults::nodes_are_cut_off");
+    inject_in_namespaces("cut", "faults::nodes_are_cut_off");
 }
 
 #[test]
 #[ignore = "a part of another test"]
 fn nodes_are_cut_off() {
-    happens("cut");
+    inject("cut");
 }
 
-/// Has a fault happen to a cluster, and checks what is left.
-fn happens(name: &str) {
+/// Whether a fault runs with this commit. Skips the test if not.
+fn has_turn(fault: &str) -> bool {
+    let has_turn = is_due(ROTATING.iter().position(|it| *it == fault).expect("it is listed"));
+    if !has_turn {
+        skip("runs with another commit");
+    }
+    has_turn
+}
+
+/// Injects a fault into a cluster, and checks what is left.
+fn inject(name: &str) {
     let fault = FAULTS.iter().find(|it| it.name == name).expect("there is such a fault");
     let plan = Plan {
         roost: env!("CARGO_BIN_EXE_roost").into(),
@@ -66,8 +84,11 @@ fn happens(name: &str) {
     assert_eq!(report.violations().count(), 0, "{report}");
 }
 
-/// Runs a test between wires, where a fault can happen that it lets happen.
-fn happens_between_wires(fault: &str, test: &str) {
+/// Runs the test of a fault in the namespaces that the fault needs.
+fn inject_in_namespaces(fault: &str, test: &str) {
+    if !has_turn(fault) {
+        return;
+    }
     if let Err(why) = wires::possible() {
         skip(&format!("{fault}: {why}"));
         return;

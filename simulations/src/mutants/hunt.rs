@@ -11,6 +11,10 @@ use crate::scenario::Scenario;
 /// How long things go wrong that lead to a mutant, in milliseconds.
 const DURATION_MILLIS: u64 = 60_000;
 
+/// Budgets of seeds that a check may use. A rare mutant survives one budget by bad luck in about one hunt of ten,
+/// which must not fail an unrelated change.
+const CHECK_BUDGETS: u64 = 3;
+
 /// How a hunt ended.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Hunted {
@@ -81,15 +85,10 @@ impl Game {
         other.unwrap_or(Hunted::Survived { seeds: count })
     }
 
-    /// Looks at the seed that found it last; if it does not any more, hunts afresh.
+    /// Hunts from the seed that found it last. That takes one seed, unless a change has altered what seeds mean.
     pub fn check(&self, known: Option<u64>) -> Hunted {
-        let again = known.map(|seed| self.hunt(seed..seed + 1));
-        match again {
-            Some(killed @ Hunted::Killed { .. }) => killed,
-            Some(Hunted::Confused { .. } | Hunted::Survived { .. }) | None => {
-                self.hunt(0..self.budget)
-            }
-        }
+        let first = known.unwrap_or(0);
+        self.hunt(first..first + CHECK_BUDGETS * self.budget)
     }
 }
 

@@ -9,9 +9,6 @@ use simulations::oracles::register::{Asked, Register, Said};
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use testkit::by_day_or_night;
 
-/// Histories that are judged.
-const HISTORIES: u64 = 100_000;
-
 /// What somebody does, or is told. A thread that is told nothing does nothing any more.
 #[derive(Clone, Copy, Debug)]
 enum Event {
@@ -150,10 +147,11 @@ fn theirs(events: &[Event]) -> bool {
 }
 
 #[test]
-fn two_judges_agree_on_a_hundred_thousand_histories() {
+fn both_checkers_agree_on_random_histories() {
+    let histories: u64 = by_day_or_night(20_000, 100_000);
     let mut chance = Chance::of(0, "histories");
     let (mut ordered, mut unordered, mut doubted) = (0, 0, 0);
-    for number in 0..HISTORIES {
+    for number in 0..histories {
         let count = usize::try_from(chance.within(2..=7)).unwrap();
         let threads = chance.within(1..=4);
         let doubts = *chance.pick(&[Odds::NEVER, Odds(200_000)]);
@@ -173,8 +171,9 @@ fn two_judges_agree_on_a_hundred_thousand_histories() {
         *(if ours { &mut ordered } else { &mut unordered }) += 1;
         doubted += u64::from(history.operations().iter().any(|it| it.told.is_none()));
     }
-    assert!(ordered > 20_000 && unordered > 20_000, "{ordered} {unordered}");
-    assert!(doubted > 20_000, "{doubted}");
+    let often = histories / 6;
+    assert!(ordered > often && unordered > often, "{ordered} {unordered}");
+    assert!(doubted > often, "{doubted}");
 }
 
 /// With one answer of 25 missing, and few values: what makes a search long. Registers of simulations have as

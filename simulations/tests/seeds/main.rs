@@ -1,13 +1,14 @@
-//! What seeds find, and what becomes of it. By day a few of them are run, and many at night.
+//! Simulations by seed: a sample by day, many at night.
 //!
 //! - `sweep`: seeds of executors
 //! - `nodes`: seeds of whole nodes
-//! - `sockets`: seeds with those who are connected to them
-//! - `scenarios`: seeds of each scenario, and those that once found a defect
+//! - `services`: a few seeds for each service
+//! - `sockets`: seeds with WebSocket clients
+//! - `scenarios`: seeds of each scenario, and regressions
 //! - `restored`: ids after a restored backup
-//! - `mutants`: what is broken on purpose is found
-//! - `failures`: what is done with a failure
-//! - `linear`: two programs judge the same histories
+//! - `mutants`: injected defects are detected
+//! - `failures`: replaying, drawing and shrinking a failure
+//! - `linear`: our linearizability checker against stateright's
 
 mod failures;
 mod linear;
@@ -15,5 +16,6 @@ mod mutants;
 mod nodes;
 mod restored;
 mod scenarios;
+mod services;
 mod sockets;
 mod sweep;

@@ -1,4 +1,4 @@
-//! What is broken on purpose is found: checks that cannot fail would be worth nothing.
+//! Injected defects are detected: checks that cannot fail would be worth nothing.
 
 use std::ops::Range;
 use std::process::Command;
@@ -6,24 +6,27 @@ use std::process::Command;
 use simulations::mutants::list::GAMES;
 use simulations::sweep::first_to_find;
 use simulations::world::sabotage::Sabotage;
-use testkit::by_day_or_night;
+use testkit::is_due;
 
 /// The rarest sabotage is found in about one of a hundred seeds.
 const SEEDS: Range<u64> = 0..1_500;
 
+/// The cases of a list that run with this commit: a third by day, all at night.
+fn due<T>(cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
+    cases.into_iter().enumerate().filter_map(|(index, case)| is_due(index).then_some(case))
+}
+
 #[test]
 fn every_sabotage_is_found() {
-    for sabotage in Sabotage::ALL {
+    for sabotage in due(Sabotage::ALL) {
         let found = first_to_find(sabotage, SEEDS);
         assert!(found.is_some(), "{sabotage:?} was not found");
     }
 }
 
-/// Every third mutant by day, each of them at night.
 #[test]
 fn every_mutant_is_detected() {
-    let games = GAMES.iter().step_by(by_day_or_night(3, 1));
-    let names: Vec<_> = games.map(|it| it.mutant.name()).collect();
+    let names: Vec<_> = due(GAMES).map(|it| it.mutant.name()).collect();
     let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
     command.args(["mutants", "--jobs", "2", "--only", &names.join(",")]);
     let output = command.output().unwrap();

@@ -11,14 +11,16 @@ use simulations::scenario::Scenario;
 use simulations::workloads::catalogue::FIRST;
 use testkit::by_day_or_night;
 
+use crate::services::sweep_case;
+
 /// How long a call may take while shards move: a fsync or two, an election, and the pauses of whoever asks.
 const MOVED_MAX: Duration = Duration::from_millis(100);
 
-/// The same where a node ends right behind another one: a leader waits for a member that then cannot take over.
+/// That limit where a node stops right after another one: a leader waits for a member that then cannot take over.
 const ENDED_MAX: Duration = Duration::from_millis(500);
 
 /// How long things go wrong in each seed.
-const LASTING: Duration = Duration::from_mins(1);
+const FAULTS_DURATION: Duration = Duration::from_mins(1);
 
 /// Where cases go that find something.
 const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
@@ -31,15 +33,15 @@ fn nothing_is_wrong_in_some_seeds() {
     let (mut nodes, mut copies, mut workloads) =
         <(BTreeSet<_>, BTreeSet<_>, BTreeSet<_>)>::default();
     for number in seeds {
-        let lasting = u64::try_from(LASTING.as_millis()).ok();
-        let scenario = Scenario { lasting, ..Scenario::default() };
+        let lasting = u64::try_from(FAULTS_DURATION.as_millis()).ok();
+        let scenario = Scenario { lasting, ..sweep_case(Realm::Nodes, number).scenario };
         let report = run(Plan::of(number, &scenario), Look::default());
         let case = Case { scenario, ..Case::new(Realm::Nodes, number) };
         assert!(report.violation.is_none(), "{report}\n  repeat: {}", case.repeat(FOUND));
         kills += report.kills;
         faults += report.faults;
         unknown += report.unknown;
-        assert!(report.seconds >= LASTING.as_secs(), "{report}");
+        assert!(report.seconds >= FAULTS_DURATION.as_secs(), "{report}");
         nodes.insert(report.shape.0);
         copies.insert(report.shape.2);
         workloads.extend(report.workloads);

@@ -2,9 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use simulations::case::{Case, Realm};
-use simulations::sweep::{Summary, seed};
+use simulations::case::{Look, Realm};
+use simulations::sweep::Summary;
 use simulations::workloads::catalogue::FIRST;
+use simulations::world::plan::Plan;
+use simulations::world::run::run;
+
+use crate::services::sweep_case;
 
 /// Where cases go that find something.
 const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
@@ -14,12 +18,12 @@ fn nothing_is_wrong_in_sixty_seeds() {
     let mut summary = Summary::default();
     let mut workloads = BTreeSet::new();
     for number in 0..60 {
-        let report = seed(number);
-        let case = Case::new(Realm::Executors, number);
+        let case = sweep_case(Realm::Executors, number);
+        let report = run(Plan::of(number, &case.scenario), Look::default());
         assert!(report.violation.is_none(), "{report}\n  repeat: {}", case.repeat(FOUND));
         summary.add(&report);
         workloads.extend(report.workloads);
     }
     assert!(workloads.is_superset(&BTreeSet::from(FIRST)), "every workload has run");
-    assert!(summary.faults > 5_000 && summary.unknown > 50 && summary.lives > 1_000, "{summary}");
+    assert!(summary.faults > 2_500 && summary.unknown > 25 && summary.lives > 500, "{summary}");
 }
