@@ -8,11 +8,6 @@ use crate::world::plan::Plan;
 use crate::world::run::{Report, run};
 use crate::world::sabotage::Sabotage;
 
-/// Runs one seed.
-pub fn seed(seed: u64) -> Report {
-    run(Plan::new(seed), Look::default())
-}
-
 /// The first seed that finds what is broken on purpose.
 pub fn first_to_find(sabotage: Sabotage, seeds: Range<u64>) -> Option<Report> {
     let scenario = sabotage.scenario();

@@ -1,7 +1,5 @@
 //! Accounts over HTTP: another handle, another password, a reset, deletion.
 
-use std::time::Duration;
-
 use actors::accounts::api::UserId;
 use actors::jobs::api::{ListQueues, OpenQueue, QueueId, QueueOwnerId, QueueOwners, QueueSettings};
 use actors::links::api::{LinkOwnerId, ListLinks};
@@ -18,14 +16,11 @@ use entity::operation::Request;
 use entity::registry::Outcome;
 use entity::{Address, Caller, Command, Data, Key, Kind, Query, Release};
 use serde_json::{Value, json};
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
 use crate::posts::{becomes, done, get, publish};
 use crate::rig::{Answer, Rig, User, ask, rig};
-
-/// Between two looks, and how many there are.
-const LOOK: Duration = Duration::from_millis(50);
-const LOOKS: usize = 200;
 
 async fn send(rig: &Rig, line: &str, token: &str, body: &Value) -> Answer {
     let request = ask(line).json(body.to_string());
@@ -39,11 +34,11 @@ async fn log_in(rig: &Rig, handle: &str, password: &str) -> Answer {
 
 /// Waits until a request is answered with this status: sessions end within a second.
 async fn answered(rig: &Rig, line: &str, token: &str, status: u16) {
-    for _ in 0..LOOKS {
+    for _ in 0..POLLS_MAX {
         if rig.send(ask(line).token(token)).await.status == status {
             return;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     panic!("{line} is never answered with {status}");
 }
@@ -148,7 +143,7 @@ fn list<Q: Query>(key: &<Q::Kind as Kind>::Key, query: &Q) -> List {
 /// Waits until a list has so many items.
 async fn counts(rig: &Rig, list: &List, count: usize) {
     let mut found = Value::Null;
-    for _ in 0..LOOKS {
+    for _ in 0..POLLS_MAX {
         let answers = rig.client.ask(Caller::Operator, vec![list.request.clone()]).await;
         let [Answered::Outcome(Outcome::Reply(reply))] = &answers[..] else {
             panic!("{answers:?}")
@@ -157,7 +152,7 @@ async fn counts(rig: &Rig, list: &List, count: usize) {
         if found.as_array().map(Vec::len) == Some(count) {
             return;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     panic!("{:?} never has {count}: {found}", list.request);
 }

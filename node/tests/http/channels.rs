@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use serde_json::{Value, json};
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 
@@ -129,7 +130,7 @@ async fn missed_items_are_recovered_on_reconnect() {
     }
     // They reach the feed a moment after they are acknowledged.
     let mut missed = Vec::new();
-    for _ in 0..100 {
+    for _ in 0..POLLS_MAX {
         let begun = bob.subscribe(Some((1, &epoch))).await;
         assert_eq!(begun["recovered"], true, "{begun}");
         missed = begun["publications"].as_array().expect("a list").clone();
@@ -139,7 +140,7 @@ async fn missed_items_are_recovered_on_reconnect() {
         }
         bob.socket.say(&json!({ "id": 8, "unsubscribe": { "channel": bob.channel } })).await;
         while bob.socket.hear().await["id"] != 8 {}
-        tokio::time::sleep(Duration::from_millis(20)).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     let shown: Vec<_> =
         missed.iter().map(|it| (&it["offset"], &it["data"]["post"]["body"])).collect();
@@ -270,8 +271,8 @@ async fn a_revoked_token_closes_an_idle_connection() {
     let session = bob.user.token["roost_".len() + 26..][..26].to_owned();
     let out = ask(&format!("DELETE /v1/me/sessions/{session}")).token(&bob.user.token);
     assert!(rig.send(out).await.status < 300);
-    let cut = timeout(Duration::from_secs(2), bob.socket.ended()).await;
-    assert_eq!(cut.expect("within two seconds"), Some(3500));
+    // Simulations check how soon.
+    assert_eq!(bob.socket.ended().await, Some(3500));
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use cluster::slots::META;
 use serde_json::{Value, json};
+use testkit::POLL_INTERVAL;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::rig::{Rig, rig};
@@ -11,9 +12,8 @@ use crate::socket::Socket;
 
 const CHANNEL: &str = "cluster:status";
 
-/// Between two looks at the tasks of a node, and how many there are: some come and go.
-const LOOK: Duration = Duration::from_millis(50);
-const LOOKS: usize = 20;
+/// Readings of the number of tasks, of which the least counts: some tasks come and go.
+const SAMPLES: usize = 20;
 
 /// Most times that the tasks are counted until their number stays the same.
 const ROUNDS_MAX: usize = 20;
@@ -40,9 +40,9 @@ async fn tasks(rig: &Rig) -> usize {
     let mut before = usize::MAX;
     for _ in 0..ROUNDS_MAX {
         let mut least = usize::MAX;
-        for _ in 0..LOOKS {
+        for _ in 0..SAMPLES {
             least = least.min(rig.client.node().tasks());
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         if least == before {
             return least;

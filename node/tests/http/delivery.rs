@@ -2,21 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use config::Config;
 use senders::sink::{Received, Reply, Sink};
 use serde_json::{Value, json};
 use tasks::{Drift, NodeContext, Shared};
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
 use crate::rig::{Rig, User, ask, folder, quick, rig};
-
-/// Far above what a notification takes.
-const LOOKS_MAX: u32 = 200;
-
-/// Between two looks.
-const PERIOD: Duration = Duration::from_millis(50);
 
 /// The keys of the browser in the example of RFC 8291, 5.
 const P256DH: &str =
@@ -58,12 +52,12 @@ async fn register(rig: &Rig, user: &User, address: Value) {
 /// Asks until the answer is as it should be.
 async fn until(rig: &Rig, user: &User, path: &str, is_right: impl Fn(&Value) -> bool) {
     let mut answer = Value::Null;
-    for _ in 0..LOOKS_MAX {
+    for _ in 0..POLLS_MAX {
         answer = rig.send(ask(&format!("GET {path}")).token(&user.token)).await.json();
         if is_right(&answer) {
             return;
         }
-        sleep(PERIOD).await;
+        sleep(POLL_INTERVAL).await;
     }
     panic!("{path} stays {answer}")
 }

@@ -3,16 +3,12 @@
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::process::{Child, Stdio};
-use std::time::Duration;
 
 use serde_json::json;
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 
 use crate::command_line::{roost, signal};
 use crate::rig::{ask, folder};
-
-/// Between two looks at a feed, and how many there are.
-const LOOK: Duration = Duration::from_millis(50);
-const LOOKS: usize = 200;
 
 /// All that they have written.
 const POSTS: usize = 100;
@@ -35,7 +31,7 @@ async fn feed(address: SocketAddr, handle: &str, password: &str) -> Vec<String> 
     assert_eq!(session.status, 201, "{handle}: {session:?}");
     let mut texts = Vec::new();
     // Posts reach feeds a moment after they are acknowledged.
-    for _ in 0..LOOKS {
+    for _ in 0..POLLS_MAX {
         let feed = ask("GET /v1/me/feed?limit=100")
             .token(&session.field("token"))
             .send(address)
@@ -46,7 +42,7 @@ async fn feed(address: SocketAddr, handle: &str, password: &str) -> Vec<String> 
         if texts.len() >= POSTS {
             break;
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     texts
 }

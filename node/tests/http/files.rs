@@ -6,6 +6,7 @@ use std::time::Duration;
 use config::Config;
 use image::{DynamicImage, GenericImageView, ImageFormat, Rgb, RgbImage};
 use serde_json::{Value, json};
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
@@ -126,11 +127,11 @@ async fn a_picture_is_served_in_all_sizes() {
     let deleted = format!("DELETE /v1/me/files/{}", file["file"].as_str().unwrap());
     assert_eq!(rig.send(ask(&deleted).token(&ann.token)).await.status, 204);
     // Caches have dropped it within a second.
-    let mut looks = 0;
+    let mut polls = 0;
     while fetch(&rig, &format!("GET {small}"), &[]).await.status != 404 {
-        looks += 1;
-        assert!(looks < 100, "a deleted picture is still served");
-        sleep(Duration::from_millis(100)).await;
+        polls += 1;
+        assert!(polls < POLLS_MAX, "a deleted picture is still served");
+        sleep(POLL_INTERVAL).await;
     }
     rig.stop().await;
 }

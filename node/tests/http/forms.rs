@@ -4,15 +4,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use testkit::TIMEOUT;
 use tokio::time::{Instant, sleep};
 
 use crate::rig::{Answer, Ask, Rig, User, ask, rig};
 
 /// How old a redirect may be.
 const CHANGED_MAX: Duration = Duration::from_secs(1);
-
-/// How long visits take until they count: they are gathered for a second.
-const COUNTED_MAX: Duration = Duration::from_secs(5);
 
 const BROWSER: &str = "Mozilla/5.0 (X11; Linux x86_64) Firefox/128.0";
 
@@ -47,7 +45,7 @@ async fn links_redirect_and_count_their_visits() {
     let begun = Instant::now();
     let mut counted = Value::Null;
     while counted["visits"] != 3 || counted["bots"] != 1 {
-        assert!(begun.elapsed() < COUNTED_MAX, "{counted}");
+        assert!(begun.elapsed() < TIMEOUT, "{counted}");
         sleep(Duration::from_millis(100)).await;
         counted = rig.send(statistics.clone()).await.json();
     }

@@ -17,7 +17,7 @@ use crate::rig::{Rig, Wire, ask, frame, quick, rig};
 use crate::socket::Socket;
 
 /// Far above what the end of a connection takes, and below what a silent one gets.
-const PATIENCE: Duration = Duration::from_secs(8);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Says who it is, which is nobody: as JSON, and as Protobuf.
 const CONNECT: &str = r#"{"id":1,"connect":{}}"#;
@@ -29,7 +29,7 @@ async fn open(rig: &Rig) -> Wire<TcpStream> {
 
 /// Says something of which nobody waits for the end. Yields how the connection ends.
 async fn say(rig: &Rig, name: &str, bytes: Vec<u8>) -> Option<u16> {
-    let ended = timeout(PATIENCE, open(rig).await.drip([bytes], Duration::ZERO)).await;
+    let ended = timeout(CLOSE_TIMEOUT, open(rig).await.drip([bytes], Duration::ZERO)).await;
     ended.unwrap_or_else(|_late| panic!("{name} is waited for"))
 }
 
@@ -86,7 +86,7 @@ async fn unfinished_frames_do_not_block_other_clients() {
     let talk = async {
         for id in 2..=50 {
             other.say(&json!({ "id": id, "ping": {} })).await;
-            let answer = timeout(Duration::from_secs(1), other.hear()).await;
+            let answer = timeout(CLOSE_TIMEOUT, other.hear()).await;
             assert_eq!(answer.expect("it is not held up")["id"], id);
             sleep(Duration::from_millis(10)).await;
         }
@@ -127,7 +127,7 @@ async fn clients_choose_json_or_protobuf() {
         assert_eq!(found.as_ref().map(HeaderValue::as_bytes), chosen.map(str::as_bytes), "{query}");
         let connect = if is_protobuf { Message::binary(PROTOBUF) } else { Message::text(CONNECT) };
         wire.send(connect).await.expect("it is open");
-        let heard = timeout(PATIENCE, wire.next()).await.expect("it answers");
+        let heard = timeout(CLOSE_TIMEOUT, wire.next()).await.expect("it answers");
         match heard.expect("it says something").expect("it is sound") {
             // Its length, the id 1, and a `ConnectResult`.
             Message::Binary(reply) if is_protobuf => assert_eq!(reply[1..4], [0x08, 1, 0x2A]),
@@ -157,7 +157,7 @@ async fn what_is_no_protobuf_ends_the_connection() {
         let (mut wire, _) = offer(&rig, "?format=protobuf", None).await;
         // A server that has had enough already does not take it.
         wire.send(message).await.ok();
-        let heard = timeout(PATIENCE, wire.next()).await.expect("it ends");
+        let heard = timeout(CLOSE_TIMEOUT, wire.next()).await.expect("it ends");
         let Some(Ok(Message::Close(Some(end)))) = heard else { panic!("{name}: {heard:?}") };
         assert_eq!(u16::from(end.code), expected, "{name}");
     }

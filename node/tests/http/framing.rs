@@ -103,11 +103,12 @@ async fn slow_requests_time_out() {
     let config = config::Config { header_timeout: second, request_timeout: second, ..quick() };
     let rig = Rig::start(&config).await;
     let alice = rig.register("alice").await;
+    // The default timeouts are ten seconds.
     let head = "GET /livez HTTP/1.1\r\nHost: te";
-    let text = timeout(4 * second, rig.exchange(head)).await.expect("the server gives up");
+    let text = timeout(9 * second, rig.exchange(head)).await.expect("the server gives up");
     assert_eq!(text, "");
     let late = count(&alice, "Content-Length: 17\r\nConnection: close\r\n", "{");
-    let text = timeout(4 * second, rig.exchange(late)).await.expect("the server gives up");
+    let text = timeout(9 * second, rig.exchange(late)).await.expect("the server gives up");
     let answer = Answer::parse(&text).expect("it is answered");
     assert_eq!((answer.status, &*answer.code()), (408, "body_timeout"));
 }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::Duration;
 
 use actors::jobs::api::{
     Backoff, CHECKPOINT_BYTES_MAX, ERROR_BYTES_MAX, PAYLOAD_BYTES_MAX, Partitions, QueueId,
@@ -11,14 +10,11 @@ use actors::jobs::api::{
 use entity::{Address, Key, Kind};
 use pool::{Failure, Job, JobHandle, Pool, Worker};
 use serde_json::{Value, json};
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::runtime::Handle;
 use tokio::time::sleep;
 
 use crate::rig::{Answer, Rig, ask, browse, rig};
-
-/// Between two looks, and how many there are.
-const LOOK: Duration = Duration::from_millis(20);
-const LOOKS: usize = 500;
 
 async fn get(rig: &Rig, path: &str) -> Value {
     let answer = rig.send(ask(&format!("GET /v1/operator/{path}")).token(&rig.operator)).await;
@@ -41,13 +37,13 @@ async fn enqueue(rig: &Rig, queue: &str, payload: &str) -> String {
 /// Waits until a count of a queue is this.
 async fn counts(rig: &Rig, queue: &str, name: &str, expected: u64) {
     let mut last = Value::Null;
-    for _ in 0..LOOKS {
+    for _ in 0..POLLS_MAX {
         last = get(rig, "queues").await;
         let queues = last["queues"].as_array().expect("a list");
         if queues.iter().any(|it| it["queue"] == *queue && it["counts"][name] == expected) {
             return;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     panic!("{queue} never has {expected} {name}: {last}");
 }
@@ -85,7 +81,7 @@ async fn a_paused_queue_hands_out_nothing() {
     assert_eq!(send(&rig, path, &pause(true)).await.status, 204);
     enqueue(&rig, "jobs.probe", "{}").await;
     counts(&rig, "jobs.probe", "ready", 1).await;
-    sleep(5 * LOOK).await;
+    sleep(5 * POLL_INTERVAL).await;
     counts(&rig, "jobs.probe", "ready", 1).await;
     assert_eq!(send(&rig, path, &pause(false)).await.status, 204);
     counts(&rig, "jobs.probe", "done", 1).await;
@@ -118,7 +114,7 @@ async fn panics_and_hangs_cost_an_attempt_and_the_next_one_has_the_checkpoint() 
                 }
             }
         });
-    worker.lasting_max = 5 * LOOK;
+    worker.lasting_max = 5 * POLL_INTERVAL;
     let pool = pool(&rig, worker);
     enqueue(&rig, "tests.it", "").await;
     counts(&rig, "tests.it", "done", 1).await;
@@ -142,7 +138,7 @@ async fn a_drained_pool_gives_jobs_back_at_once() {
     let first = pool(&rig, worker());
     enqueue(&rig, "tests.it", "").await;
     counts(&rig, "tests.it", "running", 1).await;
-    sleep(5 * LOOK).await;
+    sleep(5 * POLL_INTERVAL).await;
     first.drain().await;
     first.stop();
     counts(&rig, "tests.it", "ready", 1).await;

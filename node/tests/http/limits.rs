@@ -3,16 +3,11 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::{Instant, sleep};
 
 use crate::rig::{Answer, Ask, Rig, ask, quick, rig};
 use crate::socket::Socket;
-
-/// Far above what a node takes to notice a changed rule.
-const LOOKS_MAX: u32 = 100;
-
-/// Between two looks.
-const PERIOD: Duration = Duration::from_millis(100);
 
 /// The headers that every response has.
 const HEADERS: [&str; 5] = [
@@ -39,12 +34,12 @@ fn number(answer: &Answer, name: &str) -> u64 {
 
 /// Asks until the answer has a status.
 async fn until(rig: &Rig, asked: &Ask, status: u16) -> Answer {
-    for _ in 0..LOOKS_MAX {
+    for _ in 0..POLLS_MAX {
         let answer = rig.send(asked.clone()).await;
         if answer.status == status {
             return answer;
         }
-        sleep(PERIOD).await;
+        sleep(POLL_INTERVAL).await;
     }
     panic!("{asked:?} is never answered with {status}")
 }
@@ -116,13 +111,13 @@ async fn operators_change_rules_while_a_node_runs() {
         found["counts"]["would_refuse"].as_u64().expect("a number")
     };
     let mut told = 0;
-    for _ in 0..LOOKS_MAX {
+    for _ in 0..POLLS_MAX {
         let list = rig.send(ask(all).token(&rig.operator)).await.json();
         told = would_refuse(&list);
         if told > 0 && list["limits"].as_array().map(Vec::len) == Some(4) {
             break;
         }
-        sleep(PERIOD).await;
+        sleep(POLL_INTERVAL).await;
     }
     assert!(told > 0);
     let metrics = rig.send(ask("GET /metrics").token(&rig.operator)).await;
@@ -164,7 +159,7 @@ async fn lines_and_commands_over_sockets_count_like_requests() {
 
 #[tokio::test]
 async fn requests_are_held_back_and_counted_while_they_run() {
-    let rule = "name = \"slow\"\nalgorithm = \"leaky_bucket\"\nlimit = 5\nwindow_seconds = 1\n\
+    let rule = "name = \"slow\"\nalgorithm = \"leaky_bucket\"\nlimit = 1\nwindow_seconds = 1\n\
         burst = 2\nroutes = [\"/v1/me\"]";
     let rig = limited(rule).await;
     let (begin, page) = (Instant::now(), ask("GET /v1/me"));
@@ -172,24 +167,21 @@ async fn requests_are_held_back_and_counted_while_they_run() {
     let answers = tokio::join!(send(), send(), send(), send());
     let answers = [answers.0, answers.1, answers.2, answers.3].map(|it| it.status);
     assert_eq!(answers.iter().filter(|it| **it == 429).count(), 1, "{answers:?}");
-    // The last of three waits for two fifths of a second.
-    assert!(begin.elapsed() >= Duration::from_millis(390), "{:?}", begin.elapsed());
+    // The last of three waits for two seconds.
+    assert!(begin.elapsed() >= Duration::from_millis(1_990), "{:?}", begin.elapsed());
 
     let rule = "name = \"one\"\nalgorithm = \"parallel\"\nlimit = 1\nby = [\"address\"]\n\
         routes = [\"POST /v1/test/sleep\"]";
     let config = config::Config {
         limits: vec![rule.to_owned()],
-        request_timeout: Duration::from_secs(1),
+        request_timeout: Duration::from_secs(2),
         ..quick()
     };
     let rig = Rig::start(&config).await;
     let alice = rig.register("alice").await;
     let sleeping = || ask("POST /v1/test/sleep").token(&alice.token).json("{\"counts\": false}");
-    let late = async {
-        sleep(Duration::from_millis(300)).await;
-        rig.send(sleeping()).await
-    };
-    let (first, second) = tokio::join!(rig.send(sleeping()), late);
-    assert_eq!((first.status, second.status), (504, 429));
+    let (first, second) = tokio::join!(rig.send(sleeping()), rig.send(sleeping()));
+    let statuses = (first.status, second.status);
+    assert!(matches!(statuses, (504, 429) | (429, 504)), "{statuses:?}");
     assert_eq!(rig.send(sleeping()).await.status, 504, "the first one has ended");
 }

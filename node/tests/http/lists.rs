@@ -1,15 +1,10 @@
 //! Feeds and lists as people use them: whom one mutes, lists of users, and the order of a page.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
 use crate::rig::{Answer, Rig, User, ask, rig};
-
-/// Between two looks, and how many there are: what one entity tells another takes a moment.
-const LOOK: Duration = Duration::from_millis(50);
-const LOOKS: usize = 200;
 
 async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> Answer {
     let request = ask(line).token(&user.token);
@@ -36,7 +31,7 @@ async fn publish(rig: &Rig, user: &User, body: &str) -> String {
 /// The texts on a page, once they are as expected.
 async fn shows(rig: &Rig, user: &User, path: &str, expected: &[&str]) -> Value {
     let mut page = Value::Null;
-    for _ in 0..LOOKS {
+    for _ in 0..POLLS_MAX {
         let answer = send(rig, user, &format!("GET {path}"), &Value::Null).await;
         assert_eq!(answer.status, 200, "{path}: {answer:?}");
         page = answer.json();
@@ -45,7 +40,7 @@ async fn shows(rig: &Rig, user: &User, path: &str, expected: &[&str]) -> Value {
         {
             return page;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     panic!("{path} should show {expected:?}: {page}");
 }

@@ -16,12 +16,10 @@ use entity::{
     Service, contract, data, event,
 };
 use serde_json::{Value, json};
+use testkit::TIMEOUT;
 use tokio::time::{Instant, sleep};
 
 use crate::rig::{Answer, Rig, User, ask, quick, rig};
-
-/// Far above what a message from one shard to another takes.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 contract! {
     /// The family of polls of a made-up service, one per account.
@@ -88,7 +86,7 @@ async fn unread(rig: &Rig, user: &User, count: u64) -> Value {
         if page["unread"] == count {
             return page;
         }
-        assert!(begun.elapsed() < PATIENCE, "{page}");
+        assert!(begun.elapsed() < TIMEOUT, "{page}");
         sleep(Duration::from_millis(20)).await;
     }
 }
@@ -124,7 +122,7 @@ async fn any_service_notifies_users() {
         if categories.iter().any(|it| it["category"] == "poll_closed") {
             break;
         }
-        assert!(begun.elapsed() < PATIENCE, "{preferences}");
+        assert!(begun.elapsed() < TIMEOUT, "{preferences}");
         sleep(Duration::from_millis(20)).await;
     }
 

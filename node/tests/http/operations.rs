@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use testkit::POLL_INTERVAL;
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
@@ -31,7 +32,7 @@ async fn a_loop_ends_at_the_limit_of_steps() {
 
 #[tokio::test]
 async fn a_timeout_says_whether_something_may_have_happened() {
-    let config = config::Config { request_timeout: Duration::from_secs(1), ..quick() };
+    let config = config::Config { request_timeout: Duration::from_secs(2), ..quick() };
     let rig = Rig::start(&config).await;
     let alice = rig.register("alice").await;
     let cases = [("false", 504, "timeout", 0), ("true", 503, "outcome_unknown", 1)];
@@ -47,16 +48,20 @@ async fn a_timeout_says_whether_something_may_have_happened() {
 
 #[tokio::test]
 async fn requests_in_flight_end_before_the_server_stops() {
-    let config = config::Config { request_timeout: Duration::from_secs(1), ..quick() };
+    let config = config::Config { request_timeout: Duration::from_secs(2), ..quick() };
     let rig = Rig::start(&config).await;
     let (alice, address) = (rig.register("alice").await, rig.address);
     let slow = ask("POST /v1/test/sleep").token(&alice.token).json("{\"counts\": true}");
     let mut idle = TcpStream::connect(address).await.expect("the server listens");
     let stop = async {
-        sleep(Duration::from_millis(300)).await;
+        // The request counts before it sleeps.
+        while rig.count(&alice).await == 0 {
+            sleep(POLL_INTERVAL).await;
+        }
         rig.stop().await;
     };
-    let stopping = timeout(Duration::from_secs(4), stop);
+    // The idle connection would time out after ten seconds.
+    let stopping = timeout(Duration::from_secs(8), stop);
     let (answer, stopped) = tokio::join!(slow.send(address), stopping);
     stopped.expect("it does not wait for what is idle");
     assert_eq!((answer.status, &*answer.code()), (503, "outcome_unknown"));

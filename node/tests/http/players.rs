@@ -1,9 +1,8 @@
 //! What players load of a video: manifests and segments at a signed address.
 
-use std::time::Duration;
-
 use config::Config;
 use serde_json::json;
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
 use crate::files::fetch;
@@ -88,11 +87,11 @@ async fn only_signed_addresses_show_a_video_and_none_when_it_is_deleted() {
 
     let deleted = format!("DELETE /v1/me/files/{}", id(&video));
     assert_eq!(rig.send(ask(&deleted).token(&ann.token)).await.status, 204);
-    let mut looks = 0;
+    let mut polls = 0;
     while fetch(&rig, &line, &[]).await.status != 404 {
-        looks += 1;
-        assert!(looks < 100, "a deleted video is still served");
-        sleep(Duration::from_millis(100)).await;
+        polls += 1;
+        assert!(polls < POLLS_MAX, "a deleted video is still served");
+        sleep(POLL_INTERVAL).await;
     }
     assert_eq!(other["state"], json!("ready"));
     rig.stop().await;

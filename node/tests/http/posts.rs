@@ -1,16 +1,11 @@
 //! What people do with posts, over HTTP and a socket: reactions, comments, mentions, hashtags, edits and pins.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
 use crate::rig::{Answer, Rig, User, ask, rig};
 use crate::socket::Socket;
-
-/// Between two looks, and how many there are: counts may be a second old.
-const LOOK: Duration = Duration::from_millis(50);
-const LOOKS: usize = 200;
 
 pub(crate) async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> Answer {
     let request = ask(line).token(&user.token);
@@ -42,12 +37,12 @@ pub(crate) async fn refused(rig: &Rig, user: &User, line: &str, body: &Value) ->
 /// Waits until a part of an answer is as expected: what one entity tells another takes a moment.
 pub(crate) async fn becomes(rig: &Rig, user: &User, path: &str, (part, expected): (&str, Value)) {
     let mut last = Value::Null;
-    for _ in 0..LOOKS {
+    for _ in 0..POLLS_MAX {
         last = get(rig, user, path).await;
         if last.pointer(part) == Some(&expected) {
             return;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     panic!("{path}: {part} never is {expected}: {last}");
 }
@@ -255,11 +250,11 @@ async fn a_post_refers_to_what_its_author_may_read() {
     done(&rig, &ann, &format!("PUT /v1/me/blocks/{}", bob.id), &json!({})).await;
     let blocked = (403, "user_blocked".to_owned());
     let line = format!("GET /v1/users/{}/posts/{public}", ann.id);
-    for _ in 0..LOOKS {
+    for _ in 0..POLLS_MAX {
         if refused(&rig, &bob, &line, &Value::Null).await == blocked {
             break;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     for list in ["posts", "comments", "pins", &format!("posts/{public}/history")] {
         let line = format!("GET /v1/users/{}/{list}", ann.id);

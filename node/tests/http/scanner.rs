@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use config::Config;
 use serde_json::json;
-use testkit::tool;
+use testkit::{POLL_INTERVAL, POLLS_MAX, tool};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 use tokio::time::sleep;
@@ -16,12 +16,6 @@ use crate::rig::{Rig, ask, folder, quick};
 
 /// MD5, length and name. Source: the format of `.hdb` files.
 const SIGNATURE: &str = "44d88612fea8a8f36de82e1278abb02f:68:Test-File\n";
-
-/// Between two looks whether clamd listens.
-const PERIOD: Duration = Duration::from_millis(100);
-
-/// Longest time until it does, in such periods.
-const LOOKS_MAX: u32 = 300;
 
 /// Starts clamd. It ends when it is dropped.
 async fn start(program: &str, folder: &Path, address: SocketAddr) -> Child {
@@ -35,11 +29,11 @@ async fn start(program: &str, folder: &Path, address: SocketAddr) -> Child {
     let mut command = Command::new(program);
     command.arg("--config-file").arg(file).kill_on_drop(true);
     let clamd = command.spawn().expect("it is a program");
-    for _ in 0..LOOKS_MAX {
+    for _ in 0..POLLS_MAX {
         if TcpStream::connect(address).await.is_ok() {
             return clamd;
         }
-        sleep(PERIOD).await;
+        sleep(POLL_INTERVAL).await;
     }
     panic!("clamd does not listen");
 }
@@ -101,12 +95,12 @@ async fn files_with_a_virus_are_not_shown() {
     let found = rig.send(ask(&line).token(&ann.token)).await.json();
     assert_eq!(found["state"], json!("waiting"), "{found}");
     let _clamd = start(&program, &folder, address).await;
-    for _ in 0..LOOKS_MAX {
+    for _ in 0..POLLS_MAX {
         let found = rig.send(ask(&line).token(&ann.token)).await;
         if found.field("state") == "ready" {
             return rig.stop().await;
         }
-        sleep(PERIOD).await;
+        sleep(POLL_INTERVAL).await;
     }
     panic!("it still waits");
 }

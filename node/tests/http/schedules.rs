@@ -4,13 +4,10 @@ use std::time::Duration;
 
 use entity::Time;
 use serde_json::{Value, json};
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
 use crate::rig::{Answer, Rig, ask, rig};
-
-/// Between two looks, and how many there are.
-const LOOK: Duration = Duration::from_millis(50);
-const LOOKS: usize = 200;
 
 const PATH: &str = "/v1/operator/schedules/probe";
 
@@ -34,12 +31,12 @@ async fn a_schedule_runs_a_job() {
     let answer = send(&rig, token, &put, &set(&soon.to_string())).await;
     assert_eq!(answer.status, 200, "{answer:?}");
     let mut queues = Value::Null;
-    for _ in 0..LOOKS {
+    for _ in 0..POLLS_MAX {
         queues = send(&rig, token, "GET /v1/operator/queues", &Value::Null).await.json();
         if queues["queues"][0]["counts"]["done"] == 1 {
             break;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     assert_eq!(queues["queues"][0]["counts"]["done"], 1, "{queues}");
     let read = send(&rig, token, &format!("GET {PATH}"), &Value::Null).await.json();

@@ -24,7 +24,7 @@ use crate::rig::{Rig, Wire, frame, quick, rig};
 use crate::streams::Stream;
 
 /// Far above what the end of any connection takes.
-const PATIENCE: Duration = Duration::from_mins(5);
+const TIMEOUT: Duration = Duration::from_mins(5);
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -90,7 +90,7 @@ async fn a_client_that_sends_no_complete_request_times_out() {
             let more = repeat(next.clone()).take_while(|it| !it.is_empty());
             let pieces = once([hello, first.clone()].concat()).chain(more);
             let (wire, began) = (Wire::open(door.connect().await).await, Instant::now());
-            let ended = timeout(PATIENCE, wire.drip(pieces, SECOND)).await;
+            let ended = timeout(TIMEOUT, wire.drip(pieces, SECOND)).await;
             let ended = ended.unwrap_or_else(|_late| panic!("{name} is waited for"));
             assert_eq!(ended, Some(code), "{name}");
             let took = began.elapsed().as_secs();
@@ -117,7 +117,7 @@ async fn a_connection_stays_open_between_requests_for_longer_than_balancers_keep
         }
         let began = Instant::now();
         wire.write_all(rest).await.unwrap();
-        let ended = timeout(PATIENCE, wire.read(&mut [0])).await.expect("it ends");
+        let ended = timeout(TIMEOUT, wire.read(&mut [0])).await.expect("it ends");
         assert_eq!((ended.unwrap(), began.elapsed().as_secs()), (0, seconds));
     }
     rig.stop().await;
@@ -133,7 +133,7 @@ async fn a_client_that_answers_pings_stays_connected() {
     wire.next().await.unwrap().unwrap();
     let mut began = Instant::now();
     for _ in 0..20 {
-        let ping = timeout(PATIENCE, wire.next()).await.unwrap().unwrap().unwrap();
+        let ping = timeout(TIMEOUT, wire.next()).await.unwrap().unwrap().unwrap();
         assert_eq!((ping.to_text().unwrap(), began.elapsed().as_secs()), ("{}", 25));
         began = Instant::now();
         sleep(9 * SECOND).await;
@@ -141,7 +141,7 @@ async fn a_client_that_answers_pings_stays_connected() {
     }
     wire.next().await.unwrap().unwrap();
     let began = Instant::now();
-    let end = timeout(PATIENCE, wire.next()).await.unwrap().unwrap().unwrap();
+    let end = timeout(TIMEOUT, wire.next()).await.unwrap().unwrap().unwrap();
     let Message::Close(Some(end)) = end else { panic!("{end:?}") };
     assert_eq!((u16::from(end.code), began.elapsed().as_secs()), (3012, 10));
     drop(wire);
@@ -165,7 +165,7 @@ async fn a_busy_client_is_pinged_at_the_same_interval_and_answers_with_any_comma
             Ok(heard) => assert!(heard.unwrap().unwrap().is_text(), "a reply"),
             Err(_late) => wire.send(Message::text(r#"{"id":2,"ping":{}}"#)).await.unwrap(),
         }
-        assert!(began.elapsed() < PATIENCE, "{pings:?}");
+        assert!(began.elapsed() < TIMEOUT, "{pings:?}");
     }
     assert_eq!(pings, [25, 50, 75, 100, 125]);
     drop(wire);
@@ -180,7 +180,7 @@ async fn a_client_that_does_not_read_replies_is_disconnected() {
     let asked = [frame(0x81, CONNECT.as_bytes()), ping.repeat(10_000)].concat();
     for (waits, expected) in [(15, Some(3008)), (60, None)] {
         let wire = Wire::open(door.connect().await).await;
-        let ended = timeout(PATIENCE, wire.read_late(&asked, waits * SECOND)).await.unwrap();
+        let ended = timeout(TIMEOUT, wire.read_late(&asked, waits * SECOND)).await.unwrap();
         assert_eq!(ended, expected, "{waits} s");
     }
     rig.stop().await;

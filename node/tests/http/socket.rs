@@ -4,15 +4,13 @@ use std::time::Duration;
 
 use futures::{SinkExt, StreamExt};
 use serde_json::{Value, json};
+use testkit::TIMEOUT;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, client_async, connect_async};
 
 use crate::rig::{Rig, ask, quick, rig};
-
-/// Far above what any answer takes.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 /// What the system keeps for a narrow connection that does not read, in bytes: next to nothing.
 const NARROW_BYTES: u32 = 16 * 1024;
@@ -68,7 +66,7 @@ impl Socket {
     /// The next reply.
     pub(crate) async fn hear(&mut self) -> Value {
         while self.heard.is_empty() {
-            let message = timeout(PATIENCE, self.wire.next()).await.expect("it answers");
+            let message = timeout(TIMEOUT, self.wire.next()).await.expect("it answers");
             let message = message.expect("it is open").expect("it is sound");
             let text = message.to_text().expect("it is text");
             if text == "{}" {
@@ -90,7 +88,7 @@ impl Socket {
     pub(crate) async fn rest(&mut self) -> (Vec<Value>, Option<u16>) {
         let mut rest: Vec<_> = self.heard.drain(..).rev().collect();
         loop {
-            match timeout(PATIENCE, self.wire.next()).await.expect("it ends") {
+            match timeout(TIMEOUT, self.wire.next()).await.expect("it ends") {
                 Some(Ok(Message::Close(frame))) => return (rest, frame.map(|it| it.code.into())),
                 Some(Ok(message)) => {
                     let text = message.to_text().expect("it is text");
@@ -238,7 +236,7 @@ async fn a_node_that_stops_answers_what_was_asked_and_says_goodbye() {
         }
         assert_eq!(socket.ended().await, Some(3001));
     };
-    timeout(PATIENCE, async { tokio::join!(rig.stop(), rest) }).await.expect("it stops");
+    timeout(TIMEOUT, async { tokio::join!(rig.stop(), rest) }).await.expect("it stops");
 }
 
 #[tokio::test]
@@ -248,6 +246,6 @@ async fn sockets_count_as_connections() {
     let livez = || rig.send(ask("GET /livez"));
     timeout(Duration::from_millis(300), livez()).await.expect_err("it waits for the socket");
     drop(socket);
-    let answer = timeout(PATIENCE, livez()).await.expect("there is room");
+    let answer = timeout(TIMEOUT, livez()).await.expect("there is room");
     assert_eq!(answer.status, 200, "{answer:?}");
 }

@@ -1,17 +1,13 @@
 //! Sessions over HTTP streams and server-sent events, for clients whose network blocks `WebSocket`.
 
-use std::time::Duration;
-
 use config::Config;
 use serde_json::{Value, json};
+use testkit::TIMEOUT;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::rig::{Answer, Rig, ask, quick, rig};
-
-/// Far above what any answer takes.
-const PATIENCE: Duration = Duration::from_secs(20);
 
 const HTTP_STREAM: &str = "POST /connection/http_stream";
 
@@ -67,7 +63,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
     pub(crate) async fn hear(&mut self) -> Option<Value> {
         loop {
             let mut line = String::new();
-            let read = timeout(PATIENCE, self.wire.read_line(&mut line)).await;
+            let read = timeout(TIMEOUT, self.wire.read_line(&mut line)).await;
             if read.expect("it answers").expect("it is sound") == 0 {
                 return None;
             }

@@ -1,15 +1,10 @@
 //! Trends over HTTP: hashtags and posts that several accounts use.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
 use crate::rig::{Rig, User, ask, rig};
-
-/// Between two looks, and how many there are: answers may be a second old.
-const LOOK: Duration = Duration::from_millis(50);
-const LOOKS: usize = 200;
 
 async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> Value {
     let answer = rig.send(ask(line).token(&user.token).json(body.to_string())).await;
@@ -29,13 +24,13 @@ struct Column {
 async fn becomes(rig: &Rig, user: &User, column: Column, expected: &Value) {
     let Column { path, list, field } = column;
     let mut found = Value::Null;
-    for _ in 0..LOOKS {
+    for _ in 0..POLLS_MAX {
         found = rig.send(ask(&format!("GET {path}")).token(&user.token)).await.json();
         let items = found[list].as_array().unwrap_or_else(|| panic!("{path}: {found}"));
         if items.iter().map(|it| it[field].clone()).collect::<Value>() == *expected {
             return;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     panic!("{path}: never {expected}: {found}");
 }

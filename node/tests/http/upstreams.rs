@@ -8,13 +8,16 @@ use std::time::Duration;
 
 use config::Config;
 use serde_json::json;
-use testkit::tool;
+use testkit::{POLL_INTERVAL, tool};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, spawn_blocking};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use crate::rig::{Answer, Ask, Rig, ask, quick};
+
+/// Far above what a purge takes, and below the lifetime of the stored response.
+const PURGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Tests that contradict the standard, each with the reason.
 const CONTRADICTING: [(&str, &str); 13] = [
@@ -133,8 +136,12 @@ async fn operators_purge_responses() {
         assert!(status(&node.send(to_upstream("GET /a")).await).contains("hit"));
         let order = ask("POST /v1/operator/purges").json(order.to_string()).token(&node.operator);
         assert_eq!(node.send(order).await.status, 204);
-        sleep(Duration::from_secs(1)).await;
-        assert!(status(&node.send(to_upstream("GET /a")).await).contains("miss"));
+        let purged = async {
+            while !status(&node.send(to_upstream("GET /a")).await).contains("miss") {
+                sleep(POLL_INTERVAL).await;
+            }
+        };
+        timeout(PURGE_TIMEOUT, purged).await.expect("the response is purged");
     }
     let list = node.send(ask("GET /v1/operator/purges").token(&node.operator)).await.json();
     assert_eq!(list["purges"][2]["target"], json!({"tag": "news"}));

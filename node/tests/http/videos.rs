@@ -15,6 +15,7 @@ use config::Config;
 use entity::Id;
 use runtime::calls;
 use serde_json::{Value, json};
+use testkit::POLL_INTERVAL;
 use tokio::time::{sleep, timeout};
 
 use crate::files::processed;
@@ -25,9 +26,6 @@ const WORKER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/workers/video/tests/m
 
 /// Longest time until nothing more is made of a video.
 const ENDED_MAX: Duration = Duration::from_mins(1);
-
-/// Between two looks.
-const PERIOD: Duration = Duration::from_millis(50);
 
 async fn videos() -> Rig {
     Rig::start(&with_worker()).await
@@ -59,7 +57,7 @@ async fn wait_for_end(rig: &Rig, user: &User, video: &str) -> Value {
             if video.status == 200 && !["waiting", "processing"].contains(&&*video.field("state")) {
                 return video.json();
             }
-            sleep(PERIOD).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
     timeout(ENDED_MAX, wait).await.expect("it ends")
@@ -68,7 +66,7 @@ async fn wait_for_end(rig: &Rig, user: &User, video: &str) -> Value {
 pub(crate) async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
     let wait = async {
         while !is_so().await {
-            sleep(PERIOD).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
     timeout(ENDED_MAX, wait).await.expect(what);

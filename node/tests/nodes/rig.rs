@@ -31,6 +31,7 @@ use runtime::client::Client;
 use runtime::clock::Clock;
 use runtime::meta;
 use tasks::Shared;
+use testkit::TIMEOUT;
 use wal::disk::DiskFolder;
 
 use super::tally::{Add, Look, Tallies, Tally};
@@ -44,10 +45,7 @@ const SHARDS: u32 = 3;
 /// Tallies that commands go to.
 const TALLIES: u64 = 40;
 
-/// How long anything may take.
-const PATIENCE: Duration = Duration::from_mins(1);
-
-/// Between two looks.
+/// Poll interval.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// Small, so that a test fills it.
@@ -192,14 +190,14 @@ impl Nodes {
 
     fn until(&self, what: &str, mut holds: impl FnMut() -> Result<(), String>) {
         let mut why = String::new();
-        for _ in 0..PATIENCE.as_millis() / PAUSE.as_millis() {
+        for _ in 0..TIMEOUT.as_millis() / PAUSE.as_millis() {
             match holds() {
                 Ok(()) => return,
                 Err(error) => why = error,
             }
             sleep(PAUSE);
         }
-        panic!("{what}: not within {PATIENCE:?}: {why} in {}", self.folder.display());
+        panic!("{what}: not within {TIMEOUT:?}: {why} in {}", self.folder.display());
     }
 
     /// Adds to tallys, so many times, through any node. Every command is acknowledged in the end.
@@ -291,7 +289,7 @@ impl Nodes {
     pub(crate) fn agree(&mut self) {
         for shard in (0..SHARDS).map(ShardId).chain([META]) {
             let mut why = String::new();
-            let is_equal = (0..PATIENCE.as_millis() / PAUSE.as_millis()).any(|_| {
+            let is_equal = (0..TIMEOUT.as_millis() / PAUSE.as_millis()).any(|_| {
                 self.restart_failed();
                 why = self.compare(shard).err().unwrap_or_default();
                 sleep(if why.is_empty() { Duration::ZERO } else { PAUSE });

@@ -11,9 +11,9 @@ use crate::client::Client;
 /// The password of all of them.
 pub(crate) const PASSWORD: &str = "correct horse";
 
-/// Between the answer to one post and the next: an account has 10,000 Idempotency-Keys a day, which an
-/// author without a pause uses up in half a minute on a fast machine.
-const PAUSE: Duration = Duration::from_millis(10);
+/// Pause after each post. Without it, authors use every processor for as long as a test waits for something, and
+/// the 10,000 Idempotency-Keys that an account has in a day.
+const PAUSE: Duration = Duration::from_millis(50);
 
 /// Somebody with posts.
 pub(crate) struct Author {

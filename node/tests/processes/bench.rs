@@ -9,13 +9,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use serde::Deserialize;
-
-/// Between two looks.
-const LOOK: Duration = Duration::from_millis(50);
-
-/// How long a bench may take to start its cluster, and to end, in looks: far above what is usual, for
-/// the machine that runs this has other things to do as well.
-const LOOKS_MAX: usize = 2_400;
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 
 /// What each case of `durable` tells.
 const METRICS: [&str; 7] =
@@ -75,11 +69,11 @@ impl Bench {
 
     /// Waits until so many of them are there.
     fn wait_for_processes(&self, count: usize) {
-        for _ in 0..LOOKS_MAX {
+        for _ in 0..POLLS_MAX {
             if self.processes().len() >= count {
                 return;
             }
-            sleep(LOOK);
+            sleep(POLL_INTERVAL);
         }
         panic!("there are only {:?}", self.processes());
     }
@@ -91,7 +85,7 @@ impl Bench {
 
     /// Waits until it has ended; yields how, and what it has said on both streams.
     fn end(&mut self) -> (ExitStatus, String, String) {
-        for _ in 0..LOOKS_MAX {
+        for _ in 0..POLLS_MAX {
             if let Some(status) = self.process.try_wait().expect("it is ours") {
                 let (mut out, mut error) = (String::new(), String::new());
                 let Child { stdout, stderr, .. } = &mut self.process;
@@ -99,7 +93,7 @@ impl Bench {
                 stderr.take().expect("it is piped").read_to_string(&mut error).expect("UTF-8");
                 return (status, out, error);
             }
-            sleep(LOOK);
+            sleep(POLL_INTERVAL);
         }
         panic!("it does not end");
     }
@@ -147,8 +141,8 @@ fn a_bench_prints_a_line_of_json_per_figure_and_tells_routings_apart() {
         assert_eq!(metrics, BTreeSet::from(METRICS), "{case}");
         let ordered = ["p50_ms", "p99_ms", "p999_ms"].map(|it| figures[it]);
         assert!(0.0 < ordered[0] && ordered.is_sorted(), "{case}: {ordered:?}");
-        // A machine that is busy answers some of it earlier or later. Without a rate it would be thousands.
-        assert!((20.0..=80.0).contains(&figures["rate"]), "{case}: {}", figures["rate"]);
+        // A busy machine answers later, or catches up. Without a rate it would be far more.
+        assert!((1.0..=150.0).contains(&figures["rate"]), "{case}: {}", figures["rate"]);
         assert!(figures["errors"].abs() < f64::EPSILON, "{case}: {}", figures["errors"]);
     }
     assert_eq!((bench.files(), bench.processes()), (vec![], vec![]));

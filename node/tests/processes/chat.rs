@@ -22,7 +22,7 @@ fn a_chat_goes_on_when_its_node_is_killed() {
     clients.wait_for(|it| it["sent"] == 10);
     balancer.move_to(cluster.urls());
     cluster.strike("n1");
-    clients.tell("killed");
+    clients.send("killed");
     clients.wait_for(|it| it["acknowledged"].is_array());
     cluster.revive(&["n1"]);
     let end = clients.heard.last().unwrap();

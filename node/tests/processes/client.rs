@@ -11,11 +11,9 @@ use hyper_util::client::legacy::Client as Http;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use serde_json::Value;
+use testkit::TIMEOUT;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
-
-/// How long a request may take through all of its attempts.
-const PATIENCE: Duration = Duration::from_mins(1);
 
 /// How long one attempt may take: above what a node allows itself.
 const ATTEMPT_MAX: Duration = Duration::from_secs(15);
@@ -25,12 +23,12 @@ const PAUSE: Duration = Duration::from_millis(20);
 
 /// What a node may answer while others are down, besides what was asked for: nothing has happened, or
 /// nobody knows, and asking again under the same key is safe.
-pub(crate) const PASSING: [&str; 4] = ["shard_moved", "outcome_unknown", "timeout", "overloaded"];
+pub(crate) const TRANSIENT: [&str; 4] = ["shard_moved", "outcome_unknown", "timeout", "overloaded"];
 
 /// Where nodes are now.
 pub(crate) type Urls = watch::Receiver<Vec<String>>;
 
-/// Somebody who sends requests.
+/// An HTTP client that retries.
 #[derive(Clone)]
 pub(crate) struct Client {
     http: Http<HttpConnector, Full<Bytes>>,
@@ -48,13 +46,13 @@ pub(crate) struct Answered {
 }
 
 impl Client {
-    /// Somebody without an account.
+    /// A client without an account.
     pub(crate) fn new(urls: &Urls) -> Self {
         let http = Http::builder(TokioExecutor::new()).build_http();
         Self { http, urls: urls.clone(), token: String::new() }
     }
 
-    /// The same, with the token of an account.
+    /// A client with the token of an account.
     pub(crate) fn with(&self, token: &str) -> Self {
         Self { token: token.to_owned(), ..self.clone() }
     }
@@ -76,7 +74,7 @@ impl Client {
         let mut last = String::new();
         for attempt in 0.. {
             let took = now() - began;
-            assert!(took < PATIENCE, "{method} {path} is not answered: {last}");
+            assert!(took < TIMEOUT, "{method} {path} is not answered: {last}");
             let url = {
                 let urls = self.urls.borrow();
                 urls[(attempt + path.len() + key.len()) % urls.len()].clone()
@@ -103,7 +101,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// One of [`PASSING`], or why there is no answer.
+    /// One of [`TRANSIENT`], or why there is no answer.
     pub(crate) async fn once(
         &self,
         url: &str,
@@ -116,7 +114,7 @@ impl Client {
         let answer = timeout(ATTEMPT_MAX, self.attempt(request)).await;
         let (head, body) = answer.map_err(|_late| "no answer".to_owned())??;
         match body["code"].as_str() {
-            Some(code) if PASSING.contains(&code) => Err(code.to_owned()),
+            Some(code) if TRANSIENT.contains(&code) => Err(code.to_owned()),
             Some(_) | None => Ok((head.status.as_u16(), body)),
         }
     }

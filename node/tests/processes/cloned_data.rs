@@ -4,18 +4,14 @@
 use std::fs::{self, File};
 use std::net::UdpSocket;
 use std::process::{Child, Command, Stdio};
-use std::thread::sleep;
-use std::time::Duration;
+
+use testkit::wait_until;
 
 use crate::cluster::{Cluster, SMALL};
 use crate::load::Load;
 
 /// Posts between two things that happen.
-const POSTS: usize = 200;
-
-/// Between two looks whether a process has ended, and how many there are.
-const LOOK: Duration = Duration::from_millis(50);
-const LOOKS: usize = 400;
+const POSTS: usize = 100;
 
 /// A process that says that it is the second node. It ends with this.
 struct Double {
@@ -46,7 +42,7 @@ impl Double {
 
     /// Waits until it ends by itself, and says one of these.
     fn ends_saying(mut self, why: &[&str]) {
-        wait_for(&format!("a process ends: {why:?}"), || self.has_ended());
+        wait_until(&format!("a process ends: {why:?}"), || self.has_ended());
         let told = fs::read_to_string(&self.log).expect("it logs");
         assert!(why.iter().any(|it| told.contains(it)), "not {why:?}: {told}");
     }
@@ -58,16 +54,6 @@ impl Drop for Double {
         self.child.kill().ok();
         self.child.wait().map(drop).ok();
     }
-}
-
-fn wait_for(what: &str, mut holds: impl FnMut() -> bool) {
-    for _ in 0..LOOKS {
-        if holds() {
-            return;
-        }
-        sleep(LOOK);
-    }
-    panic!("not within {:?}: {what}", LOOK * u32::try_from(LOOKS).expect("small"));
 }
 
 fn copy(cluster: &Cluster, folder: &str, to: &str) {
@@ -87,7 +73,7 @@ fn of_a_folder_and_its_copies_one_is_the_node() {
 
     // Both at once: whoever comes first is the node.
     let mut twins = ["n2", "copy"].map(|folder| (folder, Double::start(&cluster, folder)));
-    wait_for("one of two ends", || twins.iter_mut().any(|(_, it)| it.has_ended()));
+    wait_until("one of two ends", || twins.iter_mut().any(|(_, it)| it.has_ended()));
     if twins[0].1.has_ended() {
         twins.reverse();
     }

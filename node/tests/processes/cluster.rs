@@ -1,4 +1,4 @@
-//! Starts processes, and does to them what happens.
+//! A cluster of processes that tests start, kill, pause and wipe.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,11 +6,11 @@ use std::io::{BufRead, BufReader, Lines};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
-use std::thread::{panicking, sleep};
-use std::time::Duration;
+use std::thread::panicking;
 
 use rustix::process::{Pid, test_kill_process_group};
 use serde_json::Value;
+use testkit::wait_until;
 
 /// Settings with which several nodes find room on any machine.
 pub(crate) const SMALL: [(&str, &str); 4] = [
@@ -19,10 +19,6 @@ pub(crate) const SMALL: [(&str, &str); 4] = [
     ("ROOST_DISK_FREE_MIN_MIB", "64"),
     ("ROOST_THREADS", "1"),
 ];
-
-/// Between two looks whether a process has ended, and how many there are.
-const LOOK: Duration = Duration::from_millis(20);
-const LOOKS: usize = 1_000;
 
 /// `roost dev` with several nodes. It ends with the test, in which no node may panic.
 pub(crate) struct Cluster {
@@ -40,34 +36,34 @@ pub(crate) struct Cluster {
 /// A node.
 #[derive(Clone, Debug)]
 struct Process {
-    /// Its number for the system.
+    /// Process id.
     pid: String,
     /// Where it serves clients.
     url: String,
 }
 
 impl Cluster {
-    /// So many nodes, in a folder of this name that is new.
+    /// Starts nodes in a new folder. Its name must be unique among all tests.
     pub(crate) fn new(name: &str, nodes: usize) -> Self {
         Self::with(name, nodes, &[])
     }
 
-    /// The same, with settings by their names in capitals.
+    /// Starts nodes with settings, named in capitals.
     pub(crate) fn with(name: &str, nodes: usize, settings: &[(&str, &str)]) -> Self {
         Self::start(name, nodes, |command| {
             command.envs(settings.iter().map(|(name, value)| (format!("ROOST_{name}"), *value)));
         })
     }
 
-    /// The same, as a terminal starts it: all of its processes are a group, which hears what is pressed.
+    /// Starts nodes in a process group of their own, as a terminal does.
     pub(crate) fn in_terminal(name: &str, nodes: usize) -> Self {
         Self::start(name, nodes, |command| {
             command.process_group(0);
         })
     }
 
-    /// The same, whose command is first told more.
-    pub(crate) fn start(name: &str, nodes: usize, specially: impl FnOnce(&mut Command)) -> Self {
+    /// Starts nodes after `configure` has changed the command.
+    pub(crate) fn start(name: &str, nodes: usize, configure: impl FnOnce(&mut Command)) -> Self {
         let data = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
         // What an earlier run left is of no use.
         fs::remove_dir_all(&data).ok();
@@ -75,7 +71,7 @@ impl Cluster {
         command.args(["dev", "--listen", "127.0.0.1:0", "--shards", "4", "--data"]).arg(&data);
         command.args(["--nodes", &nodes.to_string()]).stdout(Stdio::piped());
         command.envs(SMALL);
-        specially(&mut command);
+        configure(&mut command);
         let (dev, said) = spawn(&mut command);
         let (heard, operator, greeting) = (BTreeMap::new(), String::new(), String::new());
         let mut cluster = Self { command, dev, said, data, nodes: heard, operator, greeting };
@@ -183,12 +179,45 @@ impl Cluster {
 
     /// What `roost` prints for operators who ask the first node something.
     pub(crate) fn operate(&self, what: &[&str]) -> String {
+        self.operate_at("n1", what)
+    }
+
+    fn operate_at(&self, node: &str, what: &[&str]) -> String {
         let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
-        command.args(what).args(["--to", &self.url("n1"), "--secret-file", &self.secret()]);
+        command.args(what).args(["--to", &self.url(node), "--secret-file", &self.secret()]);
         let output = command.output().expect("it starts");
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{what:?}: {errors}");
         String::from_utf8(output.stdout).expect("it is UTF-8")
+    }
+
+    /// Waits until every shard is served by its preferred leader, and returns the shards.
+    ///
+    /// Leaders of a new cluster are handed over after its nodes are ready, and a new leader is listed before its
+    /// executor serves: until then, two readings differ without a fault.
+    pub(crate) fn settle(&self) -> Vec<Value> {
+        let is_settled = |shard: &Value| {
+            let copies = shard["copies"].as_array().expect("a list");
+            let leaders = copies.iter().filter(|it| it["copy"]["led"].is_object());
+            shard["is_serving"] == true
+                && shard["leader"] == copies[0]["node"]
+                && leaders.count() == 1
+        };
+        let mut shards = Vec::new();
+        wait_until("every shard is served by its preferred leader", || {
+            let status: Value =
+                serde_json::from_str(&self.operate(&["shards", "--json"])).expect("it is JSON");
+            shards.clone_from(status["shards"].as_array().expect("a list"));
+            shards.iter().all(is_settled)
+        });
+        shards
+    }
+
+    /// Whether a node reaches all others.
+    pub(crate) fn is_connected(&self, node: &str) -> bool {
+        let status = self.operate_at(node, &["status", "--json"]);
+        let status: Value = serde_json::from_str(&status).expect("it is JSON");
+        status["nodes"].as_array().expect("a list").iter().all(|it| it["is_there"] == true)
     }
 
     /// What a node has logged.
@@ -212,18 +241,12 @@ impl Cluster {
     pub(crate) fn retire(&self, node: &str) {
         send(&self.dev.id().to_string(), "STOP");
         self.signal(node, "TERM");
-        // Whoever would take note of its end stands still: something of it stays until then.
+        // Its parent is stopped, so it stays as a zombie.
         let has_ended = || {
             let told = fs::read_to_string(format!("/proc/{}/stat", self.nodes[node].pid));
             told.is_ok_and(|it| it.rsplit(')').next().is_some_and(|it| it.starts_with(" Z")))
         };
-        for _ in 0..LOOKS {
-            if has_ended() {
-                return;
-            }
-            sleep(LOOK);
-        }
-        panic!("{node} does not end");
+        wait_until(&format!("{node} ends"), has_ended);
     }
 
     /// Has nodes started again, and waits until these are back.
@@ -282,7 +305,7 @@ fn send(pid: &str, name: &str) {
     assert!(sent.expect("kill is there").success());
 }
 
-/// Starts it, and what it says.
+/// Starts a command, and returns the lines of its output.
 fn spawn(command: &mut Command) -> (Child, Lines<BufReader<ChildStdout>>) {
     let mut dev = command.spawn().expect("it starts");
     let said = BufReader::new(dev.stdout.take().expect("it is piped")).lines();

@@ -19,7 +19,7 @@ const POSTS: usize = 50;
 /// Longest that copies may take to be made again.
 const COPYING_MAX: Duration = Duration::from_mins(1);
 
-/// Between two looks. A copy is a learner for half a second at least.
+/// Poll interval. A copy is a learner for half a second at least.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// All shards, as operators see them.

@@ -1,15 +1,11 @@
-//! Programs of others that follow what happens, and say it.
+//! Third-party clients as processes, which print their events as lines of JSON.
 
 use std::io::{BufRead, BufReader, Write as _};
 use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
-use std::time::Duration;
 
 use serde_json::Value;
-use testkit::tool;
-
-/// How long nothing may come.
-const PATIENCE: Duration = Duration::from_secs(30);
+use testkit::{TIMEOUT, tool};
 
 /// A client of others, as a process.
 pub(crate) struct Follower {
@@ -20,7 +16,7 @@ pub(crate) struct Follower {
 }
 
 impl Follower {
-    /// Starts it. None, with a reason, where it is not there.
+    /// Starts it with the tool that `variable` names. Skips the test where that is missing.
     pub(crate) fn start(variable: &str, run: impl FnOnce(&str) -> Command) -> Option<Self> {
         let place = tool(variable)?;
         let mut child = run(&place);
@@ -43,7 +39,7 @@ impl Follower {
     /// Listens until it has said this.
     pub(crate) fn wait_for(&mut self, is_it: impl Fn(&Value) -> bool) {
         loop {
-            let said = self.said.recv_timeout(PATIENCE);
+            let said = self.said.recv_timeout(TIMEOUT);
             let said = said.unwrap_or_else(|error| panic!("{error}: {:?}", self.tail()));
             self.heard.push(said);
             if self.heard.last().is_some_and(&is_it) {
@@ -52,8 +48,8 @@ impl Follower {
         }
     }
 
-    /// Says something to it, which it waits for.
-    pub(crate) fn tell(&mut self, line: &str) {
+    /// Sends it a line.
+    pub(crate) fn send(&mut self, line: &str) {
         let input = self.child.stdin.as_mut().expect("it is piped");
         writeln!(input, "{line}").expect("it listens");
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use serde_json::Value;
-use testkit::runs_at_night;
+use testkit::{POLL_INTERVAL, runs_at_night};
 use tokio::process::{Child, Command};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
@@ -25,9 +25,6 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 /// How late answers come in the small import: many are under way when a node is killed.
 const LATE: Duration = Duration::from_millis(30);
 
-/// Between two looks how far it is.
-const LOOK: Duration = Duration::from_millis(50);
-
 /// Before a feed is asked for again that was not answered.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -42,7 +39,7 @@ struct Import {
     /// How late answers come.
     late: Duration,
     /// How long all of it may take.
-    lasting: Duration,
+    timeout: Duration,
 }
 
 impl Import {
@@ -81,7 +78,7 @@ impl Import {
                 if accounts >= accounts_min && follows >= follows_min {
                     break;
                 }
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
             }
             let ended = import.try_wait().expect("it is ours");
             assert_eq!(ended, None, "it is over before {node} is killed");
@@ -166,7 +163,7 @@ fn run(name: &str, import: &Import) {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.expect("the system has threads");
     runtime.block_on(async {
-        timeout(import.lasting, import.run(name)).await.expect("it is done in time");
+        timeout(import.timeout, import.run(name)).await.expect("it is done in time");
     });
 }
 
@@ -199,7 +196,7 @@ fn an_import_outlives_every_node_and_every_feed_is_whole() {
             state: folder().join("town.jsonl"),
             concurrency: "8",
             late: LATE,
-            lasting: Duration::from_mins(3),
+            timeout: Duration::from_mins(3),
         },
     );
 }
@@ -218,7 +215,7 @@ fn an_import_of_real_data_outlives_every_node() {
             state: folder().join("real.jsonl"),
             concurrency: "32",
             late: Duration::ZERO,
-            lasting: Duration::from_mins(30),
+            timeout: Duration::from_mins(30),
         },
     );
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use serde_json::{Value, json};
+use testkit::POLL_INTERVAL;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -18,9 +19,6 @@ const STEP_MILLIS: u64 = 100;
 /// Within this time a job is to go on. The lease alone would last longer.
 const GOES_ON: Duration = Duration::from_secs(8);
 
-/// Between two looks.
-const LOOK: Duration = Duration::from_millis(50);
-
 const JOBS: &str = "/v1/operator/queues/jobs.probe/jobs";
 
 /// Enqueues a job, and waits until it runs and has a checkpoint. Yields its id and the number of its node.
@@ -34,7 +32,7 @@ async fn begin(client: &Client) -> (String, u64) {
         if let (Some(node), Some(_)) = (node_of(&view), view["checkpoint"].as_str()) {
             return (job, node);
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -51,11 +49,11 @@ async fn goes_on(client: &Client, job: &str, from: u64) -> Duration {
     let began = Instant::now();
     while node_of(&look(client, job).await).is_none_or(|it| it == from) {
         assert!(began.elapsed() < GOES_ON, "{}", look(client, job).await);
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     let took = began.elapsed();
     while look(client, job).await["code"] != "job_unknown" {
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     took
 }

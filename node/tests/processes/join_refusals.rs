@@ -1,19 +1,17 @@
 //! Nodes that are refused say why.
 
-use std::fs;
-use std::io::Read;
+use std::fs::{self, File};
 use std::net::{TcpListener, UdpSocket};
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::process::Command;
+use std::thread::sleep;
+
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 
 use crate::cluster::Cluster;
 
-/// How long a node is listened to.
-const LISTENING: Duration = Duration::from_secs(4);
-
-/// Starts a node beside a cluster, listens to it for a while, and ends it.
-fn said(name: &str, arguments: &[&str]) -> String {
+/// Starts a node beside a cluster, and waits until it logs the reason why it is refused.
+fn check_refused(name: &str, arguments: &[&str], reason: &str) {
     let data = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("refused-{name}"));
     // What an earlier run left is of no use.
     fs::remove_dir_all(&data).ok();
@@ -26,14 +24,20 @@ fn said(name: &str, arguments: &[&str]) -> String {
         command.arg("--data").arg(&data).args(["--name", "x"]);
     }
     command.args(arguments).env("ROOST_DISK_FREE_MIN_MIB", "64");
-    let mut child = command.stderr(Stdio::piped()).spawn().expect("it starts");
-    std::thread::sleep(LISTENING);
-    // One that has ended is as good.
+    let path = data.with_extension("log");
+    let log = || fs::read_to_string(&path).expect("it is UTF-8");
+    command.stderr(File::create(&path).expect("the folder is ours"));
+    let mut child = command.spawn().expect("it starts");
+    for _ in 0..POLLS_MAX {
+        if log().contains(reason) || child.try_wait().expect("it is ours").is_some() {
+            break;
+        }
+        sleep(POLL_INTERVAL);
+    }
+    // It may have ended by itself.
     child.kill().ok();
     child.wait().expect("it has ended");
-    let mut said = String::new();
-    child.stderr.take().expect("it is piped").read_to_string(&mut said).expect("it is UTF-8");
-    said
+    assert!(log().contains(reason), "{name}: {}", log());
 }
 
 #[test]
@@ -71,7 +75,6 @@ fn a_refused_connection_logs_the_reason() {
         ),
     ];
     for (name, arguments, expected) in cases {
-        let said = said(name, &arguments);
-        assert!(said.contains(expected), "{name}: {said}");
+        check_refused(name, &arguments, expected);
     }
 }

@@ -12,7 +12,7 @@ use axum::http::Method;
 use chaos::process::Specially;
 use futures::{SinkExt, StreamExt};
 use serde_json::{Value, json};
-use testkit::skip;
+use testkit::{TIMEOUT, skip};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::runtime::Builder;
@@ -35,9 +35,6 @@ const POSTS: usize = 30;
 
 /// Between two posts.
 const PAUSE: Duration = Duration::from_millis(20);
-
-/// How long it may take until a session that has ended has no connection any more.
-const REVOKED_MAX: Duration = Duration::from_secs(2);
 
 /// How clients are told to go to another node, to come with another token, and to stay away.
 const SHUTDOWN: u64 = 3001;
@@ -104,7 +101,7 @@ async fn revoke(cluster: &Cluster, anybody: &Client) {
     let ended =
         somebody.once(&other, &Method::DELETE, &path, "", &Value::Null).await.expect("it answers");
     assert_eq!(ended.0, 204, "{}", ended.1);
-    let end = timeout(REVOKED_MAX, socket.next()).await.expect("in time");
+    let end = timeout(TIMEOUT, socket.next()).await.expect("in time");
     let Some(Ok(Message::Close(Some(end)))) = end else { panic!("{end:?}") };
     assert_eq!(u64::from(u16::from(end.code)), INVALID_TOKEN);
 }
@@ -134,7 +131,7 @@ async fn emulate(cluster: &Cluster, anybody: &Client) {
     wire.write_all(request.as_bytes()).await.expect("it is open");
     let mut lines = BufReader::new(wire).lines();
     let mut reply = async || loop {
-        let line = timeout(REVOKED_MAX, lines.next_line()).await.expect("in time");
+        let line = timeout(TIMEOUT, lines.next_line()).await.expect("in time");
         let line = line.expect("it is sound").expect("it is open");
         // The others are headers, and lengths of pieces.
         if line.starts_with('{') {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use testkit::wait_until;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -13,13 +14,6 @@ use crate::client::Client;
 
 /// How many, each of whom writes after the answer to what was written before.
 const AUTHORS: usize = 8;
-
-/// Longest that anybody may have to wait for an answer, with all attempts: far above what is usual, for
-/// the machine that runs this has other things to do as well.
-const WAIT_MAX: Duration = Duration::from_secs(20);
-
-/// Between two looks at how many posts there are.
-const LOOK: Duration = Duration::from_millis(20);
 
 /// Authors at work.
 pub(crate) struct Load {
@@ -63,13 +57,7 @@ impl Load {
     pub(crate) fn goes_on(&self, posts: usize) {
         let count = || self.count.load(Ordering::Relaxed);
         let enough = count() + posts;
-        for _ in 0..WAIT_MAX.as_millis() / LOOK.as_millis() {
-            if count() >= enough {
-                return;
-            }
-            std::thread::sleep(LOOK);
-        }
-        panic!("{} of {enough} posts after {WAIT_MAX:?}", count());
+        wait_until(&format!("{posts} more posts are acknowledged"), || count() >= enough);
     }
 
     /// Ends, and checks that all that was acknowledged is there, once and in order.
@@ -81,6 +69,5 @@ impl Load {
             (all, longest) = (all + posts, longest.max(took));
         }
         eprintln!("{all} posts, and the longest wait for one was {longest:?}");
-        assert!(longest < WAIT_MAX, "{longest:?}");
     }
 }

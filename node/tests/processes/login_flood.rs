@@ -1,4 +1,4 @@
-//! Very many log in at once, which takes a machine's time on purpose: shards go on.
+//! A flood of log-ins, whose password hashes use all processors, does not disturb shards.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,15 +12,15 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::author::PASSWORD;
-use crate::client::{Client, PASSING};
+use crate::client::{Client, TRANSIENT};
 use crate::cluster::Cluster;
 use crate::load::Load;
 
-/// Who log in at each node, again and again: more than can be served.
+/// Clients that log in at each node in a loop: more than can be served.
 const GUESTS: usize = 16;
 
-/// For how long: far longer than the silence after which a node counts as down.
-const LASTING: Duration = Duration::from_secs(4);
+/// Far longer than the silence after which a node counts as down.
+const FLOOD_DURATION: Duration = Duration::from_secs(4);
 
 /// Rules for log-ins, switched off.
 const UNLIMITED: &str =
@@ -29,29 +29,14 @@ const UNLIMITED: &str =
 /// Posts that have to be acknowledged meanwhile.
 const POSTS: usize = 100;
 
-/// Between two looks whether each shard is led where it is to be, and how many there are.
-const LOOK: Duration = Duration::from_millis(100);
-const LOOKS: usize = 200;
-
-/// The shards, each with its leader and its activation, once nothing moves any more.
-fn reigns(cluster: &Cluster) -> Vec<(Value, Value, Value)> {
-    for _ in 0..LOOKS {
-        let told: Value =
-            serde_json::from_str(&cluster.operate(&["shards", "--json"])).expect("JSON");
-        let shards = told["shards"].as_array().expect("a list");
-        if shards.iter().all(|it| it["led"].is_object() && it["leader"] == it["copies"][0]["node"])
-        {
-            let reign = |it: &Value| {
-                (it["shard"].clone(), it["leader"].clone(), it["led"]["activation"].clone())
-            };
-            return shards.iter().map(reign).collect();
-        }
-        sleep(LOOK);
-    }
-    panic!("shards are not led where they are to be");
+/// The number, leader and activation of each shard, once the cluster has settled.
+fn activations(cluster: &Cluster) -> Vec<[Value; 3]> {
+    let fields =
+        |it: &Value| [&it["shard"], &it["leader"], &it["led"]["activation"]].map(Value::clone);
+    cluster.settle().iter().map(fields).collect()
 }
 
-/// Logs in at one node for ever, as nobody: passwords are hashed all the same.
+/// Logs in at one node for ever, with an unknown handle: passwords are hashed all the same.
 async fn log_in(anybody: Client, url: String, answered: Arc<AtomicUsize>) {
     let guest = json!({ "handle": "nobody", "password": PASSWORD });
     loop {
@@ -60,7 +45,7 @@ async fn log_in(anybody: Client, url: String, answered: Arc<AtomicUsize>) {
                 assert_eq!(status, 401, "{body}");
                 answered.fetch_add(1, Ordering::Relaxed);
             }
-            Err(why) => assert!(PASSING.contains(&&*why), "{why}"),
+            Err(why) => assert!(TRANSIENT.contains(&&*why), "{why}"),
         }
     }
 }
@@ -71,7 +56,7 @@ fn however_many_log_in_shards_keep_their_leaders_and_posts_go_on() {
     let settings = [("ARGON2_MEMORY_KIB", "19456"), ("LIMITS", UNLIMITED)];
     let cluster = Cluster::with("flooded", 3, &settings);
     let load = Load::new(cluster.urls());
-    let before = reigns(&cluster);
+    let before = activations(&cluster);
     let (_places, urls) = watch::channel(cluster.urls());
     let (anybody, answered) = (Client::new(&urls), Arc::new(AtomicUsize::new(0)));
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
@@ -80,11 +65,11 @@ fn however_many_log_in_shards_keep_their_leaders_and_posts_go_on() {
     for url in cluster.urls().into_iter().cycle().take(3 * GUESTS) {
         guests.spawn_on(log_in(anybody.clone(), url, Arc::clone(&answered)), runtime.handle());
     }
-    sleep(LASTING);
+    sleep(FLOOD_DURATION);
     load.goes_on(POSTS);
     assert!(guests.try_join_next().is_none(), "they go on as well");
     runtime.block_on(guests.shutdown());
-    assert!(answered.load(Ordering::Relaxed) > 0, "nobody was told anything");
-    assert_eq!(reigns(&cluster), before);
+    assert!(answered.load(Ordering::Relaxed) > 0, "no log-in was answered");
+    assert_eq!(activations(&cluster), before);
     load.check();
 }

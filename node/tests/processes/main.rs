@@ -2,11 +2,11 @@
 //!
 //! Each module tests one situation, which its first line names. These serve the others:
 //!
-//! - `cluster`: starts processes, and does to them what happens
+//! - `cluster`: starts, kills and pauses processes
 //! - `client`: sends requests to whichever node answers
 //! - `author`, `load`: test clients that publish posts, with a check
 //! - `balancer`: one address in front of all nodes
-//! - `follower`: clients of others, as processes
+//! - `follower`: third-party clients, as processes
 //! - `oracle`: what feeds hold after an import, computed again
 
 mod author;

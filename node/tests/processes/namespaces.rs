@@ -43,7 +43,7 @@ fn clients_and_back_ends_of_centrifugo_work_across_nodes() {
     if let Some(mut program) = in_python {
         program.wait_for(|it| it == "ready for the kill");
         cluster.strike("n2");
-        program.tell("killed");
+        program.send("killed");
         program.wait_for(|it| it == "done");
         cluster.revive(&["n2"]);
     }

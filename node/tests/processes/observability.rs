@@ -1,10 +1,10 @@
-//! What nodes say of themselves: logs that can be followed from node to node, and whether they are of use.
+//! Traces across the logs of nodes, and readiness.
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::time::Duration;
 
 use serde_json::Value;
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 
@@ -13,10 +13,6 @@ use crate::client::Client;
 use crate::cluster::Cluster;
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
-
-/// Between two looks, and how many there are.
-const LOOK: Duration = Duration::from_millis(200);
-const LOOKS: usize = 150;
 
 /// The lines that belong to a trace in the log of a node.
 fn lines(cluster: &Cluster, node: &str, trace: &str) -> Vec<Value> {
@@ -46,19 +42,19 @@ async fn follow(
     served.chain([asked.to_owned()]).collect()
 }
 
-/// Whether a node says that it is of use, and what it says.
+/// Whether a node is ready, and the body of its answer.
 async fn readiness(client: &Client, url: &str) -> (bool, String) {
     let (head, body) = client.ask(&format!("{url}/readyz"), "").await;
     (head.status.is_success(), body.to_string())
 }
 
 async fn wait_until(client: &Client, url: &str, is_ready: bool) -> String {
-    for _ in 0..LOOKS {
+    for _ in 0..POLLS_MAX {
         let (found, said) = readiness(client, url).await;
         if found == is_ready {
             return said;
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     panic!("{url} does not come to say {is_ready}");
 }
@@ -68,6 +64,7 @@ fn a_request_can_be_followed_and_a_lonely_node_says_so() {
     let log = "info,server::gateway=debug,runtime::asker=debug,openraft=error";
     let settings = [("LOG", log), ("LOG_FORMAT", "json")];
     let cluster = Cluster::with("observed", 3, &settings);
+    cluster.settle();
     let (_places, urls) = watch::channel(cluster.urls());
     let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");
     runtime.block_on(async {
@@ -84,7 +81,7 @@ fn a_request_can_be_followed_and_a_lonely_node_says_so() {
         assert!(are_several >= 4, "{are_several}");
 
         let url = cluster.url("n1");
-        assert!(readiness(&anybody, &url).await.0);
+        wait_until(&anybody, &url, true).await;
         let others = ["n2", "n3"];
         for node in others {
             cluster.signal(node, "STOP");

@@ -1,4 +1,4 @@
-//! A node stands still for half a minute, and knows nothing of it afterwards.
+//! A leader is paused for half a minute, and serves nothing stale afterwards.
 
 use std::time::Duration;
 
@@ -7,8 +7,8 @@ use serde_json::Value;
 use crate::cluster::Cluster;
 use crate::load::Load;
 
-/// Between two things that happen.
-const REST: Duration = Duration::from_secs(2);
+/// Posts before the pause, and after it.
+const POSTS: usize = 100;
 
 /// Far above every timeout between nodes.
 const STILL: Duration = Duration::from_secs(30);
@@ -29,7 +29,8 @@ fn leader_and_others(cluster: &Cluster) -> (String, Vec<String>) {
 fn a_node_that_stood_still_believes_nothing_that_is_over() {
     let cluster = Cluster::new("stopped", 3);
     let load = Load::new(cluster.urls());
-    std::thread::sleep(REST);
+    cluster.settle();
+    load.goes_on(POSTS);
     let (leader, others) = leader_and_others(&cluster);
     cluster.signal(&leader, "STOP");
     load.move_to(others.iter().map(|it| cluster.url(it)).collect());
@@ -37,6 +38,6 @@ fn a_node_that_stood_still_believes_nothing_that_is_over() {
     cluster.signal(&leader, "CONT");
     // It led shards, and still believes so: whoever asks it must not be told what was true then.
     load.move_to(vec![cluster.url(&leader)]);
-    std::thread::sleep(REST);
+    load.goes_on(POSTS);
     load.check();
 }

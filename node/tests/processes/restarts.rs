@@ -1,22 +1,19 @@
 //! Every node is killed or told to end in turn, under load, and nothing is lost.
 
-use std::time::Duration;
+use testkit::wait_until;
 
 use crate::cluster::Cluster;
 use crate::load::Load;
 
-/// Between two kills.
-const REST: Duration = Duration::from_secs(2);
-
 /// Posts between two things that happen.
-const POSTS: usize = 200;
+const POSTS: usize = 100;
 
 #[test]
 fn every_node_is_killed_in_turn_and_nothing_is_lost() {
     let mut cluster = Cluster::new("killed", 3);
     let load = Load::new(cluster.urls());
     for node in ["n1", "n2", "n3"] {
-        std::thread::sleep(REST);
+        load.goes_on(POSTS);
         cluster.kill(node);
         load.move_to(cluster.urls());
     }
@@ -49,7 +46,9 @@ fn every_node_that_ends_says_so_and_nothing_is_lost() {
     for node in nodes {
         let others = nodes.into_iter().filter(|it| *it != node);
         load.move_to(others.map(|it| cluster.url(it)).collect());
-        std::thread::sleep(REST);
+        load.goes_on(POSTS);
+        // A node that has just come back hears no announcement before it is connected.
+        wait_until("all nodes are connected", || cluster.is_connected(node));
         cluster.stop_one(node);
     }
     load.check();

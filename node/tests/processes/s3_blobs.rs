@@ -2,10 +2,10 @@
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use axum::http::Method;
 use serde_json::{Value, json};
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -16,10 +16,6 @@ use crate::cluster::Cluster;
 
 /// Numbers in the file. It is larger than what is stored without a blob, and is sent in parts.
 const NUMBERS: u64 = 300_000;
-
-/// Looks whether the file can be read yet, and the time between them.
-const LOOKS_MAX: usize = 600;
-const LOOK: Duration = Duration::from_millis(50);
 
 async fn register(cluster: &Cluster) -> (Client, watch::Sender<Vec<String>>) {
     let (sender, urls) = watch::channel(cluster.urls());
@@ -36,12 +32,12 @@ async fn used_bytes(client: &Client) -> u64 {
 /// Waits until an uploaded file was processed.
 async fn wait_until_ready(client: &Client, file: &str) {
     let path = format!("/v1/me/files/{file}");
-    for _ in 0..LOOKS_MAX {
+    for _ in 0..POLLS_MAX {
         let file = client.send(Method::GET, &path, "", &Value::Null).await;
         if file.body["state"] == "ready" {
             return;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     panic!("it is not processed");
 }

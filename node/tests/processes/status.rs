@@ -1,9 +1,9 @@
-//! What operators are told by `roost status` and `roost shards`.
+//! Output of `roost status` and `roost shards`.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use serde_json::Value;
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 
 use crate::cluster::Cluster;
 
@@ -14,10 +14,6 @@ const COPIES: usize = 5;
 /// The number of the meta group.
 const META: u64 = 4_294_967_295;
 
-/// Between two looks whether all shards are led, and how many there are.
-const LOOK: Duration = Duration::from_millis(100);
-const LOOKS: usize = 200;
-
 /// The list of this name that a command prints as JSON, once it is as it should be.
 fn list(
     cluster: &Cluster,
@@ -26,13 +22,13 @@ fn list(
     is_settled: impl Fn(&[Value]) -> bool,
 ) -> Vec<Value> {
     let mut told = Value::Null;
-    for _ in 0..LOOKS {
+    for _ in 0..POLLS_MAX {
         told = serde_json::from_str(&cluster.operate(&[command, "--json"])).expect("it is JSON");
         let list = told[name].as_array().expect("a list");
         if is_settled(list) {
             return list.clone();
         }
-        std::thread::sleep(LOOK);
+        std::thread::sleep(POLL_INTERVAL);
     }
     panic!("it does not settle: {told}");
 }
@@ -105,8 +101,9 @@ fn rows(text: &str, head: &str) -> Vec<Vec<String>> {
 }
 
 #[test]
-fn operators_are_told_of_every_node_and_every_shard() {
+fn status_shows_every_node_and_every_shard() {
     let cluster = Cluster::new("told", NODES);
+    cluster.settle();
     check_nodes(&cluster);
     for command in ["status", "shards"] {
         check_shards(&cluster, command);

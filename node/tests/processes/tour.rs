@@ -23,7 +23,7 @@ fn the_app_goes_on_when_a_node_dies() {
     let Some(mut tour) = open("tour.mjs", &format!("http://{}", balancer.address)) else { return };
     tour.wait_for(|it| it["wanted"] == "kill");
     cluster.strike("n1");
-    tour.tell("killed");
+    tour.send("killed");
     tour.wait_for(|it| it["step"] == MEANWHILE);
     cluster.revive(&["n1"]);
     balancer.move_to(cluster.urls());
@@ -42,7 +42,7 @@ fn users_post_chat_and_watch_a_video_although_a_node_dies() {
     let Some(mut journey) = open("journey.mjs", &url) else { return };
     journey.wait_for(|it| it["wanted"] == "kill");
     cluster.strike("n1");
-    journey.tell("killed");
+    journey.send("killed");
     journey.wait_for(|it| it["done"] == true);
     cluster.revive(&["n1"]);
 }

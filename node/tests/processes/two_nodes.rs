@@ -4,7 +4,7 @@ use tokio::runtime::Builder;
 use tokio::sync::watch;
 
 use crate::author::Author;
-use crate::client::{Client, PASSING};
+use crate::client::{Client, TRANSIENT};
 use crate::cluster::Cluster;
 
 /// What is published before one goes away, and after it came back.
@@ -31,7 +31,7 @@ fn two_nodes_say_what_they_can_do_and_do_it() {
     cluster.strike("n2");
     for _ in 0..ATTEMPTS {
         let code = runtime.block_on(author.publish_in_vain(&cluster.url("n1"), POSTS));
-        assert!(PASSING.contains(&&*code), "{code}");
+        assert!(TRANSIENT.contains(&&*code), "{code}");
     }
     let told = cluster.operate(&["status"]);
     assert!(told.contains(" NO ") && told.contains(SAYING), "{told}");

@@ -25,10 +25,10 @@ const RATE: u32 = 30;
 const CAPTION_AT: f64 = 2.0;
 
 /// Longest time until a video is ready, of which a node is missed for some seconds.
-const READY_MAX: Duration = Duration::from_mins(1);
+const READY_MAX: Duration = Duration::from_mins(2);
 
-/// Between two looks.
-const LOOK: Duration = Duration::from_millis(20);
+/// Short, so that the encoding job is seen while it runs.
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 fn run(command: &mut Command) -> String {
     let Output { status, stdout, stderr } = command.output().expect("it starts");
@@ -65,7 +65,7 @@ async fn encoding(operator: &Client) -> String {
         if let Some(node) = node.and_then(Value::as_u64) {
             return format!("n{node}");
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
     panic!("nothing is encoded");
 }
@@ -79,7 +79,7 @@ async fn ready(client: &Client, video: &str) -> Value {
             return found;
         }
         assert!(found["state"] != "failed" && began.elapsed() < READY_MAX, "{found}");
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use cluster::transport::{Class, Lane, MESSAGE_BYTES_MAX, NodeId, Transport};
 use quinn::{Connection, ConnectionError, Endpoint};
 use tasks::{Drift, NodeContext, Shared};
-use testkit::skip;
+use testkit::{POLL_INTERVAL, TIMEOUT, skip};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
 
@@ -22,9 +22,6 @@ use crate::tls;
 
 use super::identities::identity;
 use super::stranger::Stranger;
-
-/// How long anything may take.
-const TIMEOUT: Duration = Duration::from_secs(20);
 
 fn socket(port: u16) -> UdpSocket {
     UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).unwrap()
@@ -130,8 +127,12 @@ async fn messages_arrive_in_order_both_ways() {
     assert!(one.context.tasks() > 3);
     let context = one.context.clone();
     one.kill();
-    tokio::time::sleep(Duration::from_millis(50)).await;
-    assert_eq!(context.tasks(), 0, "nothing of it is left");
+    let ended = async {
+        while context.tasks() > 0 {
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    };
+    timeout(TIMEOUT, ended).await.expect("no task of it is left");
 }
 
 #[tokio::test]

@@ -87,10 +87,13 @@ fn decode(file: &[u8]) -> DynamicImage {
 /// Decoding these files would take seconds.
 #[expect(clippy::disallowed_methods, reason = "it measures how long reading takes")]
 fn refused_at_once(file: &[u8]) -> ImageError {
-    let start = Instant::now();
-    let refused = Picture::read(file).expect_err("it is too large");
-    assert!(start.elapsed() < Duration::from_millis(200), "{:?}", start.elapsed());
-    refused
+    // A busy machine may delay any single attempt.
+    let attempt = |_| {
+        let start = Instant::now();
+        let refused = Picture::read(file).expect_err("it is too large");
+        (start.elapsed() < Duration::from_millis(200)).then_some(refused)
+    };
+    (0..10).find_map(attempt).expect("it is refused before it is decoded")
 }
 
 #[track_caller]

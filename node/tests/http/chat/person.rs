@@ -1,16 +1,11 @@
 //! A user who chats, and the devices that follow it.
 
-use std::time::Duration;
-
 use serde_json::{Value, json};
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
 use crate::rig::{Answer, Rig, ask};
 use crate::socket::Socket;
-
-/// Between two looks, and how many there are: what one entity tells another takes a moment.
-const LOOK: Duration = Duration::from_millis(50);
-const LOOKS: usize = 600;
 
 /// A request without a body.
 pub(super) const NONE: Value = Value::Null;
@@ -67,12 +62,12 @@ impl<'a> Person<'a> {
 
     /// Asks until the answer has a value at a JSON pointer.
     pub(super) async fn finds(&self, path: &str, pointer: &str, expected: Value) -> Value {
-        for _ in 0..LOOKS {
+        for _ in 0..POLLS_MAX {
             let found = self.get(path).await;
             if found.pointer(pointer) == Some(&expected) {
                 return found;
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         panic!("{path} should have {expected} at {pointer}: {}", self.get(path).await);
     }

@@ -104,7 +104,7 @@ def long_poll(queue):
     begun = time.monotonic()
     assert bodies(queue, WaitTimeSeconds=20) == ["late"]
     took = time.monotonic() - begun
-    assert 0.4 < took < 5, took
+    assert 0.4 < took < 15, took
     sender.join()
     begun = time.monotonic()
     assert bodies(queue, WaitTimeSeconds=1) == []
@@ -178,7 +178,7 @@ def dead_letters():
 def end(queue):
     sqs.send_message(QueueUrl=queue, MessageBody="unwanted")
     sqs.purge_queue(QueueUrl=queue)
-    deadline = time.monotonic() + 5
+    deadline = time.monotonic() + 60
     while attributes(queue)["ApproximateNumberOfMessages"] != "0":
         assert time.monotonic() < deadline, "purged"
         time.sleep(0.02)

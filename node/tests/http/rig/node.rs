@@ -26,7 +26,7 @@ static STARTED: AtomicU32 = AtomicU32::new(0);
 pub(crate) struct Rig {
     pub(crate) address: SocketAddr,
     pub(crate) operator: String,
-    /// The way past the edge.
+    /// Calls entities without the gateway.
     pub(crate) client: Client,
     /// Dropped, it stops the node.
     stop: Option<oneshot::Sender<()>>,
@@ -71,7 +71,7 @@ impl Rig {
     /// A node with other services.
     pub(crate) async fn serving(config: &Config, services: Vec<Service>) -> Self {
         let number = STARTED.fetch_add(1, Ordering::Relaxed);
-        let data = folder(&format!("edge-{}-{number}", std::process::id()));
+        let data = folder(&format!("node-{}-{number}", std::process::id()));
         let config = Config { data, ..config.clone() };
         let ((stop, stopped), (started, starting)) = (oneshot::channel(), oneshot::channel());
         let thread = Builder::new().name("rig".to_owned());
