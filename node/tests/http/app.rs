@@ -1,4 +1,6 @@
 //! The web app as a node serves it, and the session cookie of browsers.
+//!
+//! Covers: `operator`, `web`.
 
 use serde_json::json;
 

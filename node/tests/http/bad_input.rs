@@ -1,4 +1,6 @@
 //! Whatever comes in, something sensible goes out, and nothing changes.
+//!
+//! Covers: `gateway`.
 
 use crate::rig::{Ask, ask, rig};
 

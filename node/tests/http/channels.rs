@@ -1,4 +1,6 @@
 //! Channels over a WebSocket.
+//!
+//! Covers: `centrifugo`, `feeds`.
 
 use std::time::Duration;
 

@@ -1,4 +1,6 @@
 //! The binary `roost`, as people start it.
+//!
+//! Covers: `boot`, `client`, `config`, `node`, `server`.
 
 use std::io::{self, BufRead, BufReader, Read};
 use std::net::{SocketAddr, TcpListener, TcpStream};

@@ -1,4 +1,6 @@
 //! WebSocket compression (`permessage-deflate`), with Python's `websockets` as the client.
+//!
+//! Covers: `centrifugo`.
 
 use std::process::Command;
 

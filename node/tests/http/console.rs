@@ -1,4 +1,6 @@
 //! The channel that the console follows.
+//!
+//! Covers: `operator`.
 
 use std::time::Duration;
 

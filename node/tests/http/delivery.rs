@@ -1,4 +1,6 @@
 //! Notifications on their way out of a node, to a push service on this machine.
+//!
+//! Covers: `notifications`, `senders`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,6 @@
 //! The people that `roost dev --demo` makes.
+//!
+//! Covers: `server`.
 
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;

@@ -1,4 +1,6 @@
 //! The page with the description of all routes.
+//!
+//! Covers: `operator`.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,6 @@
 //! Export over HTTP: everything of one's own, page by page.
+//!
+//! Covers: `exports`.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,6 @@
 //! Uploaded files over HTTP: pictures in their sizes, other files, posts and profiles that show them.
+//!
+//! Covers: `images`, `media`, `pictures`, `storage`, `uploads`.
 
 use std::io::Cursor;
 use std::time::Duration;

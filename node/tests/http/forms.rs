@@ -1,4 +1,6 @@
 //! What routes say besides JSON: redirects, bytes in ranges, pages of lists, and whether a problem changed something.
+//!
+//! Covers: `gateway`, `links`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,6 @@
 //! What is below the protocol of a socket (RFC 6455): whose pages may open one, and frames that are none.
+//!
+//! Covers: `centrifugo`.
 
 use std::iter::{once, repeat};
 use std::time::Duration;

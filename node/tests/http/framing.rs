@@ -1,4 +1,6 @@
 //! Bytes that are hardly HTTP: nothing is buffered that is not wanted, nothing is smuggled.
+//!
+//! Covers: `gateway`.
 
 use std::time::Duration;
 

@@ -1,4 +1,6 @@
 //! A repeat under the same key is harmless, and gets the first answer.
+//!
+//! Covers: `gateway`.
 
 use cluster::request::{Answer, RequestId};
 use entity::digest::{hex, sha256};

@@ -1,4 +1,6 @@
 //! Job queues: operators enqueue, look, retry and pause; workers fail, hang and panic.
+//!
+//! Covers: `pool`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -1,4 +1,6 @@
 //! Rate limits, as clients meet them.
+//!
+//! Covers: `gateway`.
 
 use std::time::Duration;
 

@@ -1,4 +1,6 @@
 //! Feeds and lists as people use them: whom one mutes, lists of users, and the order of a page.
+//!
+//! Covers: `feeds`.
 
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};

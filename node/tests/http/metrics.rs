@@ -1,4 +1,6 @@
 //! Figures for Prometheus.
+//!
+//! Covers: `operator`.
 
 use std::io::Write;
 use std::process::{Command, Stdio};

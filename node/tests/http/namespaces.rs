@@ -1,4 +1,6 @@
 //! Channels in namespaces and the server API: permissions, recovery, limits and bad input.
+//!
+//! Covers: `centrifugo`, `realtime`.
 
 use config::Config;
 use serde_json::{Value, json};

@@ -1,4 +1,6 @@
 //! Unmodified clients of S3 use the object storage of an account.
+//!
+//! Covers: `blobs`, `s3`, `storage`.
 
 use std::fs;
 use std::path::Path;

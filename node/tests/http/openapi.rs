@@ -1,4 +1,6 @@
 //! The description of all routes is complete and well formed.
+//!
+//! Covers: `gateway`.
 
 use std::collections::BTreeSet;
 

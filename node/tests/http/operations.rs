@@ -1,4 +1,6 @@
 //! How operations end: in time, at a limit, by a panic.
+//!
+//! Covers: `gateway`.
 
 use std::time::Duration;
 

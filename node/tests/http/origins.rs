@@ -1,4 +1,6 @@
 //! Pages of other sites: which of them may call the API, and what they may do.
+//!
+//! Covers: `gateway`.
 
 use axum::Router;
 use axum::response::Html;

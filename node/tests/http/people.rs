@@ -1,4 +1,6 @@
 //! How people stand to each other, over HTTP: followers, requests to follow, blocks, and mutes.
+//!
+//! Covers: `blocks`, `follows`.
 
 use std::str::FromStr;
 

@@ -1,4 +1,6 @@
 //! What players load of a video: manifests and segments at a signed address.
+//!
+//! Covers: `streaming`, `videos`.
 
 use config::Config;
 use serde_json::json;

@@ -1,4 +1,6 @@
 //! What people do with posts, over HTTP and a socket: reactions, comments, mentions, hashtags, edits and pins.
+//!
+//! Covers: `reactions`.
 
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};

@@ -1,4 +1,6 @@
 //! Uploaded files and a real virus scanner: clamd, with the signature of the EICAR test file only.
+//!
+//! Covers: `pictures`.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;

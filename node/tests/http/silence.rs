@@ -2,6 +2,8 @@
 //!
 //! The gateway runs on a clock that does not wait: it goes on whenever nothing else does. The node behind it
 //! has its own.
+//!
+//! Covers: `centrifugo`, `gateway`.
 
 use std::iter::{once, repeat};
 use std::time::Duration;

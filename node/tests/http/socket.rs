@@ -1,4 +1,6 @@
 //! Requests over a WebSocket.
+//!
+//! Covers: `centrifugo`.
 
 use std::time::Duration;
 

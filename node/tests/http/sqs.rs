@@ -1,4 +1,6 @@
 //! Unmodified clients of SQS use the job queues of an account.
+//!
+//! Covers: `jobs`.
 
 use std::process::Command;
 

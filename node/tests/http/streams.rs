@@ -1,4 +1,6 @@
 //! Sessions over HTTP streams and server-sent events, for clients whose network blocks `WebSocket`.
+//!
+//! Covers: `centrifugo`.
 
 use config::Config;
 use serde_json::{Value, json};

@@ -1,4 +1,6 @@
 //! Invalid and expired tokens are refused.
+//!
+//! Covers: `accounts`, `gateway`.
 
 use serde_json::json;
 

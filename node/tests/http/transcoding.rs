@@ -1,4 +1,6 @@
 //! A node with the real `media-worker`: videos in the web app, and pictures as AVIF.
+//!
+//! Covers: `media-worker`, `transcode`.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,6 @@
 //! Uploaded videos, processed by a program that speaks the protocol of `media-worker` and does what the file says.
+//!
+//! Covers: `video`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
