@@ -20,6 +20,7 @@ use crate::follow::follower::{Follower, Kept};
 use crate::meta;
 use crate::node::Node;
 use crate::router::Router;
+use crate::supervisor::Supervisor;
 
 /// How long a caller's request is tried.
 pub const REQUEST_DEADLINE: Duration = Duration::from_secs(10);
@@ -64,6 +65,11 @@ impl Client {
     #[must_use]
     pub fn traced(&self, trace: Trace) -> Self {
         Self { trace, ..self.clone() }
+    }
+
+    /// The supervisor of its node.
+    pub fn supervisor(&self) -> &Supervisor {
+        self.inner.node.supervisor()
     }
 
     /// The streams that its node follows.

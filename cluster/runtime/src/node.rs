@@ -142,7 +142,7 @@ impl Node {
         });
         let top = Supervisor::start(&context, on_failure).await?;
         let shards = host.clone();
-        top.branch("shards", &context, move |branch| {
+        top.branch("shards", move |branch| {
             let shards = shards.clone();
             async move { host_all(&shards, &branch) }
         });
@@ -170,6 +170,11 @@ impl Node {
     /// The streams and entities that this node follows.
     pub fn follower(&self) -> &Follower {
         self.host.follower()
+    }
+
+    /// The top of its supervision tree.
+    pub fn supervisor(&self) -> &Supervisor {
+        &self.top
     }
 
     /// The mailboxes of this node.
@@ -415,7 +420,7 @@ fn host_all(host: &Host, branch: &Supervisor) {
 /// Hosts a shard, unless a child of this name does already.
 fn run(branch: &Supervisor, host: &Host, shard: ShardId) {
     let host = host.clone();
-    branch.run(Child::passing(format!("shard {}", shard.0), move || {
+    branch.run(Child::transient(format!("shard {}", shard.0), move || {
         let host = host.clone();
         async move { host.host(shard).await }
     }));

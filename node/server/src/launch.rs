@@ -249,7 +249,7 @@ fn start_workers(
     ];
     let of_videos = video_worker(config, running, &video, files)?;
     let all = all.chain(of_objects).chain(of_videos).collect();
-    let started = Pool::start(&running.client(), running.handle(), all);
+    let started = Pool::start(&running.client(), all);
     started.map_err(|error| LaunchError::Io("threads".to_owned(), error))
 }
 

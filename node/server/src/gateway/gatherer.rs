@@ -64,10 +64,9 @@ impl CommandBatcher {
             tracing::warn!(left_out, "too many entities with gathered commands; commands dropped");
         }
         if is_first {
-            let (context, batcher) =
-                (self.0.client.router().peers().context().clone(), self.clone());
-            let pause = context.sleep(PERIOD);
-            context.spawn(async move {
+            let (client, batcher) = (&self.0.client, self.clone());
+            let pause = client.router().peers().context().sleep(PERIOD);
+            client.supervisor().spawn("batcher", async move {
                 pause.await;
                 batcher.flush().await;
             });

@@ -138,6 +138,7 @@ impl Metrics {
         let mut families = self.registry.gather();
         families.extend(others);
         families.extend(of_node(&report).gather());
+        families.extend(of_tasks(client).gather());
         families.extend(of_queues(&queues, client.now()).gather());
         families.extend(of_consumers(&led.consumers, client.now()).gather());
         let text = TextEncoder::new().encode_to_string(&families);
@@ -202,6 +203,18 @@ fn of_node(report: &NodeReport) -> Registry {
         let led = report.copies.iter().filter_map(|it| Some((it, it.led.as_ref()?)));
         led.for_each(|(it, led)| gauges.with_label_values(&[shard(it)]).set(as_float(of(led))));
     }
+    registry
+}
+
+/// How often supervised tasks have failed.
+fn of_tasks(client: &Client) -> Registry {
+    let help = "Failures of supervised tasks. Each is restarted: a session by its client, a job by its queue.";
+    let restarts = IntCounterVec::new(Opts::new("roost_task_restarts_total", help), &["task"]);
+    let (registry, restarts) = (Registry::new(), restarts.expect("sound names"));
+    for (task, count) in client.supervisor().restarts() {
+        restarts.with_label_values(&[task]).inc_by(count);
+    }
+    add(&registry, restarts);
     registry
 }
 

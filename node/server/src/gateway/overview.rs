@@ -141,6 +141,8 @@ pub(crate) struct Readiness {
     pub(crate) unready: Option<BTreeMap<Unready, Vec<u32>>>,
     /// Bytes that are free on its disk, if that is nearly full.
     pub(crate) full_disk: Option<u64>,
+    /// Supervised tasks that keep failing.
+    pub(crate) failing: Vec<String>,
 }
 
 /// Finds out whether this node is of use.
@@ -150,7 +152,7 @@ pub(crate) async fn readiness(client: &Client) -> Readiness {
     let full_disk = report.is_storage_full.then_some(report.free_bytes);
     let is_known = known.cluster.incarnation > 0;
     let unready = is_known.then(|| unready(&known, me, &report.copies));
-    Readiness { unready, full_disk }
+    Readiness { unready, full_disk, failing: client.supervisor().failing() }
 }
 
 fn unready(known: &Roster, me: NodeId, held: &[CopyReport]) -> BTreeMap<Unready, Vec<u32>> {

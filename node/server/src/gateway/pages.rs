@@ -220,10 +220,13 @@ pub(crate) async fn show(
 }
 
 /// Whether this node is of use for all of its shards.
-fn ready(Readiness { unready, full_disk }: &Readiness) -> Result<Bytes, Problem> {
+fn ready(Readiness { unready, full_disk, failing }: &Readiness) -> Result<Bytes, Problem> {
     let unready = match unready {
-        Some(unready) if unready.is_empty() => {
+        Some(unready) if unready.is_empty() && failing.is_empty() => {
             return Ok(Bytes::from_static(b"{\"status\":\"ready\"}"));
+        }
+        Some(unready) if unready.is_empty() => {
+            format!("Tasks keep failing: {}; see the log of this node.", failing.join(", "))
         }
         Some(unready) => format!("Shards not ready: {}.", listed(unready)),
         // It may have been in one before: a full disk keeps it from reading which.

@@ -1,6 +1,6 @@
 //! Feeder of a queue's worker: takes jobs of one partition as capacity allows, and starts them.
 
-use std::panic::AssertUnwindSafe;
+use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -13,6 +13,7 @@ use cluster::request::Failure as NoAnswer;
 use futures::FutureExt;
 use runtime::calls::{address, ask, call};
 use runtime::client::Client;
+use runtime::supervisor::panic_text;
 use tokio::runtime::Handle;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::timeout;
@@ -132,7 +133,11 @@ impl Feeder {
             let ending = match ended {
                 Ok(Ok(Ok(()))) => Ending::Done,
                 Ok(Ok(Err(failure))) => failed(failure),
-                Ok(Err(panic)) => failed(Failure::retry(format!("panic: {}", text(&*panic)))),
+                Ok(Err(panic)) => {
+                    // The queue retries the job; the supervisor counts the panic.
+                    partition.end(lease, failed(Failure::retry(panic_text(&*panic))));
+                    resume_unwind(panic);
+                }
                 Err(_late) => failed(Failure::retry(format!("not done within {time_limit:?}"))),
             };
             partition.end(lease, ending);
@@ -140,9 +145,9 @@ impl Feeder {
         };
         // A job that keeps a thread busy must not hold up the node.
         let entered = self.threads.enter();
-        let task = context.spawn(work);
+        let task = self.client.supervisor().spawn("jobs", work);
         drop(entered);
-        self.partition.attach(lease, task.abort_handle());
+        self.partition.attach(lease, task);
     }
 }
 
@@ -165,9 +170,4 @@ fn failed(failure: Failure) -> Ending {
             Ending::Failed(FailedAttempt { error: cut(error), retry_seconds: after.map(seconds) })
         }
     }
-}
-
-fn text(panic: &(dyn std::any::Any + Send)) -> &str {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("without a text")
 }

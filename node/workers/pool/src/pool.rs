@@ -8,9 +8,9 @@ use std::time::Duration;
 use base::jobs::api::{ChangeQueue, OpenQueue, QueueOwnerId, ReadQueue, SettingsError, WorkerId};
 use runtime::calls::{ask, call};
 use runtime::client::Client;
-use runtime::supervisor::{Child, Supervisor};
+use runtime::supervisor::Child;
 use tasks::NodeContext;
-use tokio::runtime::{Builder, Handle, Runtime};
+use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 
@@ -45,12 +45,12 @@ pub struct Pool {
 }
 
 impl Pool {
-    /// Starts the workers of a node, whose own tasks run on `node`.
+    /// Starts the workers of a node.
     ///
     /// # Errors
     ///
     /// When there are no more threads.
-    pub fn start(client: &Client, node: &Handle, workers: Vec<Worker>) -> io::Result<Self> {
+    pub fn start(client: &Client, workers: Vec<Worker>) -> io::Result<Self> {
         let threads = Builder::new_multi_thread()
             .worker_threads(THREADS)
             .thread_name("workers")
@@ -75,9 +75,7 @@ impl Pool {
             feeders.extend(partitions.map(|it| feeder(&worker, it, &capacity)));
         }
         let partitions = feeders.iter().map(|it| Arc::clone(&it.partition)).collect();
-        let entered = node.enter();
-        context.spawn(supervise(client.clone(), feeders, me));
-        drop(entered);
+        supervise(client, feeders, me);
         Ok(Self { partitions, context, draining, threads })
     }
 
@@ -119,32 +117,27 @@ impl fmt::Debug for Pool {
 }
 
 /// Runs all parts of the pool, each restarted by itself when it fails.
-async fn supervise(client: Client, feeders: Vec<Feeder>, me: WorkerId) {
-    let context = client.router().peers().context();
-    let failed = || tracing::error!("the supervisor of the worker pool ended");
-    let top = match Supervisor::start(context, failed).await {
-        Ok(top) => top,
-        Err(error) => return tracing::error!(error, "starting the worker pool failed"),
-    };
+fn supervise(client: &Client, feeders: Vec<Feeder>, me: WorkerId) {
+    let top = client.supervisor();
     let partitions: Vec<_> = feeders.iter().map(|it| Arc::clone(&it.partition)).collect();
     for feeder in feeders {
         let (id, partition) = (feeder.partition.id.clone(), Arc::clone(&feeder.partition));
         if id.number() == 0 {
             let (client, worker) = (client.clone(), Arc::clone(&feeder.worker));
             let work = move || configure(client.clone(), Arc::clone(&worker));
-            top.run(Child::passing(format!("configure {}", id.queue()), work));
+            top.run(Child::transient(format!("jobs.configure {}", id.queue()), work));
         }
         let (to, of) = (client.clone(), Arc::clone(&partition));
         let work = move || report(to.clone(), Arc::clone(&of));
-        top.run(Child::passing(format!("report {id}"), work));
+        top.run(Child::transient(format!("jobs.report {id}"), work));
         let to = client.clone();
         let work = move || listen(to.clone(), Arc::clone(&partition));
-        top.run(Child::passing(format!("listen {id}"), work));
-        top.run(Child::passing(format!("feed {id}"), move || feeder.clone().feed()));
+        top.run(Child::transient(format!("jobs.listen {id}"), work));
+        top.run(Child::transient(format!("jobs.feed {id}"), move || feeder.clone().feed()));
     }
     let to = client.clone();
     let work = move || release(to.clone(), partitions.clone(), me);
-    top.run(Child::passing("release", work));
+    top.run(Child::transient("jobs.release", work));
 }
 
 /// Gives a queue the settings of its worker.

@@ -59,6 +59,8 @@ impl Authorizer {
 
     /// Reviews the subscribers of a topic, as long as it has any that need authorization.
     pub(super) async fn review(self: Arc<Self>, topic: Arc<Topic>) {
+        // A review that keeps failing must not leave subscribers unverified.
+        topic.remove_unverified(UNVERIFIED_MAX);
         loop {
             sleep(PERIOD).await;
             let due = topic.due_for_review();

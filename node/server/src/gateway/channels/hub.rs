@@ -38,6 +38,9 @@ const JOIN_MAX: Duration = Duration::from_secs(4);
 /// Before it is tried again.
 const SHOW_PAUSE: Duration = Duration::from_millis(100);
 
+/// What the supervisor calls the tasks of topics.
+const TASKS: &str = "channels";
+
 /// Why a channel is not followed.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Refused {
@@ -179,7 +182,9 @@ impl Hub {
         if let Some((authorizer, caller)) = &found.authorized
             && let Some(topic) = membership.depend_on(caller.clone())
         {
-            self.0.client.router().peers().context().spawn(Arc::clone(authorizer).review(topic));
+            let authorizer = Arc::clone(authorizer);
+            let review = move || Arc::clone(&authorizer).review(Arc::clone(&topic));
+            self.0.client.supervisor().keep("channel-authorization", review);
         }
         let position = timeout(JOIN_MAX, begins).await.map_err(|_late| Refused::NotNow)?;
         let position = position.map_err(|_lost| Refused::NotNow)?;
@@ -198,13 +203,14 @@ impl Hub {
             Some((topic.join(outbox)?, Some(topic)))
         })?;
         if let Some(topic) = first {
-            self.0.client.router().peers().context().spawn(self.clone().tell(topic));
+            self.0.client.supervisor().spawn(TASKS, self.clone().tell(topic));
         }
         Some(joined.membership)
     }
 
     /// Publishes how the cluster is doing, as long as there are followers.
     async fn tell(self, topic: Arc<Topic>) {
+        let _ending = Ending(&self.0.topics, &topic);
         let mut observer = Observer::new(self.0.client.clone(), self.0.edge.clone());
         let telling = async {
             loop {
@@ -218,7 +224,6 @@ impl Hub {
             () = topic.emptied() => {}
             () = telling => {}
         }
-        forget(&self.0.topics, &topic);
     }
 
     fn join(
@@ -239,12 +244,13 @@ impl Hub {
         let joined = topic.join(outbox).ok_or(Refused::NotNow)?;
         // Another connection may have been quicker: then both are followed until one is left.
         self.topics(source).with(|topics| topics.insert(name.to_owned(), Arc::clone(&topic)));
-        client.router().peers().context().spawn(self.clone().keep(topic, source.clone(), events));
+        client.supervisor().spawn(TASKS, self.clone().keep(topic, source.clone(), events));
         Ok(joined)
     }
 
     /// Hands on what comes, as long as there are followers.
     async fn keep(self, topic: Arc<Topic>, source: Source, mut events: mpsc::Receiver<Event>) {
+        let _ending = Ending(self.topics(&source), &topic);
         loop {
             let event = tokio::select! {
                 biased;
@@ -270,11 +276,9 @@ impl Hub {
                 Some(Event::Gap(_)) | None => false,
             };
             if !is_kept {
-                topic.lose();
                 break;
             }
         }
-        forget(self.topics(&source), &topic);
     }
 
     fn topics(&self, source: &Source) -> &Topics {
@@ -396,13 +400,19 @@ impl Hub {
     }
 }
 
-/// No connection joins a topic any more.
-fn forget(topics: &Topics, topic: &Arc<Topic>) {
-    topics.with(|topics| {
-        if topics.get(&*topic.name).is_some_and(|it| Arc::ptr_eq(it, topic)) {
-            topics.remove(&*topic.name);
-        }
-    });
+/// Ends a topic with its task, also by a panic: no connection joins it any more, and those that are left subscribe again.
+struct Ending<'a>(&'a Topics, &'a Arc<Topic>);
+
+impl Drop for Ending<'_> {
+    fn drop(&mut self) {
+        let Self(topics, topic) = self;
+        topic.lose();
+        topics.with(|topics| {
+            if topics.get(&*topic.name).is_some_and(|it| Arc::ptr_eq(it, topic)) {
+                topics.remove(&*topic.name);
+            }
+        });
+    }
 }
 
 fn stored((offset, item): &Item) -> Publication {

@@ -65,17 +65,22 @@ impl EdgeCache {
         let origins = UpstreamClient::new(&context).map_err(OpenError::Tls)?.origins(&upstreams);
         let disk =
             Disk { folder: config.data.join(FOLDER), bytes_max: config.cache_disk_mib << 20 };
-        let node = context.clone();
+        let supervisor = client.supervisor().clone();
         let cache = Cache::open(Setup {
             memory_bytes_max: config.cache_memory_mib << 20,
             disk: Some(disk),
             clock: Arc::new(world::wall),
-            spawn: Arc::new(move |task| drop(node.spawn(task))),
+            spawn: Arc::new(move |task| drop(supervisor.spawn("cache.fetch", task))),
         });
         let cache = cache.map_err(OpenError::Folder)?;
         let (folder, free_bytes_min) = (config.data.clone(), config.disk_free_min_mib << 20);
-        context.spawn(keep_free(context.clone(), folder, free_bytes_min, cache.clone()));
-        context.spawn(follow(client.clone(), cache.clone(), upstreams.clone()));
+        let freed = cache.clone();
+        client.supervisor().keep("cache.disk", move || {
+            keep_free(context.clone(), folder.clone(), free_bytes_min, freed.clone())
+        });
+        let (follower, purged, sites) = (client.clone(), cache.clone(), upstreams.clone());
+        let follow = move || follow(follower.clone(), purged.clone(), sites.clone());
+        client.supervisor().keep("cache.purges", follow);
         Ok(Self(Some(Arc::new(Inner { cache, upstreams, origins }))))
     }
 

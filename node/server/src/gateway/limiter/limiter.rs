@@ -18,7 +18,7 @@ use tokio::time::sleep;
 use super::rules::{Enforced, Rules, counters};
 use super::standing::{Standing, seconds};
 use super::table::Table;
-use super::upkeep::keep;
+use super::upkeep::{TASKS, keep};
 use super::visitor::{Asked, Visitor};
 use crate::gateway::endpoint::Endpoint;
 use crate::gateway::ports::Ports;
@@ -205,7 +205,8 @@ impl Limiter {
         self.0.asked_at.store(now.micros(), Ordering::Relaxed);
         let is_kept = &self.0.is_kept;
         if !is_kept.load(Ordering::Relaxed) && !is_kept.swap(true, Ordering::Relaxed) {
-            self.0.client.router().peers().context().spawn(keep(self.clone()));
+            let limiter = self.clone();
+            self.0.client.supervisor().keep(TASKS, move || keep(limiter.clone()));
         }
     }
 }

@@ -37,21 +37,25 @@ const TICKS_OF_FIGURES: u64 = 100;
 /// The work ends so long after the last request.
 const IDLE_MAX: Duration = Duration::from_secs(10);
 
+/// What the supervisor calls this work.
+pub(super) const TASKS: &str = "rate-limits";
+
 /// Does the background work until no requests come any more.
 pub(super) async fn keep(limiter: Limiter) {
-    let context = limiter.0.client.router().peers().context().clone();
+    let (context, supervisor) =
+        (limiter.0.client.router().peers().context(), limiter.0.client.supervisor());
     for tick in 0_u64.. {
         if tick.is_multiple_of(TICKS_OF_RULES) {
-            context.spawn(follow_rules(limiter.clone()));
+            supervisor.spawn(TASKS, follow_rules(limiter.clone()));
         }
         if tick.is_multiple_of(TICKS_OF_FIGURES) {
-            context.spawn(tell_operators(limiter.clone()));
+            supervisor.spawn(TASKS, tell_operators(limiter.clone()));
         }
         let (node, now) = (limiter.0.client.node().router().peers().me().0, limiter.now());
         let reports = limiter.0.table.with(|it| it.reports(node, now, REPORTS_MAX));
         if !reports.is_empty() {
             let limiter = limiter.clone();
-            context.spawn(async move {
+            supervisor.spawn(TASKS, async move {
                 let settle = |(id, report)| settle(&limiter, id, report);
                 iter(reports).for_each_concurrent(None, settle).await;
             });

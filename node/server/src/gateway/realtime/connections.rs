@@ -79,8 +79,12 @@ impl Connections {
     /// Has a connection take orders.
     pub(crate) fn register(&self, user: String, client: Id, outbox: &Arc<Outbox>) -> Registration {
         self.0.listening.call_once(|| {
-            let mailbox = self.0.client.node().mailboxes().open(MAILBOX.to_owned());
-            self.0.client.router().peers().context().spawn(self.clone().listen(mailbox));
+            let connections = self.clone();
+            self.0.client.supervisor().keep("disconnect-orders", move || {
+                // Open before the task runs: an order may come at once.
+                let mailbox = connections.0.client.node().mailboxes().open(MAILBOX.to_owned());
+                connections.clone().listen(mailbox)
+            });
         });
         let (key, entry) = ((user, client), Entry { outbox: Arc::clone(outbox), closed: None });
         self.0.all.with(|all| all.insert(key.clone(), entry));

@@ -73,13 +73,9 @@ impl Tracker {
             self.0.channels.with(|all| all.entry(channel.clone()).or_default().add(info, sender));
         let presence = Presence { tracker: self.clone(), channel: channel.clone(), number };
         if number == 1 {
-            self.0
-                .driver
-                .client
-                .router()
-                .peers()
-                .context()
-                .spawn(self.clone().keep(channel.clone()));
+            let (tracker, channel) = (self.clone(), channel.clone());
+            let keep = move || tracker.clone().keep(channel.clone());
+            self.0.driver.client.supervisor().keep("channel-presence", keep);
         }
         timeout(UPDATE_MAX, entered).await.ok()?.ok()?;
         Some(presence)
@@ -89,6 +85,8 @@ impl Tracker {
     async fn keep(self, channel: ChannelName) {
         let Inner { driver, ttl, .. } = &*self.0;
         let changed = self.with(&channel, |it| Arc::clone(&it.changed));
+        // After a restart, the entries of the lease before expire by themselves.
+        self.with(&channel, Subscribers::start_over);
         let (mut lease, mut sequence) = (driver.ports.id(), 1);
         while !self.forget_if_empty(&channel) {
             // Without a change it is time to renew the lease.

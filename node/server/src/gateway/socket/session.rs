@@ -29,6 +29,9 @@ use crate::gateway::hall::Connection;
 use crate::gateway::limiter::Visitor;
 use crate::gateway::peer::Peer;
 
+/// What the supervisor calls sessions.
+pub(super) const TASKS: &str = "sessions";
+
 /// A connection.
 pub(super) struct Session {
     pub(super) gateway: Arc<Gateway>,
@@ -121,9 +124,15 @@ impl Session {
         }
     }
 
+    /// Starts its task. A panic closes the connection without a word: the client reconnects, and recovers its channels.
+    pub(super) fn start(self, wire: Wire) {
+        let client = self.gateway.client.clone();
+        client.supervisor().spawn(TASKS, self.serve(wire));
+    }
+
     /// Serves until one side has had enough. Requests that are not answered then may or may not have
     /// happened, as when any connection breaks.
-    pub(super) async fn serve(mut self, mut wire: Wire) {
+    async fn serve(mut self, mut wire: Wire) {
         self.name = wire.name().map(Box::from);
         let Err(disconnect) = self.talk(&mut wire).await else { return wire.leave().await };
         let (Disconnect { code, reason }, client) = (&disconnect, self.peer.address);

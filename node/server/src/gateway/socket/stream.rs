@@ -135,7 +135,7 @@ fn open(request: AdapterRequest, form: Form, first: Result<Bytes, Problem>) -> R
     let stream = Stream { name, first, said, told, form, connection: Arc::clone(&connection) };
     let cookie = cookie::token(&head.headers).map(str::to_owned);
     let session = Session::new(gateway, connection, arrival.trace, peer, cookie);
-    peers.context().spawn(session.serve(Wire::Stream(stream)));
+    session.start(Wire::Stream(stream));
     let hello = once(ready(HELLO)).take(usize::from(form == Form::Events));
     let all = hello.chain(poll_fn(move |cx| telling.poll_recv(cx)));
     let mut response = Response::new(Body::from_stream(all.map(Ok::<_, Infallible>)));

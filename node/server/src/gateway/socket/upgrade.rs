@@ -15,7 +15,7 @@ use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
 use super::deflate::{DeflateSocket, Offer};
 use super::encoding::Encoding;
-use super::session::Session;
+use super::session::{Session, TASKS};
 use super::wire::Wire;
 use crate::gateway::envelope::Arrival;
 use crate::gateway::hall::Connection;
@@ -83,7 +83,7 @@ pub(crate) async fn upgrade(
         .write_buffer_size(0)
         .max_message_size(gateway.body_bytes_max)
         .max_frame_size(gateway.body_bytes_max);
-    let context = gateway.client.router().peers().context().clone();
+    let supervisor = gateway.client.supervisor().clone();
     let offered = upgrade.selected_protocol();
     let is_protobuf = offered.is_some_and(|it| it == PROTOBUF) || asks_for_protobuf(&uri);
     let encoding = if is_protobuf { Encoding::Protobuf } else { Encoding::Json };
@@ -96,18 +96,18 @@ pub(crate) async fn upgrade(
     if let (Some(offer), Some(Extension(upgrading)), Some(key)) =
         (offer, upgrading, headers.get(header::SEC_WEBSOCKET_KEY))
     {
-        drop(context.clone().spawn(async move {
+        supervisor.spawn(TASKS, async move {
             // It fails if the client is gone.
             let Ok(upgraded) = upgrading.await else { return };
             let socket = DeflateSocket::new(upgraded, offer, bytes_max).await;
             // A task of its own keeps no room for the handshake.
-            drop(context.spawn(session.serve(Wire::Deflate(Box::new(socket), encoding))));
-        }));
+            session.start(Wire::Deflate(Box::new(socket), encoding));
+        });
         return accept(offer, key, offered);
     }
     // What was spawned to wait for the socket belongs to nobody.
     upgrade.on_upgrade(async move |socket| {
-        drop(context.spawn(session.serve(Wire::Socket(Box::new(socket), encoding))));
+        session.start(Wire::Socket(Box::new(socket), encoding));
     })
 }
 

@@ -73,8 +73,8 @@ impl Watchlist {
             (watched.numbers, std::mem::replace(&mut watched.is_running, true))
         });
         if !was_running {
-            let context = self.0.authenticator.client.router().peers().context();
-            context.spawn(self.clone().keep());
+            let (supervisor, list) = (self.0.authenticator.client.supervisor(), self.clone());
+            supervisor.keep("token-revocation", move || list.clone().keep());
         }
         Watching { list: self.clone(), number }
     }

@@ -3,40 +3,31 @@
 //! ractor starts and links the actors and reports how they end. What to do about that is ours: it has
 //! no restarts, and its default stops the parent with the child.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::future::Future;
-use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures::FutureExt;
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
-use tasks::{Moment, NodeContext, Tally};
+use tasks::{NodeContext, Shared, Tally};
 use tokio::sync::oneshot;
 use tokio::task::AbortHandle;
+
+use super::failures::{Failures, Record, caught};
+use super::group::Group;
 
 /// What a child does, from its start to its end. An error is a failure, and so is a panic.
 pub type Work =
     Arc<dyn Fn() -> Pin<Box<dyn Future<Output = Result<(), String>> + Send>> + Send + Sync>;
 
-/// Most failures of one permanent child within [`WINDOW`]. One more, and its supervisor fails. Work
-/// that may end is one of many: it is begun again for ever.
+/// Most failures of one permanent child within [`WINDOW`](super::WINDOW). One more, and its supervisor fails. A transient
+/// child is restarted for ever.
 pub const FAILURES_MAX: usize = 8;
-
-/// See [`FAILURES_MAX`]. A branch that fails as quickly as it can fails that often within it, too.
-pub const WINDOW: Duration = Duration::from_mins(1);
-
-/// Pause before the first restart. Each further one within [`WINDOW`] doubles it.
-pub const BACK_OFF_MIN: Duration = Duration::from_millis(20);
-
-/// Longest pause before a restart.
-pub const BACK_OFF_MAX: Duration = Duration::from_secs(1);
 
 /// Work with a name.
 #[derive(Clone)]
 pub struct Child {
-    /// Unique under its supervisor.
+    /// Unique under its supervisor. Metrics count restarts by its first word.
     pub name: String,
     /// What it does. It is called again for each restart.
     pub work: Work,
@@ -54,8 +45,8 @@ impl Child {
         Self { name: name.into(), work: Arc::new(move || Box::pin(work())), is_permanent: true }
     }
 
-    /// Work that may end.
-    pub fn passing<F, W>(name: impl Into<String>, work: W) -> Self
+    /// Work that may end: it is restarted only after a failure.
+    pub fn transient<F, W>(name: impl Into<String>, work: W) -> Self
     where
         F: Future<Output = Result<(), String>> + Send + 'static,
         W: Fn() -> F + Send + Sync + 'static,
@@ -71,6 +62,9 @@ struct Supervision;
 #[derive(Clone)]
 pub struct Supervisor {
     actor: ActorRef<Order>,
+    context: NodeContext,
+    record: Record,
+    groups: Arc<Shared<BTreeMap<&'static str, Arc<Group>>>>,
 }
 
 /// What a supervisor is told.
@@ -83,6 +77,7 @@ enum Order {
 
 struct Children {
     context: NodeContext,
+    record: Record,
     known: BTreeMap<String, Known>,
     _tally: Tally,
 }
@@ -90,7 +85,7 @@ struct Children {
 struct Known {
     child: Child,
     running: Option<ActorRef<Ended>>,
-    failures: VecDeque<Moment>,
+    failures: Failures,
 }
 
 impl Supervisor {
@@ -103,8 +98,16 @@ impl Supervisor {
         context: &NodeContext,
         on_failure: impl FnOnce() + Send + 'static,
     ) -> Result<Self, String> {
+        Self::start_with(context, Record::default(), on_failure).await
+    }
+
+    async fn start_with(
+        context: &NodeContext,
+        record: Record,
+        on_failure: impl FnOnce() + Send + 'static,
+    ) -> Result<Self, String> {
         // No name: ractor's names are global to the process, and there may be several nodes.
-        let (actor, ended) = Actor::spawn(None, Supervision, context.clone())
+        let (actor, ended) = Actor::spawn(None, Supervision, (context.clone(), record.clone()))
             .await
             .map_err(|error| error.to_string())?;
         let watched = actor.clone();
@@ -118,25 +121,21 @@ impl Supervisor {
                 on_failure();
             }
         });
-        Ok(Self { actor })
+        Ok(Self { actor, context: context.clone(), record, groups: Arc::default() })
     }
 
     /// Starts a supervisor under this one. It is begun anew, empty, if it fails: `fill` starts its
     /// children each time.
-    pub fn branch<F>(
-        &self,
-        name: &str,
-        context: &NodeContext,
-        fill: impl Fn(Self) -> F + Send + Sync + 'static,
-    ) where
+    pub fn branch<F>(&self, name: &str, fill: impl Fn(Self) -> F + Send + Sync + 'static)
+    where
         F: Future<Output = ()> + Send + 'static,
     {
-        let (context, fill) = (context.clone(), Arc::new(fill));
+        let (context, record, fill) = (self.context.clone(), self.record.clone(), Arc::new(fill));
         self.run(Child::permanent(name, move || {
-            let (context, fill) = (context.clone(), Arc::clone(&fill));
+            let (context, record, fill) = (context.clone(), record.of_branch(), Arc::clone(&fill));
             async move {
                 let (failed, failure) = oneshot::channel();
-                let branch = Self::start(&context, move || tell(failed)).await?;
+                let branch = Self::start_with(&context, record, move || notify(failed)).await?;
                 let guard = BranchGuard(branch.clone());
                 fill(branch).await;
                 let end =
@@ -150,6 +149,45 @@ impl Supervisor {
     /// Starts a child, unless one of its name is there.
     pub fn run(&self, child: Child) {
         self.order(Order::Start(child));
+    }
+
+    /// Starts a task in a group, on the runtime of the caller. A panic ends this task alone, and is counted. For work that
+    /// something else begins anew: a client reconnects, a queue retries its job.
+    pub fn spawn<F>(&self, group: &'static str, task: F) -> AbortHandle
+    where
+        F: Future<Output = ()> + Send + 'static,
+    {
+        self.group(group).spawn(task)
+    }
+
+    /// Starts a task in a group, on the runtime of the caller. After a panic `work` is called again.
+    pub fn keep<F, W>(&self, group: &'static str, work: W)
+    where
+        F: Future<Output = ()> + Send + 'static,
+        W: Fn() -> F + Send + Sync + 'static,
+    {
+        self.group(group).keep(Arc::new(move || Box::pin(work())));
+    }
+
+    /// The group of a name. Its first task starts it as a child.
+    fn group(&self, name: &'static str) -> Arc<Group> {
+        let start = || {
+            let group = Arc::new(Group::new(name, self.context.clone(), self.record.clone()));
+            let watched = Arc::clone(&group);
+            self.run(Child::transient(name, move || Arc::clone(&watched).watch()));
+            group
+        };
+        self.groups.with(|groups| Arc::clone(groups.entry(name).or_insert_with(start)))
+    }
+
+    /// How often tasks anywhere in the tree have failed, by the first word of their names.
+    pub fn restarts(&self) -> BTreeMap<String, u64> {
+        self.record.restarts()
+    }
+
+    /// Names of its children and groups with a task that keeps failing: see [`FAILING_MIN`](super::FAILING_MIN).
+    pub fn failing(&self) -> Vec<String> {
+        self.record.failing(self.context.now())
     }
 
     /// Stops a child; whatever it was doing is dropped.
@@ -175,7 +213,7 @@ impl Supervisor {
     }
 }
 
-fn tell(failed: oneshot::Sender<()>) {
+fn notify(failed: oneshot::Sender<()>) {
     // The receiver is gone when the node goes down.
     failed.send(()).ok();
 }
@@ -192,15 +230,15 @@ impl Drop for BranchGuard {
 impl Actor for Supervision {
     type Msg = Order;
     type State = Children;
-    type Arguments = NodeContext;
+    type Arguments = (NodeContext, Record);
 
     async fn pre_start(
         &self,
         _: ActorRef<Order>,
-        context: NodeContext,
+        (context, record): Self::Arguments,
     ) -> Result<Children, ActorProcessingErr> {
         let tally = context.tally();
-        Ok(Children { context, known: BTreeMap::new(), _tally: tally })
+        Ok(Children { context, record, known: BTreeMap::new(), _tally: tally })
     }
 
     async fn handle(
@@ -213,7 +251,8 @@ impl Actor for Supervision {
             Order::Start(child) => {
                 let name = child.name.clone();
                 if !children.known.contains_key(&name) {
-                    let known = Known { child, running: None, failures: VecDeque::new() };
+                    children.record.register(&name);
+                    let known = Known { child, running: None, failures: Failures::default() };
                     children.known.insert(name.clone(), known);
                     children.begin(&me, &name).await?;
                 }
@@ -278,29 +317,17 @@ impl Children {
             self.known.remove(&name);
             return Ok(());
         }
-        let pause = known.count_failure(self.context.now());
+        let pause = self.record.fail(&name, &mut known.failures, self.context.now());
         tracing::warn!(child = name, ?failure, ?pause, "supervised task ended");
-        let Some(pause) = pause else { return Err(format!("{name} failed too often").into()) };
+        if known.child.is_permanent && known.failures.count() > FAILURES_MAX {
+            return Err(format!("{name} failed too often").into());
+        }
         let (context, me) = (self.context.clone(), me.clone());
         self.context.spawn(async move {
             context.sleep(pause).await;
             drop(me.cast(Order::Restart(name)));
         });
         Ok(())
-    }
-}
-
-impl Known {
-    /// Counts a failure: how long to wait before the restart, if there is to be one.
-    fn count_failure(&mut self, now: Moment) -> Option<Duration> {
-        self.failures.retain(|at| now - *at < WINDOW);
-        let before = u32::try_from(self.failures.len()).expect("a few");
-        self.failures.push_back(now);
-        if self.child.is_permanent && self.failures.len() > FAILURES_MAX {
-            return None;
-        }
-        let min = probe::knob!(BackOff, BACK_OFF_MIN);
-        Some((min * 2_u32.saturating_pow(before.min(16))).min(BACK_OFF_MAX))
     }
 }
 
@@ -332,9 +359,8 @@ impl Actor for Worker {
         (context, work): Self::Arguments,
     ) -> Result<Working, ActorProcessingErr> {
         let task = context.spawn(async move {
-            let result = AssertUnwindSafe(async move { work().await }).catch_unwind().await;
-            let result = result.unwrap_or_else(|panic| Err(format!("panic: {}", text(&*panic))));
-            drop(me.cast(Ended(result)));
+            let result = caught(async move { work().await }).await;
+            drop(me.cast(Ended(result.flatten())));
         });
         Ok(Working { task: task.abort_handle(), _tally: context.tally() })
     }
@@ -351,14 +377,10 @@ impl Actor for Worker {
     }
 }
 
-fn text(panic: &(dyn std::any::Any + Send)) -> &str {
-    let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or(panic.downcast_ref::<&str>().copied()).unwrap_or("without a text")
-}
-
 #[cfg(test)]
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::time::Duration;
 
     use tasks::Drift;
 
@@ -398,9 +420,9 @@ mod tests {
         let (context, runs) =
             (NodeContext::new(1, Drift::default()), Arc::new(AtomicUsize::new(0)));
         let (failed, failure) = oneshot::channel();
-        let top = Supervisor::start(&context, move || tell(failed)).await.unwrap();
+        let top = Supervisor::start(&context, move || notify(failed)).await.unwrap();
         let counted = Arc::clone(&runs);
-        top.branch("branch", &context, move |branch| {
+        top.branch("branch", move |branch| {
             branch.run(fails(usize::MAX, &counted));
             async {}
         });
@@ -409,10 +431,46 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn a_task_of_a_group_is_failing_until_it_recovers() {
+        std::panic::set_hook(Box::new(|_| {}));
+        let (context, runs) =
+            (NodeContext::new(1, Drift::default()), Arc::new(AtomicUsize::new(0)));
+        let top = Supervisor::start(&context, || unreachable!("it does not fail")).await.unwrap();
+        top.keep("loops", move || {
+            let run = runs.fetch_add(1, Ordering::Relaxed);
+            async move { assert!(run >= 20, "it fails") }
+        });
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        assert!(top.failing().is_empty());
+        tokio::time::sleep(Duration::from_secs(5)).await;
+        assert_eq!(top.failing(), ["loops"]);
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        assert_eq!((top.failing().len(), top.restarts()["loops"]), (0, 20));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn tasks_that_are_not_restarted_fail_alone_and_end_with_their_group() {
+        std::panic::set_hook(Box::new(|_| {}));
+        let context = NodeContext::new(1, Drift::default());
+        let top = Supervisor::start(&context, || unreachable!("it does not fail")).await.unwrap();
+        let sound = top.spawn("sessions", std::future::pending());
+        for _ in 0..20 {
+            top.spawn("sessions", async { panic!("it fails") });
+        }
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!((top.failing().len(), top.restarts()["sessions"]), (0, 20));
+        assert!(!sound.is_finished());
+
+        top.stop("sessions");
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert!(sound.is_finished());
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn nothing_is_left_of_a_node_that_ends() {
         let context = NodeContext::new(1, Drift::default());
         let top = Supervisor::start(&context, || {}).await.unwrap();
-        top.branch("branch", &context, |branch| {
+        top.branch("branch", |branch| {
             branch.run(Child::permanent("leaf", std::future::pending));
             async {}
         });
