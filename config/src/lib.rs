@@ -6,6 +6,7 @@
 //! |--------------|----------------------------------------------------------------------|
 //! | [`values`]   | every setting with its type, unit and default                        |
 //! | [`fields`]   | names and allowed values of all settings                             |
+//! | [`section`]  | tables that parts of the program read into types of their own        |
 //! | [`network`]  | IP networks in CIDR notation                                         |
 //! | [`mod@load`] | sources of settings, later ones take precedence                      |
 //! | [`error`]    | errors of the configuration, with advice                             |
@@ -16,12 +17,14 @@ pub mod fields;
 pub mod load;
 pub mod network;
 pub mod program;
+pub mod section;
 pub mod values;
 
 mod nearest;
 
 pub use error::ConfigError;
-pub use load::{load, merge};
+pub use load::{load, load_common, merge};
 pub use network::Network;
 pub use program::find_program;
+pub use section::{Section, SettingError};
 pub use values::{Config, LogFormat};

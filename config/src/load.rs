@@ -1,71 +1,18 @@
 //! Sources of settings, later ones take precedence: defaults, file, environment, flags.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::error::Source;
 use crate::fields::{FIELDS, Field, PREFIX};
 use crate::nearest::nearest;
-use crate::{Config, ConfigError};
+use crate::section::{Form, plain};
+use crate::{Config, ConfigError, Section};
 
 /// The table of the file that holds the numbers of the services.
 const SETTINGS: &str = "settings";
 
 /// The environment variable that holds the numbers of the services: `name=number`, commas between.
 const SETTINGS_VARIABLE: &str = "ROOST_SETTINGS";
-
-/// Tables of the file whose settings a part of the program checks itself.
-const SECTIONS: [Section; 5] = [
-    Section { name: "blobs", variable: "ROOST_BLOBS", of: |config| &mut config.blobs },
-    Section { name: "media", variable: "ROOST_MEDIA", of: |config| &mut config.media },
-    Section {
-        name: "notifications",
-        variable: "ROOST_NOTIFICATIONS",
-        of: |config| &mut config.notifications,
-    },
-    Section { name: "realtime", variable: "ROOST_REALTIME", of: |config| &mut config.realtime },
-    Section { name: "video", variable: "ROOST_VIDEO", of: |config| &mut config.video },
-];
-
-/// A table of the file.
-struct Section {
-    name: &'static str,
-    /// The environment variable that holds it: an inline table, as TOML writes it.
-    variable: &'static str,
-    of: fn(&mut Config) -> &mut BTreeMap<String, String>,
-}
-
-/// Lists of tables that a part of the program checks itself.
-const LISTS: [List; 3] = [
-    List {
-        name: "limits",
-        variable: "ROOST_LIMITS",
-        example: "name = \"a\", limit = 1",
-        of: |config| &mut config.limits,
-    },
-    List {
-        name: "namespaces",
-        variable: "ROOST_NAMESPACES",
-        example: "name = \"a\", presence = true",
-        of: |config| &mut config.namespaces,
-    },
-    List {
-        name: "upstreams",
-        variable: "ROOST_UPSTREAMS",
-        example: "host = \"a\", url = \"http://b\"",
-        of: |config| &mut config.upstreams,
-    },
-];
-
-/// A list of tables of the file.
-struct List {
-    name: &'static str,
-    /// The environment variable that holds it: a list of inline tables, as TOML writes them.
-    variable: &'static str,
-    /// Fields of one table.
-    example: &'static str,
-    of: fn(&mut Config) -> &mut Vec<String>,
-}
 
 /// Variables with this prefix belong to the tests of roost, and are no settings.
 const TEST_PREFIX: &str = "ROOST_TEST_";
@@ -88,29 +35,45 @@ const FOREIGN: [&str; 14] = [
     "ROOST_HTTP_CACHE_TESTS",
 ];
 
+/// The sections that there are. `None`: they are not known, and every table or list counts as one.
+type Known<'a> = Option<&'a [Section]>;
+
 /// Reads the file, if there is to be one, and then the environment of this process.
 ///
 /// # Errors
 ///
 /// [`ConfigError`]
-pub fn load(file: Option<&Path>) -> Result<Config, ConfigError> {
-    // A variable of ours that is no Unicode is no value of ours either: it is refused as text.
-    let variables = std::env::vars_os()
-        .map(|(name, value)| [name, value].map(|it| it.to_string_lossy().into_owned()));
-    read(file, variables)
+pub fn load(file: Option<&Path>, sections: &[Section]) -> Result<Config, ConfigError> {
+    read(file, variables(), Some(sections))
 }
 
-/// Reads the file, if there is to be one, and then the variables (name and value), which win.
+/// Loads as [`load`] does, for programs that read no section and do not know their names.
+///
+/// # Errors
+///
+/// [`ConfigError`]
+pub fn load_common(file: Option<&Path>) -> Result<Config, ConfigError> {
+    read(file, variables(), None)
+}
+
+/// Names and values. A variable of ours that is no Unicode is no value of ours either: it is refused as text.
+fn variables() -> impl Iterator<Item = [String; 2]> {
+    std::env::vars_os()
+        .map(|(name, value)| [name, value].map(|it| it.to_string_lossy().into_owned()))
+}
+
+/// Reads the file, if there is to be one, and then the variables, which win.
 fn read(
     file: Option<&Path>,
     variables: impl Iterator<Item = [String; 2]>,
+    known: Known<'_>,
 ) -> Result<Config, ConfigError> {
     let mut config = Config::default();
     if let Some(path) = file {
         let unreadable = |error| ConfigError::Unreadable { path: path.to_owned(), error };
-        apply_file(&mut config, path, &std::fs::read_to_string(path).map_err(unreadable)?)?;
+        apply_file(&mut config, path, &std::fs::read_to_string(path).map_err(unreadable)?, known)?;
     }
-    apply_environment(&mut config, variables)?;
+    apply_environment(&mut config, variables, known)?;
     Ok(config)
 }
 
@@ -129,7 +92,12 @@ pub fn merge(config: &mut Config, name: &str, text: &str) -> Result<(), ConfigEr
 }
 
 /// Sets what the text of a file says.
-pub(crate) fn apply_file(config: &mut Config, path: &Path, text: &str) -> Result<(), ConfigError> {
+fn apply_file(
+    config: &mut Config,
+    path: &Path,
+    text: &str,
+    known: Known<'_>,
+) -> Result<(), ConfigError> {
     let syntax = |error: toml::de::Error| ConfigError::Syntax {
         path: path.to_owned(),
         message: error.to_string(),
@@ -141,20 +109,16 @@ pub(crate) fn apply_file(config: &mut Config, path: &Path, text: &str) -> Result
             apply_settings_table(config, value, &source)?;
             continue;
         }
-        if let Some(list) = LISTS.iter().find(|it| it.name == name) {
-            (list.of)(config).extend(tables(value, &source, name, list)?);
-            continue;
+        if let Some(field) = FIELDS.iter().find(|it| it.name == name) {
+            apply(config, field, name, &plain(value), &source)?;
+        } else if let Some(form) = form(name, value, known) {
+            let applied = apply_section(config, name, form, value);
+            applied.map_err(|expected| wrong(&source, name, value, expected))?;
+        } else {
+            let sections = known.into_iter().flatten().map(|it| it.name);
+            let names = FIELDS.iter().map(|it| it.name).chain(sections).chain([SETTINGS]);
+            return Err(unknown(&source, name, nearest(name, names)));
         }
-        if let Some(section) = SECTIONS.iter().find(|it| it.name == name) {
-            section.apply(config, value, &source, section.name)?;
-            continue;
-        }
-        let Some(field) = FIELDS.iter().find(|it| it.name == name) else {
-            let sections = SECTIONS.iter().map(|it| it.name).chain(LISTS.map(|it| it.name));
-            let known = FIELDS.iter().map(|it| it.name).chain(sections).chain([SETTINGS]);
-            return Err(unknown(&source, name, nearest(name, known)));
-        };
-        apply(config, field, name, &plain(value), &source)?;
     }
     Ok(())
 }
@@ -164,12 +128,7 @@ fn apply_settings_table(
     value: &toml::Value,
     source: &Source,
 ) -> Result<(), ConfigError> {
-    let wrong = |name: &str, value: &toml::Value, expected: &str| ConfigError::Value {
-        source: source.clone(),
-        name: name.to_owned(),
-        found: plain(value),
-        expected: expected.to_owned(),
-    };
+    let wrong = |name: &str, value, expected: &str| wrong(source, name, value, expected.to_owned());
     let table = value.as_table();
     for (name, value) in table.ok_or_else(|| wrong(SETTINGS, value, "a table: [settings]"))? {
         let number = value.as_integer().and_then(|it| u64::try_from(it).ok());
@@ -180,46 +139,41 @@ fn apply_settings_table(
     Ok(())
 }
 
-/// A list of tables, each as its text.
-fn tables(
-    value: &toml::Value,
-    source: &Source,
-    name: &str,
-    list: &List,
-) -> Result<Vec<String>, ConfigError> {
-    let tables = value.as_array().and_then(|it| it.iter().map(toml::Value::as_table).collect());
-    let tables: Vec<&toml::Table> = tables.ok_or_else(|| ConfigError::Value {
-        source: source.clone(),
-        name: name.to_owned(),
-        found: value.to_string(),
-        expected: format!(
-            "tables: [[{}]] in a file, [{{{}}}] in the environment",
-            list.name, list.example
-        ),
-    })?;
-    Ok(tables.into_iter().map(ToString::to_string).collect())
+/// The form of the section that has this name and value; none if it is no section.
+fn form(name: &str, value: &toml::Value, known: Known<'_>) -> Option<Form> {
+    match known {
+        Some(known) => known.iter().find(|it| it.name == name).map(|it| it.form),
+        None if value.is_table() => Some(Form::Table),
+        None => value.is_array().then_some(Form::List),
+    }
 }
 
-impl Section {
-    fn apply(
-        &self,
-        config: &mut Config,
-        value: &toml::Value,
-        source: &Source,
-        name: &str,
-    ) -> Result<(), ConfigError> {
-        let table = value.as_table().ok_or_else(|| ConfigError::Value {
-            source: source.clone(),
-            name: name.to_owned(),
-            found: value.to_string(),
-            expected: format!(
-                "a table: [{}] in a file, {{name = \"value\"}} in the environment",
-                self.name
-            ),
-        })?;
-        (self.of)(config).extend(table.iter().map(|(name, it)| (name.clone(), plain(it))));
-        Ok(())
+/// Adds to a section. An error says what was expected.
+fn apply_section(
+    config: &mut Config,
+    name: &str,
+    form: Form,
+    value: &toml::Value,
+) -> Result<(), String> {
+    match form {
+        Form::Table => {
+            let expected =
+                || format!("a table: [{name}] in a file, {{name = \"value\"}} in the environment");
+            let table = value.as_table().ok_or_else(expected)?;
+            config.tables.entry(name.to_owned()).or_default().extend(table.clone());
+        }
+        Form::List => {
+            let expected = || {
+                format!("tables: [[{name}]] in a file, [{{name = \"value\"}}] in the environment")
+            };
+            let tables = value
+                .as_array()
+                .and_then(|it| it.iter().map(|it| it.as_table().cloned()).collect());
+            let tables: Vec<_> = tables.ok_or_else(expected)?;
+            config.lists.entry(name.to_owned()).or_default().extend(tables);
+        }
     }
+    Ok(())
 }
 
 /// The value of an environment variable as TOML writes it. What is no TOML is the text that it is.
@@ -231,9 +185,10 @@ fn inline(text: &str) -> toml::Value {
 }
 
 /// Sets what environment variables (name and value) say.
-pub(crate) fn apply_environment(
+fn apply_environment(
     config: &mut Config,
     variables: impl Iterator<Item = [String; 2]>,
+    known: Known<'_>,
 ) -> Result<(), ConfigError> {
     for [name, text] in variables {
         let is_of_tests = name.starts_with(TEST_PREFIX) || FOREIGN.contains(&name.as_str());
@@ -244,23 +199,21 @@ pub(crate) fn apply_environment(
             apply_settings_variable(config, &text)?;
             continue;
         }
-        if let Some(list) = LISTS.iter().find(|it| it.variable == name) {
-            (list.of)(config).extend(tables(&inline(&text), &Source::Environment, &name, list)?);
+        if let Some(field) = FIELDS.iter().find(|it| it.variable() == name) {
+            apply(config, field, &name, &text, &Source::Environment)?;
             continue;
         }
-        if let Some(section) = SECTIONS.iter().find(|it| it.variable == name) {
-            section.apply(config, &inline(&text), &Source::Environment, &name)?;
-            continue;
-        }
-        let Some(field) = FIELDS.iter().find(|it| it.variable() == name) else {
-            let mut known: Vec<String> = FIELDS.iter().map(Field::variable).collect();
-            known.push(SETTINGS_VARIABLE.to_owned());
-            known.extend(LISTS.map(|it| it.variable.to_owned()));
-            known.extend(SECTIONS.iter().map(|it| it.variable.to_owned()));
-            let nearest = nearest(&name, known.iter().map(String::as_str));
+        let (section, value) = (name[PREFIX.len()..].to_lowercase(), inline(&text));
+        let Some(form) = form(&section, &value, known) else {
+            let sections = known.into_iter().flatten().map(|it| it.variable());
+            let mut names: Vec<String> =
+                FIELDS.iter().map(Field::variable).chain(sections).collect();
+            names.push(SETTINGS_VARIABLE.to_owned());
+            let nearest = nearest(&name, names.iter().map(String::as_str));
             return Err(unknown(&Source::Environment, &name, nearest));
         };
-        apply(config, field, &name, &text, &Source::Environment)?;
+        let applied = apply_section(config, &section, form, &value);
+        applied.map_err(|expected| wrong(&Source::Environment, &name, &value, expected))?;
     }
     Ok(())
 }
@@ -299,9 +252,13 @@ fn unknown(source: &Source, name: &str, nearest: &str) -> ConfigError {
     ConfigError::Unknown { source: source.clone(), name, nearest }
 }
 
-/// A value as a field reads it: a string without its quotes.
-fn plain(value: &toml::Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), ToOwned::to_owned)
+fn wrong(source: &Source, name: &str, value: &toml::Value, expected: String) -> ConfigError {
+    ConfigError::Value {
+        source: source.clone(),
+        name: name.to_owned(),
+        found: plain(value),
+        expected,
+    }
 }
 
 #[cfg(test)]
@@ -312,28 +269,32 @@ mod tests {
 
     const EXAMPLE: &str = include_str!("../roost.toml");
 
+    const KNOWN: Known<'_> = Some(&[
+        Section::list("limits"),
+        Section::table("notifications"),
+        Section::list("upstreams"),
+    ]);
+
     fn from_file(text: &str) -> Result<Config, String> {
         let mut config = Config::default();
-        let applied = apply_file(&mut config, Path::new("roost.toml"), text);
+        let applied = apply_file(&mut config, Path::new("roost.toml"), text, KNOWN);
         applied.map(|()| config).map_err(|error| error.to_string())
     }
 
     fn from_environment(variables: &[(&str, &str)]) -> Result<Config, String> {
         let mut config = Config::default();
         let variables = variables.iter().map(|it| [it.0.to_owned(), it.1.to_owned()]);
-        let applied = apply_environment(&mut config, variables);
+        let applied = apply_environment(&mut config, variables, KNOWN);
         applied.map(|()| config).map_err(|error| error.to_string())
     }
 
     #[test]
     fn example_is_complete_and_says_the_defaults() {
-        let config = from_file(EXAMPLE).unwrap();
-        // The defaults of services, rate limits and notification channels are not known to this crate.
-        let none = BTreeMap::new;
-        let (blobs, media, notifications, video) = (none(), none(), none(), none());
-        let known = Config { blobs, media, notifications, video, ..config };
-        let known = Config { settings: [].into(), realtime: none(), ..known };
-        assert_eq!(Config { limits: [].into(), ..known }, Config::default());
+        let mut config = Config::default();
+        apply_file(&mut config, Path::new("roost.toml"), EXAMPLE, None).unwrap();
+        // The defaults of services and of sections are not known to this crate.
+        let (settings, tables, lists) = Default::default();
+        assert_eq!(Config { settings, tables, lists, ..config }, Config::default());
         for Field { name, .. } in FIELDS {
             assert!(EXAMPLE.lines().any(|it| it.starts_with(&format!("{name} = "))), "{name}");
         }
@@ -401,6 +362,7 @@ mod tests {
             ("[limits]\nname = \"a\"", "expected tables: [[limits]]"),
             ("notifications = 3", "expected a table: [notifications]"),
             ("upstreams = 3", "expected tables: [[upstreams]]"),
+            ("[notification]\na = 1", "did you mean notifications?"),
             ("shards = ", "line 1"),
         ];
         for (text, expected) in cases {
@@ -432,14 +394,10 @@ mod tests {
         let file = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/roost.toml"));
         let variables = [["ROOST_SHARDS", "3"], ["ROOST_COPIES", "5"]];
         let variables = variables.into_iter().map(|it| it.map(str::to_owned));
-        let mut config = read(Some(file), variables).unwrap();
+        let mut config = read(Some(file), variables, None).unwrap();
         config.settings.clear();
-        config.limits.clear();
-        config.blobs.clear();
-        config.media.clear();
-        config.notifications.clear();
-        config.realtime.clear();
-        config.video.clear();
+        config.tables.clear();
+        config.lists.clear();
         assert_eq!(config, Config { shards: 3, copies: 5, ..Config::default() });
         merge(&mut config, "shards", "4").unwrap();
         assert_eq!(config, Config { shards: 4, copies: 5, ..Config::default() });
@@ -457,10 +415,10 @@ mod tests {
     fn rate_limits_come_from_file_and_environment() {
         let mut config = from_file("[[limits]]\nname = \"a\"\n[[limits]]\nname = \"b\"\n").unwrap();
         let variable = [["ROOST_LIMITS", "[{name = \"a\", by = [\"address\"]}]"]];
-        apply_environment(&mut config, variable.map(|it| it.map(str::to_owned)).into_iter())
+        apply_environment(&mut config, variable.map(|it| it.map(str::to_owned)).into_iter(), KNOWN)
             .unwrap();
         let expected = ["name = \"a\"\n", "name = \"b\"\n", "by = [\"address\"]\nname = \"a\"\n"];
-        assert_eq!(config.limits, expected);
+        assert!(config.lists["limits"].iter().map(ToString::to_string).eq(expected));
     }
 
     #[test]
@@ -468,10 +426,11 @@ mod tests {
         let text = "[notifications]\nmail_relay = \"a\"\nmail_from = \"b\"\n";
         let mut config = from_file(text).unwrap();
         let variable = [["ROOST_NOTIFICATIONS", "{mail_from = \"c\"}"]];
-        apply_environment(&mut config, variable.map(|it| it.map(str::to_owned)).into_iter())
+        apply_environment(&mut config, variable.map(|it| it.map(str::to_owned)).into_iter(), KNOWN)
             .unwrap();
         let expected = [("mail_from", "c"), ("mail_relay", "a")];
-        assert!(config.notifications.iter().map(|(name, it)| (&**name, &**it)).eq(expected));
+        let found = config.tables["notifications"].iter();
+        assert!(found.map(|(name, it)| (&**name, it.as_str().unwrap())).eq(expected));
     }
 
     #[test]

@@ -5,11 +5,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
+use toml::Table;
 
 use crate::Network;
 
 /// What an operator may set. `Default` is what runs without any configuration.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Config {
     /// Where clients connect: only this machine by default.
     pub listen: SocketAddr,
@@ -78,26 +79,13 @@ pub struct Config {
     pub cache_memory_mib: u64,
     /// Disk space of the edge cache, in MiB. 0: responses too large for memory are not cached.
     pub cache_disk_mib: u64,
-    /// Numbers of the services by name, such as `posts.pull_above_followers`. Whoever starts the
-    /// services checks names and ranges: they are declared there.
+    /// Numbers of the services by name, such as `posts.pull_above_followers`. The server checks names and
+    /// ranges against what the services declare.
     pub settings: BTreeMap<String, u64>,
-    /// Rules of rate limits, each as a TOML table; of two with one name the later one counts. Whoever starts the
-    /// services checks them: they are declared there.
-    pub limits: Vec<String>,
-    /// Settings of the blob store by name, such as `place`. The store checks them.
-    pub blobs: BTreeMap<String, String>,
-    /// Settings of uploaded files by name, such as `clamd`. Their worker checks them.
-    pub media: BTreeMap<String, String>,
-    /// Upstreams of the edge cache, each as a TOML table. The gateway checks them.
-    pub upstreams: Vec<String>,
-    /// Settings of the notification channels by name, such as `mail_relay`. The channels check them.
-    pub notifications: BTreeMap<String, String>,
-    /// Settings of the server API and of tokens by name, such as `api_key_file`. The gateway checks them.
-    pub realtime: BTreeMap<String, String>,
-    /// Namespaces of channels, each as a TOML table. The gateway checks them.
-    pub namespaces: Vec<String>,
-    /// Settings of videos by name, such as `worker`. Their worker checks them.
-    pub video: BTreeMap<String, String>,
+    /// Sections by name, such as `[blobs]`. The part that declares a [`Section`](crate::Section) reads it.
+    pub tables: BTreeMap<String, Table>,
+    /// Sections that are lists of tables, such as `[[limits]]`.
+    pub lists: BTreeMap<String, Vec<Table>>,
 }
 
 /// How a line of the log is written.
@@ -155,14 +143,8 @@ impl Default for Config {
             cache_memory_mib: 64,
             cache_disk_mib: 1_024,
             settings: BTreeMap::new(),
-            limits: Vec::new(),
-            blobs: BTreeMap::new(),
-            media: BTreeMap::new(),
-            upstreams: Vec::new(),
-            notifications: BTreeMap::new(),
-            realtime: BTreeMap::new(),
-            namespaces: Vec::new(),
-            video: BTreeMap::new(),
+            tables: BTreeMap::new(),
+            lists: BTreeMap::new(),
         }
     }
 }

@@ -99,7 +99,8 @@ mod tests {
     #[test]
     fn packaged_settings_and_unit_name_the_same_files() {
         let settings = Path::new(env!("CARGO_MANIFEST_DIR")).join("tools/package/roost.toml");
-        let config = config::load(Some(&settings)).expect("settings that there are");
+        let config = config::load(Some(&settings), &server::parts::sections())
+            .expect("settings that there are");
         assert_eq!(config.secret_file, Path::new(unit("AssertPathExists")));
         assert_eq!(config.data, Path::new("/var/lib").join(unit("StateDirectory")));
         assert!(unit("ExecStart").ends_with("/etc/roost/roost.toml"));

@@ -1,4 +1,4 @@
-//! Typed requests to entities, as the operator: for workers and the node's own tasks.
+//! Typed requests to entities. Workers and the node's own tasks make them as the operator.
 
 use cluster::request::{Answer, Failure};
 use entity::operation::Request;
@@ -17,8 +17,22 @@ pub async fn call<C: Command>(
     to: &<C::Kind as Kind>::Key,
     command: &C,
 ) -> Result<Result<C::Reply, C::Error>, Failure> {
+    call_as(client, Caller::Operator, to, command).await
+}
+
+/// Sends a command for a caller.
+///
+/// # Errors
+///
+/// As [`call`].
+pub async fn call_as<C: Command>(
+    client: &Client,
+    caller: Caller,
+    to: &<C::Kind as Kind>::Key,
+    command: &C,
+) -> Result<Result<C::Reply, C::Error>, Failure> {
     let request = request::<C::Kind>(to, C::TAG, command);
-    decode(client.command(Caller::Operator, None, request).await)
+    decode(client.command(caller, None, request).await)
 }
 
 /// Asks a query.
@@ -31,8 +45,22 @@ pub async fn ask<Q: Query>(
     of: &<Q::Kind as Kind>::Key,
     query: &Q,
 ) -> Result<Result<Q::Reply, Q::Error>, Failure> {
+    ask_as(client, Caller::Operator, of, query).await
+}
+
+/// Asks a query for a caller.
+///
+/// # Errors
+///
+/// As [`call`].
+pub async fn ask_as<Q: Query>(
+    client: &Client,
+    caller: Caller,
+    of: &<Q::Kind as Kind>::Key,
+    query: &Q,
+) -> Result<Result<Q::Reply, Q::Error>, Failure> {
     let request = request::<Q::Kind>(of, Q::TAG, query);
-    let answer = client.ask(Caller::Operator, vec![request]).await.pop();
+    let answer = client.ask(caller, vec![request]).await.pop();
     decode(answer.unwrap_or(Answer::Failure(Failure::Unknown)))
 }
 

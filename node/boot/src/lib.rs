@@ -9,6 +9,7 @@
 //! | [`assembly`]   | data folder, threads and shards of a node         |
 //! | [`open_files`] | budget of open files                              |
 //! | [`world`]      | clock and random numbers of this machine          |
+//! | [`trust`]      | authorities that outgoing TLS connections trust   |
 //! | [`mod@probe`]  | entities for measuring a running cluster          |
 
 pub mod assembly;
@@ -16,4 +17,5 @@ pub mod bootstrap;
 pub mod open_files;
 pub mod probe;
 pub mod secret;
+pub mod trust;
 pub mod world;

@@ -146,4 +146,14 @@ mod tests {
         assert_ne!(secret.derive("operator"), secret.derive("repeats"));
         assert_eq!(format!("{secret:?}"), "Secret(..)");
     }
+
+    #[test]
+    fn operator_tokens_differ_and_are_not_shown() {
+        let of = || OperatorToken::of(&Secret::random());
+        let (one, other) = (of(), of());
+        assert!(one.is(one.text()));
+        assert!(!one.is(other.text()));
+        assert!(!one.is(""));
+        assert_eq!(format!("{one:?}"), "OperatorToken(..)");
+    }
 }

@@ -1,6 +1,5 @@
 //! Start of a node from its configuration.
 
-use std::fmt;
 use std::fs::{self, File, TryLockError};
 use std::io;
 use std::net::UdpSocket;
@@ -10,10 +9,6 @@ use std::sync::Arc;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use blobs::FileStorage;
-use blobs::client::Agreement;
-use blobs::reads::note_reads;
-use blobs::{ObjectClient, Settings as BlobSettings};
 use boot::assembly::{
     Founding, Line, Plan, Room, Running, Stamp, StampError, StartError, die, over_quic,
 };
@@ -30,26 +25,23 @@ use cluster::meta::{Member, Meta};
 use cluster::placement::{Candidate, place};
 use cluster::slots::META;
 use cluster::transport::NodeId;
-use config::Config;
+use config::{Config, SettingError};
 use entity::registry::Registry;
 use entity::service::registry;
 use entity::{Release, Service};
 use futures::future::join;
-use pictures::Settings as MediaSettings;
-use pool::{Pool, Worker};
+use gateway::part::{OpenError, PartType};
+use gateway::{CommandBatcher, Gateway, Opened, Ports, Setup};
+use pool::Pool;
 use quic::identity::{Authority, IdentityError};
 use raft::timing::Timing;
 use runtime::client::Client;
-use senders::{Ports as SenderPorts, Senders, Settings as SenderSettings};
-use storage::check::ask_for_checks;
 use tokio::time::sleep;
-use video::{Scratch, Settings as VideoSettings};
 use wal::disk::{DiskFolder, RESERVE_BYTES};
 
-use crate::gateway::{self, CommandBatcher, EdgeCache, Gateway, Ports};
-use crate::settings::{self, SettingError};
+use crate::settings;
 
-/// Between two looks whether a node is ready.
+/// Poll interval for readiness.
 const READY_PERIOD: Duration = Duration::from_millis(50);
 
 /// A node that is silent for so long holds nothing any more: others take its place.
@@ -58,7 +50,7 @@ const REPLACE_AFTER: Duration = Duration::from_mins(10);
 /// A node that runs, and serves clients.
 pub struct Serving {
     running: Running,
-    gateway: axum::Router,
+    router: axum::Router,
     batcher: CommandBatcher,
     workers: Pool,
     operator: OperatorToken,
@@ -69,32 +61,32 @@ pub struct Serving {
 }
 
 /// Why a node does not start.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum LaunchError {
-    /// A setting of a service is refused.
-    Setting(SettingError),
-    /// A setting of the blob store is refused.
-    Blobs(blobs::SettingError),
-    /// A setting of uploaded files is refused.
-    Media(pictures::settings::SettingError),
-    /// A setting of videos is refused.
-    Video(video::settings::SettingError),
-    /// A setting of a notification channel is refused.
-    Notifications(senders::SettingError),
-    /// There is no edge cache.
-    Edge(gateway::OpenError),
+    /// A setting is refused.
+    #[error(transparent)]
+    Setting(#[from] SettingError),
+    /// A protocol or a worker does not open.
+    #[error(transparent)]
+    Part(#[from] OpenError),
     /// The system refuses something, and for what.
+    #[error("{0}: {1}")]
     Io(String, io::Error),
-    /// The data folder is not opened.
-    Stamp(StampError),
+    /// The data folder is refused.
+    #[error(transparent)]
+    Stamp(#[from] StampError),
     /// Another process uses the data folder.
+    #[error("data_folder_in_use: another process uses {}. Stop it first, or name another folder.", .0.display())]
     InUse(PathBuf),
-    /// The secret is none.
-    Identity(IdentityError),
-    /// It does not come to be a part of its cluster.
-    Meeting(MeetingError),
-    /// It does not start.
-    Start(StartError),
+    /// The secret is invalid.
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    /// Founding or joining failed.
+    #[error(transparent)]
+    Meeting(#[from] MeetingError),
+    /// The log, the rows or the network do not start.
+    #[error(transparent)]
+    Start(#[from] StartError),
 }
 
 /// What operators have on every node.
@@ -106,8 +98,8 @@ pub(crate) fn operators() -> Service {
 }
 
 impl Serving {
-    /// Comes to be a part of the cluster, and starts with the services and those of operators. `waits` is told what the node waits for. Blocks: call it
-    /// outside of every runtime.
+    /// Founds or joins the cluster, and starts the services and the parts. `waits` gets what the node waits for. Blocks:
+    /// call it outside of every runtime.
     ///
     /// # Errors
     ///
@@ -116,17 +108,15 @@ impl Serving {
         config: &Config,
         secret: &Secret,
         mut services: Vec<Service>,
+        parts: &[PartType],
         waits: &dyn Fn(&str),
     ) -> Result<Self, LaunchError> {
         services.push(operators());
         let mut registry = registry(&services);
         gateway::register(&mut registry);
         settings::apply(&config.settings, &services, &mut registry.settings)?;
-        settings::limits(&config.limits)?;
-        let realtime = gateway::RealtimeSettings::read(config)?;
-        let notifications = SenderSettings::read(&config.notifications)?;
-        let blob_settings = BlobSettings::read(&config.blobs)?;
-        let files = (MediaSettings::read(&config.media)?, VideoSettings::read(&config.video)?);
+        let limits = gateway::limits(config)?;
+        let parts = parts.iter().map(|it| (it.read)(config)).collect::<Result<_, _>>()?;
         let authority = Arc::new(Authority::of(&config.cluster, secret.bytes())?);
         let (socket, name) = (bind(config)?, name(config)?);
         let mut stamp = Stamp::check(&config.data, &config.cluster, &name, world::disk())?;
@@ -160,29 +150,21 @@ impl Serving {
             cluster: config.cluster.clone(),
             folder: (config.data.clone(), stamp),
         };
-        start_announcing(&running, announcement);
-        let ports = SenderPorts::machine(running.context().clone(), world::now);
-        let senders = Senders::open(&notifications, &secret.derive("web push"), &ports)?;
-        let objects = open_blobs(&blob_settings, &config.data, &running)?;
-        let workers = start_workers(config, &running, &senders, &objects, files)?;
-        let (client, batcher) = (running.client(), CommandBatcher::new(running.client()));
-        let setup = gateway::Setup {
-            services,
-            client,
-            batcher: batcher.clone(),
-            ports: Ports::machine(),
-            knobs: gateway::Knobs::default(),
-            web_push_key: senders.web_push_key().to_owned(),
-            objects: Some(objects),
-            edge: open_cache(config, &running)?,
-            realtime,
-        };
-        let (gateway, operator) =
-            (Gateway::router(setup, config, secret), OperatorToken::of(secret));
-        Ok(Self { running, gateway, batcher, workers, operator, number, nodes, _lock: lock })
+        let entered = running.handle().enter();
+        let router = running.node().router().clone();
+        running.context().spawn(async { die(&announce(router, announcement).await) });
+
+        let setup =
+            Setup { services, parts, limits, client: running.client(), ports: Ports::machine() };
+        let Opened { router, batcher, workers } = Gateway::open(setup, config, secret)?;
+        drop(entered);
+        let workers = Pool::start(&running.client(), workers);
+        let workers = workers.map_err(|error| LaunchError::Io("threads".to_owned(), error))?;
+        let operator = OperatorToken::of(secret);
+        Ok(Self { running, router, batcher, workers, operator, number, nodes, _lock: lock })
     }
 
-    /// What the operator shows to prove who they are.
+    /// The operator token.
     pub fn operator(&self) -> &OperatorToken {
         &self.operator
     }
@@ -197,20 +179,20 @@ impl Serving {
         self.nodes
     }
 
-    /// A way in.
+    /// Client for entities.
     pub fn client(&self) -> Client {
         self.running.client()
     }
 
     /// What is served to clients.
     pub fn router(&self) -> axum::Router {
-        self.gateway.clone()
+        self.router.clone()
     }
 
     /// Waits until every shard that this node holds is served, here or elsewhere.
     pub async fn ready(&self) {
         let client = self.client();
-        while !gateway::is_ready(&client).await {
+        while !operator::is_ready(&client).await {
             sleep(READY_PERIOD).await;
         }
     }
@@ -227,85 +209,6 @@ impl Serving {
     }
 }
 
-fn start_announcing(running: &Running, announcement: Announcement) {
-    let (_entered, way) = (running.handle().enter(), running.node().router().clone());
-    running.context().spawn(async { die(&announce(way, announcement).await) });
-}
-
-fn start_workers(
-    config: &Config,
-    running: &Running,
-    senders: &Senders,
-    objects: &ObjectClient,
-    (media, video): (MediaSettings, VideoSettings),
-) -> Result<Pool, LaunchError> {
-    let files = FileStorage::new(objects.clone());
-    let all = pool::list::workers().into_iter().chain(senders::workers::workers(senders));
-    let of_objects = [
-        storage::check::worker(objects.clone()),
-        storage::collector::worker(objects.clone()),
-        storage::tiering::worker(objects.clone()),
-        pictures::worker(files.clone(), media.clamd),
-    ];
-    let of_videos = video_worker(config, running, &video, files)?;
-    let all = all.chain(of_objects).chain(of_videos).collect();
-    let started = Pool::start(&running.client(), all);
-    started.map_err(|error| LaunchError::Io("threads".to_owned(), error))
-}
-
-/// The worker of videos, if they can be processed here.
-fn video_worker(
-    config: &Config,
-    running: &Running,
-    settings: &VideoSettings,
-    files: FileStorage,
-) -> Result<Option<Worker>, LaunchError> {
-    let (folder, free_bytes_min) = (config.data.join("videos"), config.disk_free_min_mib << 20);
-    let shown = folder.display().to_string();
-    let program = config::find_program(video::PROGRAM);
-    let opened = video::open(settings, program, Scratch { folder, free_bytes_min }, files);
-    running.handle().block_on(opened).map_err(|error| LaunchError::Io(shown, error))
-}
-
-fn open_cache(config: &Config, running: &Running) -> Result<EdgeCache, LaunchError> {
-    let _entered = running.handle().enter();
-    Ok(EdgeCache::open(config, &running.client())?)
-}
-
-/// Opens the blob store, which has to be that of the cluster.
-fn open_blobs(
-    settings: &BlobSettings,
-    data: &Path,
-    running: &Running,
-) -> Result<ObjectClient, LaunchError> {
-    let store = settings.open(data)?;
-    let objects = ObjectClient::new(running.client(), store, Arc::new(world::id));
-    running.handle().spawn(agree(objects.clone(), settings.is_chosen()));
-    running.handle().spawn(ask_for_checks(objects.clone()));
-    running.handle().spawn(note_reads(objects.clone()));
-    Ok(objects)
-}
-
-/// Sees to it that the node uses the blob store of its cluster. With another one it does not start if that was chosen;
-/// otherwise it goes on without storing blobs.
-async fn agree(objects: ObjectClient, is_chosen: bool) {
-    let why = loop {
-        match objects.agree().await {
-            Ok(Agreement::Same) => return,
-            Ok(Agreement::Other(why)) => break why,
-            Err(problem) => {
-                tracing::debug!(problem = problem.detail, "the blob store is not checked yet");
-            }
-        }
-        sleep(READY_PERIOD).await;
-    };
-    if is_chosen {
-        die(&why);
-    }
-    tracing::warn!("{why}");
-    objects.close();
-}
-
 fn bind(config: &Config) -> Result<UdpSocket, LaunchError> {
     let failed = |error| LaunchError::Io(format!("cannot bind {} (UDP)", config.bind), error);
     UdpSocket::bind(config.bind).map_err(failed)
@@ -315,7 +218,7 @@ fn clone(socket: &UdpSocket) -> Result<UdpSocket, LaunchError> {
     socket.try_clone().map_err(|error| LaunchError::Io("a socket".to_owned(), error))
 }
 
-/// Sees to it that no other process uses a folder.
+/// Locks a folder against other processes.
 fn lock(folder: &Path) -> Result<File, LaunchError> {
     let failed = |error| LaunchError::Io(folder.display().to_string(), error);
     let file = File::open(folder).map_err(failed)?;
@@ -398,90 +301,5 @@ fn plan(
         room: Room { free_bytes_min, ..Room::default() },
         watch: Arc::new(|_| {}),
         on_failure: Arc::new(die),
-    }
-}
-
-impl fmt::Display for LaunchError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Setting(error) => error.fmt(f),
-            Self::Blobs(error) => error.fmt(f),
-            Self::Media(error) => error.fmt(f),
-            Self::Video(error) => error.fmt(f),
-            Self::Notifications(error) => error.fmt(f),
-            Self::Edge(error) => error.fmt(f),
-            Self::Io(what, error) => write!(f, "{what}: {error}"),
-            Self::Stamp(error) => error.fmt(f),
-            Self::InUse(folder) => write!(
-                f,
-                "data_folder_in_use: another process uses {}. Stop it first, or name another folder.",
-                folder.display()
-            ),
-            Self::Identity(error) => error.fmt(f),
-            Self::Meeting(error) => error.fmt(f),
-            Self::Start(error) => error.fmt(f),
-        }
-    }
-}
-
-impl std::error::Error for LaunchError {}
-
-impl From<SettingError> for LaunchError {
-    fn from(error: SettingError) -> Self {
-        Self::Setting(error)
-    }
-}
-
-impl From<blobs::SettingError> for LaunchError {
-    fn from(error: blobs::SettingError) -> Self {
-        Self::Blobs(error)
-    }
-}
-
-impl From<pictures::settings::SettingError> for LaunchError {
-    fn from(error: pictures::settings::SettingError) -> Self {
-        Self::Media(error)
-    }
-}
-
-impl From<video::settings::SettingError> for LaunchError {
-    fn from(error: video::settings::SettingError) -> Self {
-        Self::Video(error)
-    }
-}
-
-impl From<senders::SettingError> for LaunchError {
-    fn from(error: senders::SettingError) -> Self {
-        Self::Notifications(error)
-    }
-}
-
-impl From<gateway::OpenError> for LaunchError {
-    fn from(error: gateway::OpenError) -> Self {
-        Self::Edge(error)
-    }
-}
-
-impl From<StampError> for LaunchError {
-    fn from(error: StampError) -> Self {
-        Self::Stamp(error)
-    }
-}
-
-impl From<IdentityError> for LaunchError {
-    fn from(error: IdentityError) -> Self {
-        Self::Identity(error)
-    }
-}
-
-impl From<MeetingError> for LaunchError {
-    fn from(error: MeetingError) -> Self {
-        Self::Meeting(error)
-    }
-}
-
-impl From<StartError> for LaunchError {
-    fn from(error: StartError) -> Self {
-        Self::Start(error)
     }
 }

@@ -44,7 +44,8 @@ impl Proof {
     ///
     /// [`ProofError`]
     pub fn token(&self) -> Result<OperatorToken, ProofError> {
-        let set = config::load(self.config.as_deref()).map_err(ProofError::Config)?.secret_file;
+        let set =
+            config::load_common(self.config.as_deref()).map_err(ProofError::Config)?.secret_file;
         let set = Some(set).filter(|it| !it.as_os_str().is_empty());
         let file = self.secret_file.clone().or(set).unwrap_or_else(|| DEV_SECRET.into());
         Ok(OperatorToken::of(&Secret::read(&file).map_err(ProofError::Secret)?))

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
-use cluster::request::Failure;
-use entity::{Command, Id, Problem, ProblemClass, Query, Refusal};
+use cluster::request::{Failure, Trace};
+use entity::{Caller, Command, Id, Problem, ProblemClass, Query, Refusal};
 use files::objects::api::{
     BlobStoreId, Discard, INLINE_BYTES_MAX, NewBody, ObjectPut, PutObject, RegisterStore,
     StorageId, Storages, StoredBlob,
@@ -36,6 +36,7 @@ pub const CONTENT_INCOMPLETE: ProblemClass =
 #[derive(Clone)]
 pub struct ObjectClient {
     pub(crate) client: Client,
+    caller: Caller,
     pub(crate) store: BlobStore,
     ids: Arc<dyn Fn() -> Id + Send + Sync>,
     is_shared: Arc<AtomicBool>,
@@ -67,10 +68,16 @@ impl fmt::Debug for ObjectClient {
 }
 
 impl ObjectClient {
-    /// A client with its blob store. `ids` draws new ids.
+    /// A client for the node's own work, which acts as the operator. `ids` draws new ids.
     pub fn new(client: Client, store: BlobStore, ids: Arc<dyn Fn() -> Id + Send + Sync>) -> Self {
         let is_shared = Arc::new(AtomicBool::new(true));
-        Self { client, store, ids, is_shared, reads: ReadLog::default() }
+        Self { client, caller: Caller::Operator, store, ids, is_shared, reads: ReadLog::default() }
+    }
+
+    /// A client for a request: its commands are those of this caller, under this trace.
+    #[must_use]
+    pub fn on_behalf(&self, caller: &Caller, trace: Trace) -> Self {
+        Self { client: self.client.traced(trace), caller: caller.clone(), ..self.clone() }
     }
 
     /// The client for entities that it uses.
@@ -130,7 +137,7 @@ impl ObjectClient {
         owner: StorageId,
         command: &C,
     ) -> Result<C::Reply, Problem> {
-        let called = calls::call(&self.client, &owner, command).await;
+        let called = calls::call_as(&self.client, self.caller.clone(), &owner, command).await;
         called.map_err(|it| it.problem())?.map_err(|it| it.problem())
     }
 
@@ -144,7 +151,7 @@ impl ObjectClient {
         owner: StorageId,
         query: &Q,
     ) -> Result<Q::Reply, Problem> {
-        let asked = calls::ask(&self.client, &owner, query).await;
+        let asked = calls::ask_as(&self.client, self.caller.clone(), &owner, query).await;
         asked.map_err(|it| it.problem())?.map_err(|it| it.problem())
     }
 
@@ -263,7 +270,7 @@ impl ObjectClient {
         command: &C,
         blob: Option<StoredBlob>,
     ) -> Result<C::Reply, Problem> {
-        let called = calls::call(&self.client, &owner, command).await;
+        let called = calls::call_as(&self.client, self.caller.clone(), &owner, command).await;
         if let (Ok(Err(_)) | Err(_), Some(stored)) = (&called, blob) {
             self.discard(owner, stored, called.as_ref().err()).await;
         }
@@ -278,7 +285,8 @@ impl ObjectClient {
             self.store.remove(vec![name]).await.map_err(|it| it.to_string())
         } else {
             // The command may still take it over, so the storage decides.
-            let discarded = calls::call(&self.client, &owner, &Discard { blob }).await;
+            let discarded =
+                calls::call_as(&self.client, self.caller.clone(), &owner, &Discard { blob }).await;
             discarded.map(|_| ()).map_err(|it| it.problem().detail)
         };
         if let Err(error) = removed {

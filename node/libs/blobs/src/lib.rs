@@ -31,5 +31,5 @@ pub mod writer;
 pub use client::{ObjectClient, Received};
 pub use file_storage::{FileName, FileStorage};
 pub use s3::s3_client;
-pub use settings::{SettingError, Settings};
+pub use settings::Settings;
 pub use store::{BlobName, BlobStore, ByteStream};

@@ -1,23 +1,21 @@
 //! Settings of the blob store: the section `[blobs]` of the configuration.
 
-use std::collections::BTreeMap;
-use std::fmt;
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use serde::de::value::{Error, MapDeserializer};
-use serde::{Deserialize, Serialize};
+use config::{Config, Section, SettingError};
+use serde::Deserialize;
 
 use crate::cold::Cold;
 use crate::s3::s3_client;
 use crate::store::BlobStore;
 
+/// Where these settings are.
+pub const SECTION: Section = Section::table("blobs");
+
 /// How a place on S3 begins.
 const S3: &str = "s3://";
-
-/// How settings of cold storage begin.
-const COLD: &str = "cold_";
 
 /// After how many days blobs are cold, unless it is set.
 const COLD_AFTER_DAYS: u32 = 90;
@@ -39,8 +37,7 @@ pub struct Settings {
 }
 
 /// Where blobs are. Empty texts are not set.
-#[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
-#[serde(default, deny_unknown_fields)]
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct Place {
     /// A folder, or `s3://bucket/prefix`.
     pub place: String,
@@ -54,24 +51,21 @@ pub struct Place {
     pub secret_access_key_file: String,
 }
 
-/// Why a setting is refused. It tells no secret.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct SettingError {
-    why: String,
-}
-
-impl fmt::Display for SettingError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "setting_invalid: [blobs] {}", self.why)
-    }
-}
-
-impl std::error::Error for SettingError {}
-
-impl SettingError {
-    fn new(why: impl fmt::Display) -> Self {
-        Self { why: why.to_string() }
-    }
+/// The section as it is written.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Written {
+    place: String,
+    endpoint: String,
+    region: String,
+    access_key_id: String,
+    secret_access_key_file: String,
+    cold_place: String,
+    cold_endpoint: String,
+    cold_region: String,
+    cold_access_key_id: String,
+    cold_secret_access_key_file: String,
+    cold_after_days: Option<u32>,
 }
 
 impl Settings {
@@ -79,23 +73,25 @@ impl Settings {
     ///
     /// # Errors
     ///
-    /// It has a name that is no setting, or days that are none.
-    pub fn read(section: &BTreeMap<String, String>) -> Result<Self, SettingError> {
-        let (mut place, mut cold) = (BTreeMap::new(), BTreeMap::new());
-        for (name, value) in section {
-            match name.strip_prefix(COLD) {
-                Some(name) => cold.insert(name, &**value),
-                None => place.insert(&**name, &**value),
-            };
+    /// It has a name that is no setting, or too few days.
+    pub fn read(config: &Config) -> Result<Self, SettingError> {
+        let it: Written = SECTION.read(config)?;
+        let days = it.cold_after_days.unwrap_or(COLD_AFTER_DAYS);
+        if days < COLD_AFTER_DAYS_MIN {
+            return Err(
+                SECTION.refuse(format!("cold_after_days: {COLD_AFTER_DAYS_MIN} days at least"))
+            );
         }
-        let days = cold.remove("after_days").filter(|it| !it.is_empty());
-        let days = days.map_or(Ok(COLD_AFTER_DAYS), str::parse);
-        let days = days.ok().filter(|it| *it >= COLD_AFTER_DAYS_MIN).ok_or_else(|| {
-            SettingError::new(format!("cold_after_days: {COLD_AFTER_DAYS_MIN} days at least"))
-        })?;
-        let in_cold = |it: SettingError| SettingError::new(format!("cold_…: {}", it.why));
-        let cold = Place::read(cold).map_err(in_cold)?;
-        Ok(Self { place: Place::read(place)?, cold, cold_after: DAY * days })
+        let cold = Place {
+            place: it.cold_place,
+            endpoint: it.cold_endpoint,
+            region: it.cold_region,
+            access_key_id: it.cold_access_key_id,
+            secret_access_key_file: it.cold_secret_access_key_file,
+        };
+        let Written { place, endpoint, region, access_key_id, secret_access_key_file, .. } = it;
+        let place = Place { place, endpoint, region, access_key_id, secret_access_key_file };
+        Ok(Self { place, cold, cold_after: DAY * days })
     }
 
     /// Whether a place was chosen by an operator, who then wants it to be used.
@@ -119,11 +115,6 @@ impl Settings {
 }
 
 impl Place {
-    fn read(settings: BTreeMap<&str, &str>) -> Result<Self, SettingError> {
-        let read = Self::deserialize(MapDeserializer::new(settings.into_iter()));
-        read.map_err(|error: Error| SettingError::new(error))
-    }
-
     fn is_set(&self) -> bool {
         !self.place.is_empty()
     }
@@ -138,7 +129,7 @@ impl Place {
             fs::create_dir_all(folder)?;
             BlobStore::in_folder(folder)
         };
-        open().map_err(|error| SettingError::new(format!("place: {}: {error}", folder.display())))
+        open().map_err(|error| SECTION.refuse(format!("place: {}: {error}", folder.display())))
     }
 
     fn open_s3(&self, place: &str) -> Result<BlobStore, SettingError> {
@@ -146,7 +137,7 @@ impl Place {
         let secret = fs::read_to_string(&self.secret_access_key_file);
         let secret = secret.map_err(|error| {
             let file = &self.secret_access_key_file;
-            SettingError::new(format!("secret_access_key_file: {file}: {error}"))
+            SECTION.refuse(format!("secret_access_key_file: {file}: {error}"))
         })?;
         let mut builder = s3_client()
             .with_bucket_name(bucket)
@@ -156,8 +147,7 @@ impl Place {
         if !self.endpoint.is_empty() {
             builder = builder.with_endpoint(&self.endpoint).with_allow_http(true);
         }
-        let store =
-            builder.build().map_err(|error| SettingError::new(format!("place: {error}")))?;
+        let store = builder.build().map_err(|error| SECTION.refuse(format!("place: {error}")))?;
         Ok(BlobStore::on_s3(store, prefix))
     }
 }
@@ -168,9 +158,8 @@ mod tests {
 
     #[test]
     fn settings_are_checked() {
-        let read = |name: &str, value: &str| {
-            Settings::read(&BTreeMap::from([(name.to_owned(), value.to_owned())]))
-        };
+        let read =
+            |name: &str, value: &str| Settings::read(&Config::default().with("blobs", name, value));
         let place = |it: &str| Place { place: it.to_owned(), ..Place::default() };
         assert_eq!(read("place", "x").unwrap().place, place("x"));
         assert_eq!(read("cold_place", "x").unwrap().cold, place("x"));

@@ -1,7 +1,13 @@
 //! Access control: whose request it is, by its access key, and what the key may do.
 
+use std::sync::Arc;
+use base::accounts::api::UserId;
+use cluster::request::Trace;
+use entity::route::Access;
+use gateway::Gateway;
+use gateway::door::{Credentials, Entry, Pass};
 use blobs::ObjectClient;
-use entity::Problem;
+use entity::{Caller, Problem};
 use files::objects::api::{AccessKey, AccessKeyId, FindKey, StorageId};
 use s3s::access::{S3Access, S3AccessContext};
 use s3s::auth::{S3Auth, SecretKey};
@@ -10,27 +16,35 @@ use s3s::{S3Request, S3Result, s3_error};
 
 use crate::errors::failed;
 use crate::requests::lasts_too_long;
-use crate::service::Tokens;
+use crate::backend::Backend;
 
 /// Finds keys, and decides what they open.
 #[derive(Clone)]
 pub(crate) struct Gate {
     objects: ObjectClient,
-    tokens: Tokens,
+    gateway: Arc<Gateway>,
 }
 
-/// Whose storage a request uses. Only [`Gate`] makes it.
-#[derive(Clone, Copy, Debug)]
-struct Admitted {
+/// A request that was let in. Only [`Gate`] makes it.
+pub(crate) struct Admitted {
     owner: StorageId,
+    /// Acts as the account.
+    pub(crate) backend: Backend,
+    _pass: Pass,
 }
 
 /// Operations that change nothing begin so.
 const READS: [&str; 3] = ["Get", "Head", "List"];
 
 impl Gate {
-    pub(crate) fn new(objects: ObjectClient, tokens: Tokens) -> Self {
-        Self { objects, tokens }
+    pub(crate) fn new(objects: ObjectClient, gateway: Arc<Gateway>) -> Self {
+        Self { objects, gateway }
+    }
+
+    /// The account of a session's token, which can be used as an access key id, and as its secret.
+    pub(crate) async fn account(&self, token: &str) -> Option<UserId> {
+        let caller = self.gateway.authenticator.identify(token, Trace::default()).await.ok()?;
+        if let Caller::Account(account) = caller { Some(UserId(account)) } else { None }
     }
 
     async fn find(&self, id: AccessKeyId) -> Result<AccessKey, Problem> {
@@ -44,9 +58,7 @@ impl S3Auth for Gate {
         if let Ok(id) = access_key.parse() {
             return Ok(self.find(id).await.map_err(failed)?.secret.into());
         }
-        (self.tokens)(access_key.to_owned())
-            .await
-            .map_err(|_unknown| s3_error!(InvalidAccessKeyId))?;
+        self.account(access_key).await.ok_or_else(|| s3_error!(InvalidAccessKeyId))?;
         Ok(access_key.into())
     }
 }
@@ -63,15 +75,21 @@ impl S3Access for Gate {
                 "X-Amz-Expires must be less than a week (in seconds)"
             ));
         }
-        let owner = if let Ok(id) = credentials.access_key.parse::<AccessKeyId>() {
-            let key = self.find(id).await.map_err(failed)?;
-            check(&key, cx)?;
-            StorageId(id.owner)
+        let access_key = credentials.access_key.clone();
+        let credentials = if let Ok(id) = access_key.parse::<AccessKeyId>() {
+            check(&self.find(id).await.map_err(failed)?, cx)?;
+            Credentials::Key(&access_key, Caller::Account(id.owner.0))
         } else {
-            let found = (self.tokens)(credentials.access_key.clone()).await;
-            StorageId(found.map_err(|_unknown| s3_error!(InvalidAccessKeyId))?)
+            Credentials::Token(&access_key)
         };
-        cx.extensions_mut().insert(Admitted { owner });
+        let (method, uri) = (cx.method().clone(), cx.uri().clone());
+        let extensions = cx.extensions_mut();
+        let entry = Entry::of(&method, &uri, extensions, Access::Account);
+        let pass = self.gateway.enter(entry, credentials).await.map_err(failed)?;
+        let Caller::Account(owner) = *pass.caller() else { return Err(s3_error!(InvalidAccessKeyId)) };
+        let objects = self.objects.on_behalf(pass.caller(), pass.trace());
+        let owner = StorageId(UserId(owner));
+        extensions.insert(Arc::new(Admitted { owner, backend: Backend { objects }, _pass: pass }));
         Ok(())
     }
 }
@@ -98,8 +116,12 @@ fn check(key: &AccessKey, cx: &S3AccessContext<'_>) -> S3Result<()> {
     Err(s3_error!(AccessDenied, "This access key is for another bucket."))
 }
 
+/// What the gate has found out about a request.
+pub(crate) fn admitted<T>(request: &S3Request<T>) -> S3Result<&Arc<Admitted>> {
+    request.extensions.get().ok_or_else(|| s3_error!(AccessDenied))
+}
+
 /// Whose storage a request uses.
 pub(crate) fn owner<T>(request: &S3Request<T>) -> S3Result<StorageId> {
-    let admitted = request.extensions.get::<Admitted>();
-    admitted.map(|it| it.owner).ok_or_else(|| s3_error!(AccessDenied))
+    admitted(request).map(|it| it.owner)
 }

@@ -1,5 +1,7 @@
 //! The operations, one line each. All others are refused as not implemented.
 
+use std::sync::Arc;
+
 use blobs::ObjectClient;
 #[cfg_attr(
     not(test),
@@ -11,19 +13,24 @@ use blobs::ObjectClient;
 use s3s::dto::*;
 use s3s::{S3, S3Request, S3Response, S3Result};
 
+use crate::access::admitted;
+
 /// Serves operations with the object storage of the account that has signed them.
 #[derive(Clone, Debug)]
 pub(crate) struct Backend {
     pub(crate) objects: ObjectClient,
 }
 
+/// Gives each request to the [`Backend`] that the gate has made for it.
+pub(crate) struct Dispatcher;
+
 /// Each operation is the method of the same name.
 macro_rules! operations {
     ($($name:ident: $input:ty => $output:ty),+ $(,)?) => {
         #[async_trait::async_trait]
-        impl S3 for Backend {
+        impl S3 for Dispatcher {
             $(async fn $name(&self, request: S3Request<$input>) -> S3Result<S3Response<$output>> {
-                self.$name(request).await.map(S3Response::new)
+                Arc::clone(admitted(&request)?).backend.$name(request).await.map(S3Response::new)
             })+
         }
     };

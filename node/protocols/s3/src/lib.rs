@@ -6,8 +6,9 @@
 //!
 //! | module       | is                                                                          |
 //! |--------------|-----------------------------------------------------------------------------|
-//! | [`requests`] | recognition of requests of this protocol                                    |
-//! | [`service`]  | the service, which serves no request without a valid signature              |
+//! | `part`       | the part, which claims these requests                                       |
+//! | `requests`   | recognition of requests of this protocol                                    |
+//! | `service`    | the service, which serves no request without a valid signature              |
 //! | `access`     | access keys: whose request it is, and what it may do                        |
 //! | `cors`       | cross-origin requests of pages                                              |
 //! | `errors`     | errors as clients of S3 know them                                           |
@@ -31,11 +32,10 @@ mod errors;
 mod lists;
 mod objects;
 mod reading;
-pub mod requests;
-pub mod service;
+mod part;
+mod requests;
+mod service;
 mod text;
 mod uploads;
 
-pub use requests::is_s3;
-pub use s3s::Body;
-pub use service::{Service, Tokens};
+pub use part::S3;

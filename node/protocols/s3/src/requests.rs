@@ -13,10 +13,10 @@ const SCOPES: [&str; 2] = ["/s3/aws4_request", "%2Fs3%2Faws4_request"];
 const CREDENTIAL: &str = "X-Amz-Credential=";
 
 /// Longest time that a presigned URL is valid, in seconds: a week. Source: S3.
-pub const PRESIGNED_SECONDS_MAX: u64 = 7 * 24 * 60 * 60;
+pub(crate) const PRESIGNED_SECONDS_MAX: u64 = 7 * 24 * 60 * 60;
 
 /// Whether a request is one of S3, on a port that it shares with others.
-pub fn is_s3(head: &Parts) -> bool {
+pub(crate) fn is_s3(head: &Parts) -> bool {
     is_signed(&head.headers) || is_presigned(head) || is_form(head)
 }
 

@@ -1,47 +1,34 @@
 //! The service. It cannot be made without access control.
 
-use std::fmt;
 use std::sync::Arc;
 
-use base::accounts::api::UserId;
 use blobs::ObjectClient;
-use entity::Problem;
 use files::objects::api::{AccessKeyId, CorsRule, ReadBucket, StorageId};
-use futures::future::BoxFuture;
+use gateway::Gateway;
 use http::{Request, Response, StatusCode};
 use s3s::service::{S3Service, S3ServiceBuilder};
 use s3s::{Body, HttpError};
 
 use crate::access::Gate;
-use crate::backend::Backend;
+use crate::backend::Dispatcher;
 use crate::cors::CrossOrigin;
 
-/// Finds the account that a token of a session belongs to: it can be used as an access key id, and as its secret.
-pub type Tokens = Arc<dyn Fn(String) -> BoxFuture<'static, Result<UserId, Problem>> + Send + Sync>;
-
-/// Serves requests of S3. Clones share state.
-#[derive(Clone)]
-pub struct Service {
+/// Serves requests of S3.
+pub(crate) struct Service {
     inner: S3Service,
     objects: ObjectClient,
-    tokens: Tokens,
-}
-
-impl fmt::Debug for Service {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Service")
-    }
+    gate: Gate,
 }
 
 impl Service {
-    /// Serves the objects of all accounts, each to the holders of its keys.
-    pub fn new(objects: ObjectClient, tokens: Tokens) -> Self {
-        let gate = Gate::new(objects.clone(), Arc::clone(&tokens));
-        let mut builder = S3ServiceBuilder::new(Backend { objects: objects.clone() });
+    /// Serves the objects of all accounts, each to those who have one of its keys.
+    pub(crate) fn new(objects: ObjectClient, gateway: Arc<Gateway>) -> Self {
+        let gate = Gate::new(objects.clone(), gateway);
+        let mut builder = S3ServiceBuilder::new(Dispatcher);
         // Without these two everything would be open to everyone.
         builder.set_auth(gate.clone());
-        builder.set_access(gate);
-        Self { inner: builder.build(), objects, tokens }
+        builder.set_access(gate.clone());
+        Self { inner: builder.build(), objects, gate }
     }
 
     /// Serves a request.
@@ -49,7 +36,7 @@ impl Service {
     /// # Errors
     ///
     /// The connection has to be closed.
-    pub async fn serve(&self, request: Request<Body>) -> Result<Response<Body>, HttpError> {
+    pub(crate) async fn serve(&self, request: Request<Body>) -> Result<Response<Body>, HttpError> {
         let (head, body) = request.into_parts();
         let asked = CrossOrigin::of(&head);
         let rules = match &asked {
@@ -74,7 +61,7 @@ impl Service {
     async fn cors_rules(&self, asked: &CrossOrigin) -> Vec<CorsRule> {
         let owner = match asked.access_key.parse::<AccessKeyId>() {
             Ok(id) => Some(id.owner),
-            Err(_) => (self.tokens)(asked.access_key.clone()).await.ok(),
+            Err(_) => self.gate.account(&asked.access_key).await,
         };
         let Some(owner) = owner else { return Vec::new() };
         let read = ReadBucket { bucket: asked.bucket.clone() };

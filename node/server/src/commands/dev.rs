@@ -1,5 +1,6 @@
 //! `roost dev`: a cluster on this machine, each node a process of its own.
 
+use crate::parts::sections;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io::{self, Write};
@@ -96,7 +97,7 @@ impl Dev {
 
     /// The configuration, with what the command line says.
     fn config(&self) -> Result<Config, CommandError> {
-        let mut config = config::load(self.config.as_deref())?;
+        let mut config = config::load(self.config.as_deref(), &sections())?;
         if let Some(listen) = self.listen {
             config::merge(&mut config, "listen", &listen.to_string())?;
         }
@@ -114,7 +115,7 @@ impl Dev {
         }
         let settings: Vec<_> = settings.iter().map(|(name, it)| format!("{name}={it}")).collect();
         let mut variables = vec![["ROOST_SETTINGS".to_owned(), settings.join(",")]];
-        if config.blobs.get("place").is_none_or(String::is_empty) {
+        if blobs::Settings::read(config).is_ok_and(|it| it.place.place.is_empty()) {
             let place = toml::Value::String(self.data.join("blobs").display().to_string());
             variables.push(["ROOST_BLOBS".to_owned(), format!("{{place = {place}}}")]);
         }

@@ -19,8 +19,10 @@ use tokio::task::spawn_blocking;
 use super::error::CommandError;
 use super::log::log;
 use super::process::{check, stop_signal};
-use crate::gateway::{Server, waiting};
 use crate::launch::{self, Serving};
+use crate::parts::{PARTS, sections};
+use gateway::Server;
+use operator::waiting;
 
 /// Starts a node. The same line starts every node of a cluster.
 ///
@@ -114,7 +116,7 @@ impl Node {
 
     /// The configuration, with what the command line says.
     fn config(&self) -> Result<Config, CommandError> {
-        let mut config = config::load(self.config.as_deref())?;
+        let mut config = config::load(self.config.as_deref(), &sections())?;
         let path = |it: &Option<PathBuf>| it.as_ref().map(|it| it.display().to_string());
         let flags = [
             ("peers", self.peers.clone()),
@@ -174,7 +176,7 @@ async fn serve(
             tracing::warn!(what, "waiting to join the cluster");
             why.send_replace(what.to_owned());
         };
-        Serving::start(&launched, &secret, actors::services(), &waits)
+        Serving::start(&launched, &secret, actors::services(), PARTS, &waits)
     });
     let serving = tokio::select! {
         started = starting => started.map_err(io::Error::other)??,

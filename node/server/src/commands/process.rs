@@ -1,5 +1,6 @@
 //! Process setup: configuration checks, log filter, stop signals.
 
+use crate::parts::PARTS;
 use std::io;
 use std::path::Path;
 
@@ -20,6 +21,10 @@ pub(super) fn check(config: &Config) -> Result<(), CommandError> {
         return Err(CommandError::TlsIncomplete);
     }
     settings::apply(&config.settings, &actors::services(), &mut Settings::default())?;
+    gateway::limits(config)?;
+    for part in PARTS {
+        (part.read)(config)?;
+    }
     Ok(())
 }
 

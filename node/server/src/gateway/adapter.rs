@@ -1,82 +1,108 @@
-//! Adapters: protocols of others on the port of the gateway, each at a path of its own.
+//! Adapters: request handlers of other protocols on the port of the gateway.
 //!
-//! An adapter translates. It authenticates with [`Gateway::authenticator`], and runs operations of services with
-//! [`Gateway::driver`], as routes do.
+//! An adapter translates. It enters through [the door](super::door) and runs operations of services, as routes do.
 
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::extract::{Extension, Request, State};
+use axum::extract::Request;
 use axum::http::request::Parts;
 use axum::response::Response;
-use axum::routing::{MethodFilter, MethodRouter, on};
+use axum::routing::MethodFilter;
 use bytes::Bytes;
 use entity::Problem;
+use entity::route::Access;
 use futures::future::BoxFuture;
 
+use super::door::{Credentials, Entry, Pass};
 use super::envelope::Arrival;
 use super::hall::Connection;
+use super::limiter::Scope;
 use super::peer::Peer;
-use super::{Gateway, body, media, realtime, socket, sqs, tus, videos};
+use super::problem::respond;
+use super::{Gateway, body};
 
-/// A protocol of others.
-#[derive(Clone, Copy)]
-pub(crate) struct Adapter {
+/// Where an adapter is.
+#[derive(Clone, Copy, Debug)]
+pub struct Adapter {
     /// What metrics call it.
-    pub(crate) name: &'static str,
-    pub(crate) method: MethodFilter,
-    pub(crate) path: &'static str,
-    pub(crate) serve: fn(AdapterRequest, Body) -> BoxFuture<'static, Response>,
+    pub name: &'static str,
+    /// Its methods.
+    pub method: MethodFilter,
+    /// Its path, as axum writes them.
+    pub path: &'static str,
 }
 
-/// All adapters, in the order of their names.
-pub(crate) const ADAPTERS: [Adapter; 10] = [
-    socket::EMULATION,
-    media::SHOW,
-    videos::SHOW,
-    socket::HTTP_STREAM,
-    realtime::SERVER_API,
-    socket::SSE,
-    sqs::ADAPTER,
-    tus::COLLECTION,
-    tus::UPLOAD,
-    media::UPLOAD,
-];
-
-/// A request to an adapter. It has a trace and a deadline, and has passed what all requests pass.
-pub(crate) struct AdapterRequest {
-    pub(crate) gateway: Arc<Gateway>,
-    pub(crate) arrival: Arrival,
-    /// Tells when the server stops.
-    pub(crate) connection: Arc<Connection>,
-    /// The client, as trusted proxies tell it.
-    pub(crate) peer: Peer,
-    pub(crate) head: Parts,
+/// A request to an adapter, without its body. It has a trace and a deadline, and is not authenticated yet.
+#[derive(Debug)]
+pub struct AdapterRequest {
+    /// The gateway that it came to.
+    pub gateway: Arc<Gateway>,
+    /// Its trace and deadline.
+    pub arrival: Arrival,
+    /// Says when the server stops.
+    pub connection: Arc<Connection>,
+    /// The client, as trusted proxies name it.
+    pub peer: Peer,
+    /// Method, address and headers.
+    pub head: Parts,
+    /// The rate limits that have not been applied to it yet.
+    pub(crate) scope: Scope,
 }
+
+/// An adapter's function with its state.
+pub(crate) type Handler = Arc<
+    dyn Fn(AdapterRequest, Body) -> BoxFuture<'static, Result<Response, Problem>> + Send + Sync,
+>;
 
 impl AdapterRequest {
-    /// Reads its body, within the limits of size and time of all requests.
-    pub(crate) async fn read(&self, body: Body) -> Result<Bytes, Problem> {
+    /// Takes apart a request that has passed the middleware.
+    pub(crate) fn of(gateway: Arc<Gateway>, request: Request) -> (Self, Body) {
+        const PUT: &str = "the listener and the middleware have put it there";
+        let (mut head, body) = request.into_parts();
+        let arrival = *head.extensions.get().expect(PUT);
+        let connection = head.extensions.remove().expect(PUT);
+        let peer = head.extensions.remove().expect(PUT);
+        (Self { gateway, arrival, connection, peer, head, scope: Scope::Input }, body)
+    }
+
+    /// Enters through the door.
+    ///
+    /// # Errors
+    ///
+    /// As [`Gateway::enter`].
+    pub async fn enter(
+        &self,
+        access: Access,
+        credentials: Credentials<'_>,
+    ) -> Result<Pass, Problem> {
+        let Parts { method, uri, extensions, .. } = &self.head;
+        let entry = Entry { scope: self.scope, ..Entry::of(method, uri, extensions, access) };
+        self.gateway.enter(entry, credentials).await
+    }
+
+    /// Reads its body.
+    ///
+    /// # Errors
+    ///
+    /// It is beyond the limits of size and time of all requests, or broken.
+    pub async fn read(&self, body: Body) -> Result<Bytes, Problem> {
         body::read_in_time(&self.gateway, self.arrival, &self.head.headers, body).await
     }
 }
 
-/// Leads to an adapter, and counts its requests.
-pub(crate) fn adapting(adapter: Adapter) -> MethodRouter<Arc<Gateway>> {
-    on(
-        adapter.method,
-        async move |State(gateway): State<Arc<Gateway>>,
-                    Extension(arrival): Extension<Arrival>,
-                    Extension(connection): Extension<Arc<Connection>>,
-                    Extension(peer): Extension<Peer>,
-                    request: Request| {
-            let metrics = Arc::clone(&gateway);
-            let (head, body) = request.into_parts();
-            let request = AdapterRequest { gateway, arrival, connection, peer, head };
-            let response = (adapter.serve)(request, body).await;
-            let took = arrival.waited(&response).at.elapsed();
-            metrics.metrics.answered(adapter.name, response.status().as_u16(), took);
-            response
-        },
-    )
+/// Has an adapter serve a request, and counts it.
+pub(crate) async fn adapt(
+    name: &str,
+    handler: &Handler,
+    gateway: &Arc<Gateway>,
+    request: Request,
+) -> Response {
+    let (request, body) = AdapterRequest::of(Arc::clone(gateway), request);
+    let arrival = request.arrival;
+    let response = handler(request, body).await;
+    let response = response.unwrap_or_else(|problem| respond(&problem, arrival.trace));
+    let took = arrival.waited(&response).at.elapsed();
+    gateway.metrics.answered(name, response.status().as_u16(), took);
+    response
 }

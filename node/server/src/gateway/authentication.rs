@@ -118,16 +118,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn operator_tokens_differ_and_are_not_shown() {
-        let of = || OperatorToken::of(&Secret::random());
-        let (one, other) = (of(), of());
-        assert!(one.is(one.text()));
-        assert!(!one.is(other.text()));
-        assert!(!one.is(""));
-        assert_eq!(format!("{one:?}"), "OperatorToken(..)");
-    }
-
-    #[test]
     fn only_bearer_credentials_are_read() {
         let cases = [
             ("Bearer a", Some("a")),

@@ -11,14 +11,13 @@ use axum::response::{IntoResponse, Response};
 use base::accounts::api::SESSION_LASTING;
 use entity::Problem;
 use entity::route::Access;
-use tokio::time::timeout_at;
 
 use super::Gateway;
 use super::authentication::bearer_text;
 use super::cors::is_own;
 use super::envelope::Arrival;
 use super::peer::Peer;
-use super::problem::{ORIGIN_FORBIDDEN, TIMEOUT, UNAUTHENTICATED, respond};
+use super::problem::{ORIGIN_FORBIDDEN, UNAUTHENTICATED, respond};
 
 /// Where browsers have their cookie set.
 pub(crate) const PATH: &str = "/session";
@@ -55,9 +54,7 @@ async fn try_keep(
     }
     let token = bearer_text(headers)?;
     let token = token.ok_or_else(|| UNAUTHENTICATED.because("Send the token of an account."))?;
-    let admitting = gateway.authenticator.admit(headers, Access::Account, arrival.trace);
-    let late = |_| TIMEOUT.because("Request timeout. Nothing happened; try again.");
-    timeout_at(arrival.deadline, admitting).await.map_err(late)??;
+    gateway.authenticate(headers, Access::Account, arrival).await?;
     Ok(set(token, SESSION_LASTING.as_secs(), headers))
 }
 

@@ -16,7 +16,7 @@ use super::idempotency::IdempotencyKey;
 use super::origin;
 use super::passwords::Passwords;
 use super::ports::Ports;
-use super::problem::{INTERNAL, OUTCOME_UNKNOWN, TIMEOUT, is_repeated};
+use super::problem::{INTERNAL, OUTCOME_UNKNOWN, is_repeated, late};
 use super::signer::Signer;
 
 /// How long [`Step::AskReachable`] waits: longer than a shard usually has no leader.
@@ -36,7 +36,7 @@ pub(crate) struct Driver {
     pub(crate) batcher: CommandBatcher,
 }
 
-/// For whom an operation is driven.
+/// For whom an operation is driven. A request gets one from the door; only a node's own work makes its own.
 #[derive(Clone, Debug)]
 pub(crate) struct Drive {
     pub(crate) caller: Caller,
@@ -195,7 +195,7 @@ impl Taken {
 /// What takes too long ends. The outcome of a command is unknown to its client then.
 fn too_late(may_have_happened: bool) -> Problem {
     if !may_have_happened {
-        return TIMEOUT.because("Request timeout. Nothing happened; try again.");
+        return late();
     }
     OUTCOME_UNKNOWN.because(
         "Request timeout: the request may have been committed. Repeat it with the same Idempotency-Key.",

@@ -1,5 +1,6 @@
 //! Endpoint: a route with its schema, which turns HTTP requests into inputs.
 
+use super::door::Target;
 use std::collections::BTreeMap;
 
 use axum::http::HeaderMap;
@@ -59,6 +60,12 @@ impl Endpoint {
             Some(((*field).to_owned(), Value::String(text)))
         };
         self.route.headers.iter().filter_map(field).collect()
+    }
+
+    /// A request to it, as rate limits see it.
+    pub(crate) fn target<'a>(&self, input: &'a Input) -> Target<'a> {
+        let handle = input.fields.get("handle").and_then(Value::as_str);
+        Target { method: self.route.method.name(), path: self.route.path, handle }
     }
 
     /// Whether the request may come without a body or without a query string.

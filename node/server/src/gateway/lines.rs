@@ -14,10 +14,10 @@ use futures::StreamExt;
 use futures::stream::unfold;
 use serde_json::json;
 use serde_json::value::RawValue;
-use tokio::time::{Instant, timeout};
+use tokio::time::timeout;
 
 use super::Gateway;
-use super::driver::Drive;
+use super::door::{Credentials, Entry};
 use super::endpoint::Endpoint;
 use super::envelope::Arrival;
 use super::idempotency::{SentKey, fingerprint};
@@ -148,19 +148,15 @@ impl Bulk {
         let Self { gateway, endpoint, arrival, caller, visitor, head, parts, key } = self;
         let input = endpoint.input(parts.iter().cloned(), "", line)?;
         // The request has counted as one already.
-        let rules = if number == 1 { Scope::Input } else { Scope::All };
-        let _permit = gateway.limiter.admit_input(visitor, endpoint, caller, &input, rules).await?;
-        let key = match key {
-            None => None,
-            Some(key) => {
-                let fingerprint = fingerprint(&head.method, &head.uri, line);
-                Some(key.line(number)?.of(&gateway.driver, caller, fingerprint).await?)
-            }
-        };
-        let deadline = Instant::now() + gateway.request_timeout;
-        let (caller, trace) = (caller.clone(), arrival.trace);
-        let drive = Drive { caller, key, deadline, trace, is_counted: true };
-        let reply = gateway.driver.run(&drive, |cx| endpoint.route.run(&input, cx)).await?;
+        let scope = if number == 1 { Scope::Input } else { Scope::All };
+        let (target, access) = (endpoint.target(&input), endpoint.route.access);
+        let entry = Entry { arrival: *arrival, visitor, target, access, scope };
+        let mut pass = gateway.enter(entry, Credentials::Authenticated(caller.clone())).await?;
+        if let Some(key) = key {
+            let fingerprint = fingerprint(&head.method, &head.uri, line);
+            pass.set_key(Some(key.line(number)?.of(&gateway.driver, caller, fingerprint).await?));
+        }
+        let reply = pass.run_anew(|cx| endpoint.route.run(&input, cx)).await?;
         reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are no line of JSON."))
     }
 }

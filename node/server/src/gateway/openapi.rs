@@ -1,5 +1,7 @@
 //! `OpenAPI` 3.1 document, generated from the routes.
 
+use schemars::generate::SchemaSettings;
+use schemars::{JsonSchema, SchemaGenerator};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -11,36 +13,55 @@ use serde_json::{Map, Value, json};
 use super::answered::open_definitions;
 use super::endpoint::{CURSOR, Endpoint};
 use super::idempotency::KEY_CHARS_MAX;
-use super::media;
-use super::pages::Page;
-use super::responses::{of_page, of_route, problem_schema};
+use super::responses::{of_route, problem_schema};
 
 /// Where schemas that others refer to are.
-pub(crate) const DEFINITIONS: &str = "/components/schemas";
+const DEFINITIONS: &str = "/components/schemas";
 
-/// Describes the endpoints, the gateway's own pages, and `channels` as they are described already.
-/// `definitions` holds what schemas refer to.
-pub(crate) fn document(
-    endpoints: &[Arc<Endpoint>],
-    channels: &Value,
-    mut definitions: Map<String, Value>,
-) -> Value {
-    let mut paths: BTreeMap<&str, Map<String, Value>> = BTreeMap::new();
-    for page in Page::ALL {
-        paths.entry(page.path()).or_default().insert("get".into(), of_one_page(page));
+/// What parts add to the document.
+#[derive(Debug)]
+pub struct Description {
+    /// Keeps what schemas refer to.
+    pub generator: SchemaGenerator,
+    /// Fields at the top of the document, whose names begin with `x-`.
+    pub extensions: Map<String, Value>,
+    paths: BTreeMap<&'static str, Map<String, Value>>,
+}
+
+impl Description {
+    pub(crate) fn new() -> Self {
+        let settings =
+            SchemaSettings::draft2020_12().with(|it| it.definitions_path = DEFINITIONS.into());
+        Self {
+            generator: settings.into_generator(),
+            extensions: Map::new(),
+            paths: BTreeMap::new(),
+        }
     }
+
+    /// Describes an operation. `method` is in small letters.
+    pub fn add(&mut self, path: &'static str, method: &str, operation: Value) {
+        self.paths.entry(path).or_default().insert(method.to_owned(), operation);
+    }
+
+    /// The schema of a type, as a reference to its definition in the document.
+    pub fn schema<T: JsonSchema>(&mut self) -> Value {
+        self.generator.subschema_for::<T>().to_value()
+    }
+}
+
+/// Describes the endpoints, and what parts have added.
+pub(crate) fn document(endpoints: &[Arc<Endpoint>], mut description: Description) -> Value {
     for endpoint in endpoints {
         let method = endpoint.route.method.name().to_lowercase();
-        let path = paths.entry(endpoint.route.path).or_default();
-        path.insert(method, operation(endpoint, endpoints));
+        description.add(endpoint.route.path, &method, operation(endpoint, endpoints));
     }
-    for (path, method, operation) in media::operations() {
-        paths.entry(path).or_default().insert(method.into(), operation);
-    }
+    let Description { mut generator, extensions, paths } = description;
+    let mut definitions = generator.take_definitions(true);
     let fields = endpoints.iter().flat_map(|it| it.fields.properties.values());
     open_definitions(&mut definitions, fields);
     definitions.insert("Problem".into(), problem_schema());
-    json!({
+    let mut document = json!({
         "openapi": "3.1.0",
         "info": {
             "title": "roost",
@@ -50,7 +71,6 @@ pub(crate) fn document(
                 once, as `application/x-ndjson`: a line each, answered by a line each, in order.",
         },
         "paths": paths,
-        "x-channels": channels,
         "components": {
             "schemas": definitions,
             "securitySchemes": {
@@ -60,17 +80,11 @@ pub(crate) fn document(
                     "The operator's token, which `roost token` prints." },
             },
         },
-    })
-}
-
-fn of_one_page(page: Page) -> Value {
-    json!({
-        "operationId": page.name(),
-        "summary": page.description(),
-        "tags": [if page.access() == Access::Operator { "operator" } else { "gateway" }],
-        "security": security(page.access()),
-        "responses": of_page(page),
-    })
+    });
+    for (name, extension) in extensions {
+        document[name] = extension;
+    }
+    document
 }
 
 fn operation(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> Value {

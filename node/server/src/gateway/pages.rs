@@ -1,164 +1,29 @@
-//! Built-in pages of the gateway: health checks, metrics, documentation, and operator lists.
+//! Built-in pages: health checks, metrics, documentation, and the lists of operators.
 
+use futures::future::{self, Ready};
 use std::collections::BTreeMap;
 
 use axum::body::Body;
-use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::Response;
 use bytes::Bytes;
-use entity::Problem;
+use client::status::{ConsumerStatus, NodeStatus, ShardStatus};
 use entity::route::Access;
-use serde_json::json;
-use tokio::time::timeout_at;
+use entity::{Problem, ProblemClass};
+use serde_json::{Value, json};
 
+use super::adapter::AdapterRequest;
 use super::consumers::Consumers;
-use super::edge::figures;
-use super::envelope::Arrival;
-use super::overview::{Overview, Readiness, Unready};
-use super::problem::{NOT_READY, TIMEOUT};
-use super::{Gateway, app, overview};
-
-/// A page of the gateway.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Page {
-    /// What this is and where to go.
-    Index,
-    /// The description of all routes, for people.
-    Docs,
-    /// Whether the process runs.
-    Alive,
-    /// The cluster as it is now, for browsers.
-    Console,
-    /// Figures for Prometheus.
-    Metrics,
-    /// Whether requests can be served.
-    Ready,
-    /// The description of all routes.
-    OpenApi,
-    /// How far each consumer of events is.
-    Consumers,
-    /// How each node is doing.
-    Nodes,
-    /// What each shard is doing.
-    Shards,
-    /// The public key of Web Push.
-    WebPushKey,
-}
-
-impl Page {
-    /// All pages in the order of their paths.
-    pub(crate) const ALL: [Self; 11] = [
-        Self::Index,
-        Self::Console,
-        Self::Docs,
-        Self::Alive,
-        Self::Metrics,
-        Self::OpenApi,
-        Self::Ready,
-        Self::WebPushKey,
-        Self::Consumers,
-        Self::Nodes,
-        Self::Shards,
-    ];
-
-    /// Where it is.
-    pub(crate) fn path(self) -> &'static str {
-        match self {
-            Self::Index => "/",
-            Self::Docs => "/docs",
-            Self::Alive => "/livez",
-            Self::Console => "/console",
-            Self::Metrics => "/metrics",
-            Self::OpenApi => "/openapi.json",
-            Self::Ready => "/readyz",
-            Self::Consumers => "/v1/operator/consumers",
-            Self::Nodes => "/v1/operator/nodes",
-            Self::Shards => "/v1/operator/shards",
-            Self::WebPushKey => "/v1/notifications/web-push-key",
-        }
-    }
-
-    /// What it is called in `OpenAPI`.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::Index => "Index",
-            Self::Docs => "Docs",
-            Self::Alive => "Alive",
-            Self::Console => "Console",
-            Self::Metrics => "Metrics",
-            Self::OpenApi => "OpenApi",
-            Self::Ready => "Ready",
-            Self::Consumers => "Consumers",
-            Self::Nodes => "Nodes",
-            Self::Shards => "Shards",
-            Self::WebPushKey => "WebPushKey",
-        }
-    }
-
-    /// What it says, in a sentence.
-    pub(crate) fn description(self) -> &'static str {
-        match self {
-            Self::Index => "Shows an overview of the server's endpoints.",
-            Self::Docs => "Shows this document to people, who can try its routes there.",
-            Self::Alive => "Liveness probe: succeeds while the process runs.",
-            Self::Console => "Operator console: the status of the cluster, in a browser.",
-            Self::Metrics => "Metrics of this node in the Prometheus text format.",
-            Self::OpenApi => "Describes all routes, as this document does.",
-            Self::Ready => {
-                "Readiness probe: succeeds if every shard of this node has a known leader and a reachable quorum, \
-                 and its replica applies committed entries."
-            }
-            Self::Consumers => {
-                "Lists the consumers of the event logs of all shards, and how far each is behind."
-            }
-            Self::Nodes => {
-                "Lists the status of each node of the cluster, and the node that answers."
-            }
-            Self::Shards => "Lists the status of each shard of the cluster and of its replicas.",
-            Self::WebPushKey => {
-                "Yields the public key of this site for Web Push: the `applicationServerKey` of a subscription."
-            }
-        }
-    }
-
-    /// Who may see it.
-    pub(crate) fn access(self) -> Access {
-        match self {
-            // The page is empty until an operator logs in.
-            Self::Console
-            | Self::Index
-            | Self::Docs
-            | Self::Alive
-            | Self::OpenApi
-            | Self::Ready
-            | Self::WebPushKey => Access::Anyone,
-            Self::Metrics | Self::Consumers | Self::Nodes | Self::Shards => Access::Operator,
-        }
-    }
-
-    /// Whether browsers get the web app.
-    fn is_app(self) -> bool {
-        matches!(self, Self::Index | Self::Console | Self::Docs)
-    }
-
-    /// Type of its body for programs.
-    pub(crate) fn content_type(self) -> &'static str {
-        match self {
-            Self::Console | Self::Docs | Self::Index => "text/plain; charset=utf-8",
-            Self::Metrics => "text/plain; version=0.0.4; charset=utf-8",
-            Self::Alive
-            | Self::OpenApi
-            | Self::Ready
-            | Self::WebPushKey
-            | Self::Consumers
-            | Self::Nodes
-            | Self::Shards => "application/json",
-        }
-    }
-}
+use super::overview::{Overview, Readiness, Unready, readiness};
+use super::page::Page;
+use super::part::Mount;
+use super::problem::{NOT_FOUND, NOT_READY, OVERLOADED, TIMEOUT};
+use super::{app, scrape};
 
 /// What is said by a process that runs.
 pub(super) const ALIVE: &str = "{\"status\":\"alive\"}";
+
+/// Problems of the pages for operators.
+const OPERATOR_PROBLEMS: &[ProblemClass] = &[NOT_FOUND, OVERLOADED, TIMEOUT];
 
 const INDEX: &str = "\
 roost: the back end of a social platform in one program.
@@ -173,50 +38,101 @@ roost: the back end of a social platform in one program.
 /connection/websocket   channels, and the same routes, over Centrifugo's protocol
 ";
 
-/// Answers with a page.
-pub(crate) async fn show(
-    page: Page,
-    gateway: &Gateway,
-    arrival: Arrival,
-    headers: &HeaderMap,
-) -> Result<Response, Problem> {
-    // A probe carries no token and must not depend on the shard of one.
-    if page.access() != Access::Anyone {
-        let admitting = gateway.authenticator.admit(headers, page.access(), arrival.trace);
-        timeout_at(arrival.deadline, admitting).await.unwrap_or_else(|_| Err(late()))?;
+/// Adds the pages for everyone.
+pub(super) fn add_public(node: &mut Mount<'_>) {
+    // The console is empty until an operator logs in.
+    let of_app = [
+        ("Index", "/", "Shows an overview of the server's endpoints."),
+        ("Console", "/console", "Operator console: the status of the cluster, in a browser."),
+        ("Docs", "/docs", "Shows this document to people, who can try its routes there."),
+    ];
+    for (name, path, summary) in of_app {
+        let (content_type, schema) = ("text/plain; charset=utf-8", json!({ "type": "string" }));
+        node.page(&Page { content_type, schema, ..Page::json(name, path, summary) }, index);
     }
-    if page.is_app() && app::is_browser(headers) {
-        return Ok(app::page(headers));
-    }
-    let client = &gateway.client;
-    let telling = async {
-        Ok(match page {
-            Page::Index | Page::Console | Page::Docs => Bytes::from_static(INDEX.as_bytes()),
-            Page::Alive => Bytes::from_static(ALIVE.as_bytes()),
-            Page::OpenApi => gateway.openapi.clone(),
-            Page::WebPushKey => json!({ "key": gateway.web_push_key }).to_string().into(),
-            Page::Metrics => gateway.metrics.text(client, figures(&gateway.edge.counts())).await?,
-            Page::Ready => ready(&overview::readiness(client).await)?,
-            Page::Consumers => {
-                let Consumers { consumers, silent_shards } = Consumers::of_cluster(client).await;
-                let list = json!({ "consumers": consumers, "silent_shards": silent_shards });
-                list.to_string().into()
-            }
-            Page::Nodes => {
-                let (me, overview) = (client.router().peers().me().0, Overview::take(client).await);
-                json!({ "node": me, "nodes": overview.nodes() }).to_string().into()
-            }
-            Page::Shards => {
-                let overview = Overview::take(client).await;
-                json!({ "shards": overview.shards() }).to_string().into()
-            }
-        })
+    let page = Page::json("Alive", "/livez", "Liveness probe: succeeds while the process runs.");
+    node.page(&page, async |_| Ok(body(ALIVE)));
+    let page =
+        Page::json("OpenApi", "/openapi.json", "Describes all routes, as this document does.");
+    node.page(&page, async |request: AdapterRequest| Ok(body(request.gateway.openapi())));
+    let summary = "Readiness probe: succeeds if every shard of this node has a known leader and a reachable quorum, \
+                   its replica applies committed entries, and no task keeps failing.";
+    let page = Page { problems: &[TIMEOUT], ..Page::json("Ready", "/readyz", summary) };
+    node.page(&page, async |request: AdapterRequest| {
+        ready(&readiness(&request.gateway.client).await).map(body)
+    });
+}
+
+/// Adds the pages for operators.
+pub(super) fn add_private(node: &mut Mount<'_>) {
+    let page = |name, path, summary, schema| Page {
+        access: Access::Operator,
+        schema,
+        problems: OPERATOR_PROBLEMS,
+        ..Page::json(name, path, summary)
     };
-    let body = timeout_at(arrival.deadline, telling).await.unwrap_or_else(|_| Err(late()))?;
-    let mut response = Response::new(Body::from(body));
-    let content_type = HeaderValue::from_static(page.content_type());
-    response.headers_mut().insert(header::CONTENT_TYPE, content_type);
-    Ok(response)
+    let summary = "Metrics of this node in the Prometheus text format.";
+    let metrics = page("Metrics", "/metrics", summary, json!({ "type": "string" }));
+    let metrics = Page { content_type: "text/plain; version=0.0.4; charset=utf-8", ..metrics };
+    node.page(&metrics, async |request: AdapterRequest| {
+        scrape::text(&request.gateway).await.map(body)
+    });
+
+    let mut schema = list("consumers", &node.description.schema::<ConsumerStatus>());
+    schema["properties"]["silent_shards"] = json!({
+        "description": "Shards that have not answered: their consumers are missing.",
+        "type": "array",
+        "items": { "type": "integer" },
+    });
+    schema["required"] = json!(["consumers", "silent_shards"]);
+    let summary =
+        "Lists the consumers of the event logs of all shards, and how far each is behind.";
+    node.page(&page("Consumers", "/v1/operator/consumers", summary, schema), consumers);
+
+    let mut schema = list("nodes", &node.description.schema::<NodeStatus>());
+    schema["properties"]["node"] = json!({ "type": "integer" });
+    let summary = "Lists the status of each node of the cluster, and the node that answers.";
+    node.page(&page("Nodes", "/v1/operator/nodes", summary, schema), nodes);
+
+    let schema = list("shards", &node.description.schema::<ShardStatus>());
+    let summary = "Lists the status of each shard of the cluster and of its replicas.";
+    node.page(&page("Shards", "/v1/operator/shards", summary, schema), shards);
+}
+
+/// The web app for browsers, and a text for programs.
+fn index(request: AdapterRequest) -> Ready<Result<Response, Problem>> {
+    let headers = request.head.headers;
+    future::ok(if app::is_browser(&headers) { app::page(&headers) } else { body(INDEX) })
+}
+
+async fn consumers(request: AdapterRequest) -> Result<Response, Problem> {
+    let Consumers { consumers, silent_shards } =
+        Consumers::of_cluster(&request.gateway.client).await;
+    Ok(body(json!({ "consumers": consumers, "silent_shards": silent_shards }).to_string()))
+}
+
+async fn nodes(request: AdapterRequest) -> Result<Response, Problem> {
+    let client = &request.gateway.client;
+    let (me, overview) = (client.router().peers().me().0, Overview::take(client).await);
+    Ok(body(json!({ "node": me, "nodes": overview.nodes() }).to_string()))
+}
+
+async fn shards(request: AdapterRequest) -> Result<Response, Problem> {
+    let overview = Overview::take(&request.gateway.client).await;
+    Ok(body(json!({ "shards": overview.shards() }).to_string()))
+}
+
+fn body(bytes: impl Into<Body>) -> Response {
+    Response::new(bytes.into())
+}
+
+/// The schema of an object with a list of one kind.
+fn list(name: &str, items: &Value) -> Value {
+    json!({
+        "type": "object",
+        "required": [name],
+        "properties": { (name): { "type": "array", "items": items } },
+    })
 }
 
 /// Whether this node is of use for all of its shards.
@@ -251,11 +167,6 @@ fn listed(unready: &BTreeMap<Unready, Vec<u32>>) -> String {
     });
     listed.collect::<Vec<_>>().join("; ")
 }
-
-fn late() -> Problem {
-    TIMEOUT.because("Request timeout. Nothing happened; try again.")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

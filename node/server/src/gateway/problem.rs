@@ -81,6 +81,11 @@ pub(crate) const OUTCOME_UNKNOWN: ProblemClass = class(503, "outcome_unknown");
 /// Time ran out before any command was sent. Nothing happened.
 pub(crate) const TIMEOUT: ProblemClass = class(504, "timeout");
 
+/// Time ran out before any command was sent.
+pub(crate) fn late() -> Problem {
+    TIMEOUT.because("Request timeout. Nothing happened; try again.")
+}
+
 /// Writes `problem` as the answer to a request of this trace.
 pub(crate) fn respond(problem: &Problem, trace: Trace) -> Response {
     let Problem { class, detail } = problem;

@@ -10,7 +10,7 @@ use entity::{Method, ProblemClass};
 use serde_json::{Map, Value, json};
 
 use super::endpoint::Endpoint;
-use super::pages::Page;
+use super::page::Page;
 use super::problem::{
     BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, BODY_UNEXPECTED, DUPLICATE_PARAMETER, Effect,
     HEADER_TOO_LARGE, IDEMPOTENCY_KEY_INVALID, INTERNAL, INVALID_INPUT, JSON_TOO_DEEP,
@@ -118,57 +118,12 @@ fn successes(endpoint: &Endpoint) -> Vec<(String, Value)> {
 }
 
 /// All answers of a page.
-pub(crate) fn of_page(page: Page) -> Value {
-    let mut classes = vec![HEADER_TOO_LARGE, INTERNAL, NOT_READY, TOO_MANY_REQUESTS];
-    match page {
-        Page::Index
-        | Page::Docs
-        | Page::Alive
-        | Page::Console
-        | Page::OpenApi
-        | Page::WebPushKey => {}
-        Page::Ready => classes.push(TIMEOUT),
-        Page::Metrics | Page::Consumers | Page::Nodes | Page::Shards => {
-            classes.extend([NOT_FOUND, OVERLOADED, TIMEOUT]);
-        }
-    }
-    let mut responses = of_problems(classes);
-    let schema = match page {
-        Page::Index | Page::Console | Page::Docs | Page::Metrics => json!({ "type": "string" }),
-        Page::Alive | Page::OpenApi | Page::Ready => json!({ "type": "object" }),
-        Page::Consumers => {
-            let mut schema = list("consumers", CONSUMER_SCHEMA);
-            schema["properties"]["silent_shards"] = json!({
-                "description": "Shards that have not answered: their consumers are missing.",
-                "type": "array",
-                "items": { "type": "integer" },
-            });
-            schema["required"] = json!(["consumers", "silent_shards"]);
-            schema
-        }
-        Page::Nodes => {
-            let mut schema = list("nodes", NODE_SCHEMA);
-            schema["properties"]["node"] = json!({ "type": "integer" });
-            schema
-        }
-        Page::Shards => list("shards", SHARD_SCHEMA),
-        Page::WebPushKey => {
-            let properties = json!({ "key": { "type": "string" } });
-            json!({ "type": "object", "required": ["key"], "properties": properties })
-        }
-    };
-    let content = json!({ (page.content_type()): { "schema": schema } });
+pub(crate) fn of_page(page: &Page) -> Value {
+    let always = [HEADER_TOO_LARGE, INTERNAL, NOT_READY, TOO_MANY_REQUESTS];
+    let mut responses = of_problems([&always, page.problems].concat());
+    let content = json!({ (page.content_type): { "schema": page.schema } });
     responses.insert("200".into(), json!({ "description": "Done.", "content": content }));
     Value::Object(responses)
-}
-
-/// An object with a list of one kind.
-fn list(name: &str, schema: &str) -> Value {
-    json!({
-        "type": "object",
-        "required": [name],
-        "properties": { (name): { "type": "array", "items": { "$ref": schema } } },
-    })
 }
 
 fn problems(endpoint: &Endpoint) -> Vec<ProblemClass> {
@@ -210,15 +165,6 @@ fn of_problems(classes: Vec<ProblemClass>) -> Map<String, Value> {
     };
     by_status.into_iter().map(|(status, it)| (status.to_string(), response(it))).collect()
 }
-
-/// Where the schema of [`client::status::ConsumerStatus`] is.
-const CONSUMER_SCHEMA: &str = "#/components/schemas/ConsumerStatus";
-
-/// Where the schema of [`client::status::NodeStatus`] is.
-const NODE_SCHEMA: &str = "#/components/schemas/NodeStatus";
-
-/// Where the schema of [`client::status::ShardStatus`] is.
-const SHARD_SCHEMA: &str = "#/components/schemas/ShardStatus";
 
 const PROBLEM_SCHEMA: &str = "#/components/schemas/Problem";
 

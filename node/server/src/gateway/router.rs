@@ -1,259 +1,207 @@
-//! HTTP router: maps path and method to an endpoint. No route has code of its own.
+//! HTTP router: maps path and method to an endpoint or an adapter. No route of a service has code of its own.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{Extension, Request, State};
-use axum::http::{HeaderValue, header};
+use axum::extract::{Extension, Request};
 use axum::middleware::from_fn_with_state;
 use axum::response::Response;
-use axum::routing::{MethodFilter, MethodRouter, get, on, put};
-use blobs::ObjectClient;
+use axum::routing::{MethodFilter, MethodRouter, on, put};
+use base::limits::api::SetLimit;
 use boot::secret::{OperatorToken, Secret};
 use bytes::Bytes;
-use client::status::{ConsumerStatus, NodeStatus, ShardStatus};
 use config::{Config, Network};
 use entity::{Method, Service};
-use files::media::api::FileView;
+use pool::Worker;
 use runtime::client::Client;
-use schemars::generate::SchemaSettings;
 
-use super::adapter::{ADAPTERS, adapting};
 use super::authentication::{Authenticator, NOTHING};
-use super::channels::{Hub, described};
+use super::claim::divert;
+use super::cookie;
 use super::cors::{Origins, cors};
 use super::driver::Driver;
-use super::edge::{EdgeCache, in_front_of};
 use super::endpoint::Endpoint;
 use super::envelope::{Arrival, envelope};
 use super::gatherer::CommandBatcher;
-use super::knobs::Knobs;
 use super::limiter::Limiter;
-use super::media::Resizer;
 use super::metrics::Metrics;
-use super::openapi;
-use super::pages::{self, Page};
+use super::openapi::{self, Description};
+use super::part::{Configured, Mount, OpenError};
 use super::passwords::Passwords;
-use super::polls::Polls;
 use super::ports::Ports;
 use super::problem::{METHOD_NOT_ALLOWED, NOT_FOUND, respond};
-use super::realtime::{Broker, RealtimeSettings};
-use super::s3::{self, S3};
 use super::serve::{PathParts, serve};
 use super::signer::Signer;
-use super::socket::{self, Watchlist};
-use super::{app, cookie, sqs};
-use crate::settings;
 
 /// What all requests share.
 #[derive(Debug)]
 pub struct Gateway {
-    pub(crate) client: Client,
-    pub(crate) authenticator: Authenticator,
-    pub(crate) driver: Driver,
-    pub(crate) limiter: Limiter,
-    pub(crate) body_bytes_max: usize,
-    pub(crate) request_timeout: Duration,
-    pub(crate) origins: Origins,
-    pub(crate) trusted_proxies: Vec<Network>,
-    /// The description of all routes, as JSON.
-    pub(crate) openapi: Bytes,
-    /// Every route by its name.
-    pub(crate) endpoints: BTreeMap<String, Arc<Endpoint>>,
+    /// The client for entities.
+    pub client: Client,
+    /// Finds the caller of a token.
+    pub authenticator: Authenticator,
+    /// Runs operations.
+    pub driver: Driver,
+    /// Longest body of a request that is read as a whole, in bytes.
+    pub body_bytes_max: usize,
+    /// Longest time from the head of a request to its response.
+    pub request_timeout: Duration,
+    /// Other sites whose pages are allowed.
+    pub origins: Origins,
+    /// Every route by its `operationId`.
+    pub endpoints: BTreeMap<String, Arc<Endpoint>>,
     /// What is counted while requests are served.
-    pub(crate) metrics: Metrics,
-    /// What clients follow.
-    pub(crate) hub: Hub,
-    /// Channels in namespaces.
-    pub(crate) broker: Broker,
-    /// The tokens of connections.
-    pub(crate) watchlist: Watchlist,
-    /// Clients that wait for jobs.
-    pub(crate) polls: Polls,
-    pub(crate) knobs: Knobs,
-    /// What browsers want for a subscription to Web Push.
-    pub(crate) web_push_key: String,
-    /// Stores and reads objects.
-    pub(crate) objects: Option<ObjectClient>,
-    /// Makes pictures in other sizes.
-    pub(crate) resizer: Resizer,
-    /// Responses of upstreams and of origins in the node.
-    pub(crate) edge: EdgeCache,
+    pub metrics: Metrics,
+    pub(crate) limiter: Limiter,
+    pub(crate) trusted_proxies: Vec<Network>,
+    /// Set when all parts are open.
+    openapi: OnceLock<Bytes>,
 }
 
 /// What a gateway serves, and with what.
-#[derive(Debug)]
 pub struct Setup {
-    /// What it leads to.
+    /// The services whose routes it serves.
     pub services: Vec<Service>,
-    /// The way to the entities.
+    /// Protocols and workers, in the order in which they are opened.
+    pub parts: Vec<Configured>,
+    /// The rules of rate limits, until those of operators are known.
+    pub limits: Vec<SetLimit>,
+    /// The client for entities.
     pub client: Client,
-    /// Takes commands that only count.
-    pub batcher: CommandBatcher,
-    /// The world around it.
+    /// Clock, random numbers and threads.
     pub ports: Ports,
-    /// Its limits.
-    pub knobs: Knobs,
-    /// The public key of Web Push, as base64url.
-    pub web_push_key: String,
-    /// Stores and reads objects; there are none in simulations.
-    pub objects: Option<ObjectClient>,
-    /// Its edge cache.
-    pub edge: EdgeCache,
-    /// Its channels in namespaces.
-    pub realtime: RealtimeSettings,
+}
+
+/// A gateway with its parts.
+#[derive(Debug)]
+pub struct Opened {
+    /// Serves all requests.
+    pub router: Router,
+    /// Has commands that only count; flush it at the end.
+    pub batcher: CommandBatcher,
+    /// The workers of the parts, for the pool.
+    pub workers: Vec<Worker>,
 }
 
 impl Gateway {
-    /// Makes a router that serves the routes and channels, and the gateway's own pages.
+    /// Opens the parts, and makes a router that serves them and the routes of the services.
+    ///
+    /// # Errors
+    ///
+    /// A part does not open.
     ///
     /// # Panics
     ///
-    /// When two routes have the same method and path: an error of the programmer, found at every
-    /// start. When a rule of the configuration was not checked.
-    pub fn router(setup: Setup, config: &Config, secret: &Secret) -> Router {
-        let Setup { services, client, batcher, ports, knobs, web_push_key, objects, edge, .. } =
-            setup;
-        let (mut routes, mut channels) = (Vec::new(), Vec::new());
-        for service in services {
-            routes.extend(service.routes);
+    /// When two routes have the same method and path: an error of the programmer, found at every start.
+    pub fn open(mut setup: Setup, config: &Config, secret: &Secret) -> Result<Opened, OpenError> {
+        let (mut description, mut endpoints, mut channels) =
+            (Description::new(), Vec::new(), Vec::new());
+        for service in setup.services.drain(..) {
+            let endpoint = |route| Arc::new(Endpoint::new(route, &mut description.generator));
+            endpoints.extend(service.routes.into_iter().map(endpoint));
             channels.extend(service.channels);
         }
-        let mut generator = SchemaSettings::draft2020_12()
-            .with(|it| it.definitions_path = openapi::DEFINITIONS.into())
-            .into_generator();
-        let endpoints: Vec<Arc<Endpoint>> = routes
-            .into_iter()
-            .map(|route| Arc::new(Endpoint::new(route, &mut generator)))
-            .collect();
-        generator.subschema_for::<ConsumerStatus>();
-        generator.subschema_for::<FileView>();
-        generator.subschema_for::<NodeStatus>();
-        generator.subschema_for::<ShardStatus>();
-        let described = described(&channels, &mut generator);
-        let definitions = generator.take_definitions(true);
-        let authenticator =
-            Authenticator { client: client.clone(), operator: OperatorToken::of(secret) };
-        let limits = settings::limits(&config.limits).expect("checked before");
-        let limiter = Limiter::new(client.clone(), ports.clone(), limits);
-        let (memory_kib, iterations) = (config.argon2_memory_kib, config.argon2_iterations);
+        let gateway = Arc::new(Self::new(&setup, &endpoints, config, secret));
+        let (figures, workers, routes, claims, host_claims, provided) = Default::default();
+        let mut node = Mount {
+            config,
+            secret,
+            gateway: Arc::clone(&gateway),
+            channels,
+            description,
+            figures,
+            workers,
+            fallback: |_| None,
+            routes,
+            claims,
+            host_claims,
+            provided,
+        };
+        for endpoint in &endpoints {
+            node.route(endpoint.route.path, serving(&gateway, endpoint));
+        }
+        let cookie = put(cookie::keep).delete(cookie::forget).with_state(Arc::clone(&gateway));
+        node.route(cookie::PATH, cookie);
+        for Configured(open) in setup.parts {
+            open(&mut node)?;
+        }
+
+        let Mount { description, workers, fallback, routes, claims, host_claims, .. } = node;
+        gateway
+            .openapi
+            .get_or_init(|| openapi::document(&endpoints, description).to_string().into());
+        let router = routes
+            .fallback(async move |Extension(arrival): Extension<Arrival>, request: Request| {
+                fallback(&request)
+                    .unwrap_or_else(|| respond(&NOT_FOUND.because(NOTHING), arrival.trace))
+            })
+            .method_not_allowed_fallback(method_not_allowed)
+            .layer(from_fn_with_state(Arc::new((Arc::clone(&gateway), claims)), divert))
+            .layer(from_fn_with_state(Arc::clone(&gateway), envelope))
+            .layer(from_fn_with_state(Arc::clone(&gateway), cors))
+            .with_state(());
+        let router =
+            host_claims.into_iter().fold(router, |it, claim| claim.in_front_of(it, &gateway));
+        Ok(Opened { router, batcher: gateway.driver.batcher.clone(), workers })
+    }
+
+    /// The `OpenAPI` document, as JSON.
+    pub fn openapi(&self) -> Bytes {
+        self.openapi.get().expect("requests come when all parts are open").clone()
+    }
+
+    fn new(setup: &Setup, endpoints: &[Arc<Endpoint>], config: &Config, secret: &Secret) -> Self {
+        let Setup { limits, client, ports, .. } = setup;
+        let limiter = Limiter::new(client.clone(), ports.clone(), limits.clone());
         let driver = Driver {
             client: client.clone(),
-            passwords: Passwords::new(ports.clone(), memory_kib, iterations),
+            passwords: Passwords::new(
+                ports.clone(),
+                config.argon2_memory_kib,
+                config.argon2_iterations,
+            ),
             secret: secret.derive("repeats"),
             signer: Signer::of(secret),
-            ports,
-            batcher,
+            ports: ports.clone(),
+            batcher: CommandBatcher::new(client.clone()),
         };
         let metrics = Metrics::new(Arc::clone(client.node().counters()));
         metrics.add(limiter.metric());
-        let named = |it: &Arc<Endpoint>| (openapi::operation_id(it, &endpoints), Arc::clone(it));
-        let hub = Hub::new(driver.clone(), channels, knobs, edge.clone());
-        let gateway = Arc::new(Self {
-            metrics,
-            client,
-            broker: Broker::new(setup.realtime, driver.clone(), hub.clone()),
-            hub,
-            watchlist: Watchlist::new(authenticator.clone()),
-            polls: Polls::default(),
-            authenticator,
-            resizer: Resizer::new(driver.ports.clone(), config),
+        let named = |it: &Arc<Endpoint>| (openapi::operation_id(it, endpoints), Arc::clone(it));
+        Self {
+            client: client.clone(),
+            authenticator: Authenticator {
+                client: client.clone(),
+                operator: OperatorToken::of(secret),
+            },
             driver,
-            limiter,
             body_bytes_max: config.body_bytes_max,
             request_timeout: config.request_timeout,
             origins: Origins::new(&config.origins),
-            trusted_proxies: config.trusted_proxies.clone(),
-            openapi: openapi::document(&endpoints, &described, definitions).to_string().into(),
             endpoints: endpoints.iter().map(named).collect(),
-            knobs,
-            web_push_key,
-            objects,
-            edge,
-        });
-        let api = paths(endpoints)
-            .fallback(nowhere)
-            .method_not_allowed_fallback(not_so)
-            .layer(from_fn_with_state(S3::new(&gateway), s3::divert))
-            .layer(from_fn_with_state(Arc::clone(&gateway), envelope))
-            .layer(from_fn_with_state(Arc::clone(&gateway), cors))
-            .with_state(Arc::clone(&gateway));
-        in_front_of(api, gateway)
+            metrics,
+            limiter,
+            trusted_proxies: config.trusted_proxies.clone(),
+            openapi: OnceLock::new(),
+        }
     }
 }
 
-/// All paths, with what serves them.
-fn paths(endpoints: Vec<Arc<Endpoint>>) -> Router<Arc<Gateway>> {
-    let mut paths = Router::new();
-    for endpoint in endpoints {
-        paths = route(paths, endpoint.route.path, serving(endpoint));
-    }
-    for page in Page::ALL {
-        paths = route(paths, page.path(), showing(page));
-    }
-    for adapter in ADAPTERS {
-        paths = paths.route(adapter.path, adapting(adapter));
-    }
-    paths = route(paths, socket::PATH, get(socket::upgrade));
-    route(paths, cookie::PATH, put(cookie::keep).delete(cookie::forget))
-}
-
-/// Adds a path. A slash behind it leads to the same place.
-fn route<S: Clone + Send + Sync + 'static>(
-    paths: Router<S>,
-    path: &str,
-    served: MethodRouter<S>,
-) -> Router<S> {
-    if path == "/" {
-        return paths.route(path, served);
-    }
-    paths.route(&format!("{path}/"), served.clone()).route(path, served)
-}
-
-fn serving(endpoint: Arc<Endpoint>) -> MethodRouter<Arc<Gateway>> {
+fn serving(gateway: &Arc<Gateway>, endpoint: &Arc<Endpoint>) -> MethodRouter {
     let method = match endpoint.route.method {
         Method::Get => MethodFilter::GET,
         Method::Post => MethodFilter::POST,
         Method::Put => MethodFilter::PUT,
         Method::Delete => MethodFilter::DELETE,
     };
-    on(
-        method,
-        async move |State(gateway): State<Arc<Gateway>>,
-                    Extension(arrival): Extension<Arrival>,
-                    parts: PathParts,
-                    request: Request| {
-            serve(gateway, Arc::clone(&endpoint), arrival, parts, request).await
-        },
-    )
+    let (gateway, endpoint) = (Arc::clone(gateway), Arc::clone(endpoint));
+    on(method, move |Extension(arrival): Extension<Arrival>, parts: PathParts, request: Request| {
+        serve(gateway, endpoint, arrival, parts, request)
+    })
 }
 
-fn showing(page: Page) -> MethodRouter<Arc<Gateway>> {
-    get(
-        async move |State(gateway): State<Arc<Gateway>>,
-                    Extension(arrival): Extension<Arrival>,
-                    request: Request| {
-            let shown = pages::show(page, &gateway, arrival, request.headers()).await;
-            shown.unwrap_or_else(|problem| respond(&problem, arrival.trace))
-        },
-    )
-}
-
-async fn nowhere(Extension(arrival): Extension<Arrival>, request: Request) -> Response {
-    if let Some(page) = app::find(request.method(), request.uri().path(), request.headers()) {
-        return page;
-    }
-    respond(&NOT_FOUND.because(NOTHING), arrival.trace)
-}
-
-async fn not_so(Extension(arrival): Extension<Arrival>, request: Request) -> Response {
-    let detail = "Method not allowed: see the header Allow.";
-    let mut response = respond(&METHOD_NOT_ALLOWED.because(detail), arrival.trace);
-    // What SQS takes is no part of the API, and has nothing in common with the page at the same path.
-    if request.uri().path() == sqs::ADAPTER.path {
-        response.headers_mut().insert(header::ALLOW, HeaderValue::from_static("GET,HEAD"));
-    }
-    response
+async fn method_not_allowed(Extension(arrival): Extension<Arrival>) -> Response {
+    respond(&METHOD_NOT_ALLOWED.because("Method not allowed: see the header Allow."), arrival.trace)
 }

@@ -13,13 +13,13 @@ use tokio::time::timeout_at;
 
 use super::Gateway;
 use super::authentication::NOTHING;
-use super::driver::Drive;
+use super::door::{Credentials, Entry};
 use super::endpoint::Endpoint;
 use super::envelope::Arrival;
 use super::idempotency::{IdempotencyKey, fingerprint, sent_key};
 use super::limiter::{Scope, Visitor};
 use super::lines::Bulk;
-use super::problem::{NOT_FOUND, TIMEOUT, respond};
+use super::problem::{NOT_FOUND, late, respond};
 use super::{answer, body, lines};
 
 /// The parts of a path, or why they are none.
@@ -48,7 +48,8 @@ async fn attempt(
     request: Request,
 ) -> Result<Response, Problem> {
     let (head, body) = request.into_parts();
-    let caller = authenticate(gateway, endpoint, arrival, &head).await?;
+    let access = endpoint.route.access;
+    let caller = gateway.authenticate(&head.headers, access, arrival).await?;
     // A part that is no UTF-8 names nothing.
     let parts = parts.ok().ok_or_else(|| NOT_FOUND.because(NOTHING))?;
     let parts = parts.iter().map(|(name, text)| (name.to_owned(), text.to_owned()));
@@ -70,26 +71,15 @@ async fn attempt(
     input.fields.extend(endpoint.header_fields(&head.headers));
     let naming = idempotency_key(gateway, endpoint, &caller, &head, &body);
     let key = timeout_at(arrival.deadline, naming).await.unwrap_or_else(|_| Err(late()))?;
-    let visitor = Visitor::of(&head);
-    let _permit =
-        gateway.limiter.admit_input(visitor, endpoint, &caller, &input, Scope::Input).await?;
-    let (deadline, trace) = (arrival.deadline, arrival.trace);
-    // Who only asks for the headers is not counted.
-    let is_counted = head.method != axum::http::Method::HEAD;
-    let drive = Drive { caller, key, deadline, trace, is_counted };
-    let reply = gateway.driver.run(&drive, |cx| endpoint.route.run(&input, cx)).await?;
-    answer::respond(endpoint, trace, &head.headers, reply)
-}
-
-async fn authenticate(
-    gateway: &Gateway,
-    endpoint: &Endpoint,
-    arrival: Arrival,
-    head: &Parts,
-) -> Result<Caller, Problem> {
-    let (headers, access) = (&head.headers, endpoint.route.access);
-    let admitting = gateway.authenticator.admit(headers, access, arrival.trace);
-    timeout_at(arrival.deadline, admitting).await.unwrap_or_else(|_| Err(late()))
+    let (visitor, target) = (Visitor::of(&head), endpoint.target(&input));
+    let entry = Entry { arrival, visitor, target, access, scope: Scope::Input };
+    let mut pass = gateway.enter(entry, Credentials::Authenticated(caller)).await?;
+    pass.set_key(key);
+    if head.method == axum::http::Method::HEAD {
+        pass.skip_counting();
+    }
+    let reply = pass.run(|cx| endpoint.route.run(&input, cx)).await?;
+    answer::respond(endpoint, arrival.trace, &head.headers, reply)
 }
 
 async fn read_body(
@@ -124,8 +114,4 @@ async fn idempotency_key(
     let Some(key) = sent_key(&head.headers)? else { return Ok(None) };
     let fingerprint = fingerprint(&head.method, &head.uri, body);
     key.of(&gateway.driver, caller, fingerprint).await.map(Some)
-}
-
-fn late() -> Problem {
-    TIMEOUT.because("Request timeout. Nothing happened; try again.")
 }

@@ -120,17 +120,22 @@ impl Server {
     /// Accepts a connection once there is room for it.
     async fn accept(&self) -> ((TcpStream, SocketAddr), Arc<Connection>) {
         let held = self.wire.connections.enter().await;
-        loop {
-            match self.listener.accept().await {
-                Ok((stream, from)) => {
-                    // Answers are small: waiting for more of them to send at once only delays.
-                    stream.set_nodelay(true).ok();
-                    return ((stream, from), held);
-                }
-                Err(error) => {
-                    tracing::warn!(%error, "cannot accept a connection");
-                    sleep(ACCEPT_PAUSE).await;
-                }
+        (accept(&self.listener).await, held)
+    }
+}
+
+/// Accepts a connection, and tries again until that works.
+pub(crate) async fn accept(listener: &TcpListener) -> (TcpStream, SocketAddr) {
+    loop {
+        match listener.accept().await {
+            Ok((stream, from)) => {
+                // Answers are small: waiting for more of them to send at once only delays.
+                stream.set_nodelay(true).ok();
+                return (stream, from);
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot accept a connection");
+                sleep(ACCEPT_PAUSE).await;
             }
         }
     }

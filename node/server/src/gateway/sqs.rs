@@ -5,33 +5,25 @@
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::response::Response;
-use axum::routing::MethodFilter;
+use entity::Problem;
 use entity::route::Access;
-use entity::{Caller, Problem};
-use futures::FutureExt;
 use serde_json::Value;
 use sqs::call::{Wait, read};
 use sqs::errors::Failure;
 use sqs::names::Site;
 use sqs::signature::Signature;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep_until};
 
-use super::adapter::{Adapter, AdapterRequest};
-use super::authentication::Authenticator;
-use super::driver::Drive;
+use super::adapter::AdapterRequest;
+use super::door::{Credentials, Pass};
 use super::envelope::Waited;
-use super::polls::Turn;
-use super::problem::{METHOD_NOT_ALLOWED, TIMEOUT, respond};
-
-/// The protocol at the root, where its clients expect it.
-pub(crate) const ADAPTER: Adapter = Adapter {
-    name: "Sqs",
-    method: MethodFilter::POST,
-    path: "/",
-    serve: |request, body| serve(request, body).boxed(),
-};
+use super::part::{Mount, OpenError, Part};
+use super::polls::{Polls, Turn};
+use axum::http::request::Parts;
+use config::{Config, SettingError};
+use std::sync::Arc;
 
 /// Names the call. A request without it is none of this protocol.
 const TARGET: &str = "x-amz-target";
@@ -44,14 +36,32 @@ const REQUEST_ID: &str = "x-amzn-requestid";
 /// Type of the bodies.
 const AMAZON_JSON: HeaderValue = HeaderValue::from_static("application/x-amz-json-1.0");
 
-async fn serve(request: AdapterRequest, body: Body) -> Response {
-    let Some(target) = value(&request.head.headers, TARGET) else {
-        let detail = "Method not allowed: see the header Allow.";
-        let mut response = respond(&METHOD_NOT_ALLOWED.because(detail), request.arrival.trace);
-        response.headers_mut().insert(header::ALLOW, HeaderValue::from_static("GET,HEAD"));
-        return response;
-    };
-    let mut response = match attempt(&request, body, &target).await {
+/// The protocol of SQS, at the root, where its clients expect it.
+#[derive(Debug)]
+pub struct Sqs;
+
+impl Part for Sqs {
+    fn read(_: &Config) -> Result<Self, SettingError> {
+        Ok(Self)
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        node.claim("Sqs", is_sqs, &Arc::new(Polls::default()), serve);
+        Ok(())
+    }
+}
+
+fn is_sqs(head: &Parts) -> bool {
+    head.method == Method::POST && head.uri.path() == "/" && head.headers.contains_key(TARGET)
+}
+
+async fn serve(
+    polls: Arc<Polls>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    let target = value(&request.head.headers, TARGET).unwrap_or_default();
+    let mut response = match attempt(&polls, &request, body, &target).await {
         Ok((body, waited)) => {
             let mut response = Response::new(Body::from(body.to_string()));
             response.extensions_mut().insert(Waited(waited));
@@ -71,26 +81,25 @@ async fn serve(request: AdapterRequest, body: Body) -> Response {
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, AMAZON_JSON);
     headers.insert(REQUEST_ID, HeaderValue::from_str(&trace).expect("digits are ASCII"));
-    response
+    Ok(response)
 }
 
 /// Yields the body of the reply, and how long its client has waited because it wanted to.
 async fn attempt(
+    polls: &Polls,
     request: &AdapterRequest,
     body: Body,
     target: &str,
 ) -> Result<(Value, Duration), Problem> {
     let body = request.read(body).await?;
-    let (caller, site) = authenticate(request, &body).await?;
+    let (pass, site) = authenticate(request, &body).await?;
     let call = read(target, &body)?;
     let AdapterRequest { gateway, arrival, connection, .. } = request;
 
-    let (mut deadline, mut waited) = (arrival.deadline, Duration::ZERO);
+    let mut waited = Duration::ZERO;
     let (mut poll, mut turn) = (None, None::<Turn>);
     loop {
-        let (caller, trace) = (caller.clone(), arrival.trace);
-        let drive = Drive { caller, key: None, deadline, trace, is_counted: true };
-        let reply = gateway.driver.run(&drive, |cx| call.run(&site, cx)).await?;
+        let reply = pass.run_anew(|cx| call.run(&site, cx)).await?;
         let Some(Wait { partition, seconds }) = reply.wait else { return Ok((reply.body, waited)) };
 
         if let Some(turn) = turn.take() {
@@ -101,7 +110,7 @@ async fn attempt(
         let poll = if let Some(poll) = &mut poll {
             poll
         } else {
-            let begun = gateway.polls.begin(&partition, &gateway.client);
+            let begun = polls.begin(&partition, &gateway.client);
             poll.insert(begun.map_err(|failure| failure.problem())?)
         };
         turn = tokio::select! {
@@ -114,28 +123,24 @@ async fn attempt(
         if turn.is_none() {
             return Ok((reply.body, waited));
         }
-        deadline = Instant::now() + gateway.request_timeout;
     }
 }
 
-/// The one place that decides whose request it is: its access key id is the token of an account, and it is signed with
-/// the same token.
-async fn authenticate(request: &AdapterRequest, body: &[u8]) -> Result<(Caller, Site), Problem> {
-    let AdapterRequest { gateway, arrival, peer, head, .. } = request;
-    let headers = |name: &str| value(&head.headers, name);
+/// Lets a request in: its access key id is the token of an account, and it is signed with the same token.
+async fn authenticate(request: &AdapterRequest, body: &[u8]) -> Result<(Pass, Site), Problem> {
+    let AdapterRequest { gateway, peer, head, .. } = request;
+    // HTTP/2 has the host in the address.
+    let host = || head.uri.authority().map(ToString::to_string);
+    let headers =
+        |name: &str| value(&head.headers, name).or_else(|| host().filter(|_| name == "host"));
     let signature = Signature::read(&headers)?;
     signature.check(&headers, body, gateway.client.now())?;
-    let identifying = gateway.authenticator.identify(&signature.token, arrival.trace);
-    let late = || TIMEOUT.because("Request timeout. Nothing happened; try again.");
-    let identified = timeout_at(arrival.deadline, identifying).await;
-    let caller = identified.unwrap_or_else(|_| Err(late()))?;
-    Authenticator::check(Access::Account, &caller)?;
-
+    let pass = request.enter(Access::Account, Credentials::Token(&signature.token)).await?;
     // Clients use the URLs of queues as addresses, also where TLS ends in front of this node.
     let is_secure = peer.is_secure || headers("x-forwarded-proto").is_some_and(|it| it == "https");
     let scheme = if is_secure { "https" } else { "http" };
     let origin = format!("{scheme}://{}", headers("host").unwrap_or_default());
-    Ok((caller, Site { origin, region: signature.region }))
+    Ok((pass, Site { origin, region: signature.region }))
 }
 
 /// The value of a header; several are one with commas.

@@ -44,7 +44,7 @@ const TIMEOUT: Duration = Duration::from_mins(15);
 const ATTEMPTS_MAX: u32 = 12;
 
 /// The worker of uploaded files. Without a scanner every file counts as clean.
-pub fn worker(storage: FileStorage, scanner: Option<Clamd>) -> Worker {
+pub(crate) fn worker(storage: FileStorage, scanner: Option<Clamd>) -> Worker {
     let decoding = Semaphore::new(DECODED_AT_ONCE);
     let files = Arc::new(FileWorker { storage, scanner, decoding });
     let run = move |job: Job, handle: JobHandle| {

@@ -1,6 +1,5 @@
 //! Worker pool of a node: takes jobs from their queues, runs them, and reports how they ended.
 //!
-//! - [`list`]: all workers of a node
 //! - [`worker`]: what runs the jobs of a queue: an async function of a job and its handle
 //! - [`handle`]: what a running job may say: checkpoint, progress
 //! - [`pool`]: start and drain of the pool
@@ -16,7 +15,6 @@
 mod backlog;
 mod feeder;
 pub mod handle;
-pub mod list;
 mod listener;
 mod partition;
 pub mod pool;

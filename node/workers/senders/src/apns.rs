@@ -23,7 +23,8 @@ use crate::jwt::SigningKey;
 use crate::message::{Message, fit};
 use crate::outcome::{NotSent, Sent};
 use crate::senders::Ports;
-use crate::settings::{SettingError, Settings, needed, read_key};
+use crate::settings::{Settings, needed, read_key, refuse};
+use config::SettingError;
 
 /// Name of this channel.
 const NAME: &str = "apns";
@@ -73,7 +74,7 @@ impl Apns {
         let der = read_key(FILE, &settings.apns_key_file)?;
         let algorithm = &ECDSA_P256_SHA256_FIXED_SIGNING;
         let key = EcdsaKeyPair::from_pkcs8(algorithm, der.secret_pkcs8_der(), &SystemRandom::new());
-        let expected = |error| SettingError::new(FILE, format!("expected a P-256 key: {error}"));
+        let expected = |error| refuse(FILE, format!("expected a P-256 key: {error}"));
         Ok(Some(Self {
             http: Http::new(ports, roots, None)?,
             url: needed("apns_url", &settings.apns_url)?.trim_end_matches('/').to_owned(),

@@ -22,7 +22,8 @@ use crate::jwt::SigningKey;
 use crate::message::{Message, fit};
 use crate::outcome::{NotSent, Sent};
 use crate::senders::Ports;
-use crate::settings::{SettingError, Settings, needed, read_file};
+use crate::settings::{Settings, needed, read_file, refuse};
+use config::SettingError;
 
 /// Name of this channel.
 const NAME: &str = "fcm";
@@ -91,14 +92,12 @@ impl Fcm {
         let file = read_file(FILE, &settings.fcm_key_file)?;
         let account = serde_json::from_slice(&file);
         // What serde says could quote the key.
-        let expected =
-            |_| SettingError::new(FILE, "expected the key of a service account, as JSON");
+        let expected = |_| refuse(FILE, "expected the key of a service account, as JSON");
         let account: Account = account.map_err(expected)?;
         let der = PrivatePkcs8KeyDer::from_pem_slice(account.private_key.as_bytes());
-        let der = der
-            .map_err(|_malformed| SettingError::new(FILE, "private_key is no PKCS#8 key as PEM"))?;
+        let der = der.map_err(|_malformed| refuse(FILE, "private_key is no PKCS#8 key as PEM"))?;
         let key = RsaKeyPair::from_pkcs8(der.secret_pkcs8_der());
-        let wrong = |error| SettingError::new(FILE, format!("expected an RSA key: {error}"));
+        let wrong = |error| refuse(FILE, format!("expected an RSA key: {error}"));
         let url = needed("fcm_url", &settings.fcm_url)?.trim_end_matches('/');
         Ok(Some(Self {
             http: Http::new(ports, roots, None)?,

@@ -9,7 +9,8 @@ use hyper::Uri;
 use hyper::http::uri::Scheme;
 
 use crate::outcome::NotSent;
-use crate::settings::SettingError;
+use crate::settings::refuse;
+use config::SettingError;
 
 /// Networks with a special purpose. Sources: the IANA registries of special-purpose addresses, and of multicast.
 const SPECIAL: [&str; 19] = [
@@ -65,7 +66,7 @@ impl Guard {
         let parts = allowed.split(',').map(str::trim).filter(|it| !it.is_empty());
         let expected = |()| {
             let why = "expected networks with commas between, such as 127.0.0.0/8,fd00::/8";
-            SettingError::new("allowed_networks", why)
+            refuse("allowed_networks", why)
         };
         let network = |text: &str| text.parse().expect("it is well-formed");
         Ok(Self {

@@ -28,8 +28,8 @@ use tower_service::Service;
 use crate::guard::Guard;
 use crate::outcome::NotSent;
 use crate::senders::{Lookup, Ports};
-use crate::settings::SettingError;
-use crate::tls::trusting;
+use crate::settings::trusting;
+use config::SettingError;
 
 /// Longest answer that is read, in bytes. Services say in a few words what is wrong.
 const ANSWER_BYTES_MAX: usize = 16 << 10;

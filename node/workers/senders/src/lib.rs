@@ -1,5 +1,6 @@
 //! Notification channels: deliver messages to push services, mail relays and SMS gateways.
 //!
+//! - `part`: plugs the channels into a node
 //! - [`senders`]: all channels behind one function
 //! - [`mod@workers`]: workers of the notification queues
 //! - [`message`]: messages to users
@@ -13,7 +14,6 @@
 //! - [`guard`]: network addresses that users may send requests to
 //! - `http`: HTTP client
 //! - `holds`: services that get nothing for a while
-//! - `tls`: TLS for clients
 //! - `jwt`: JSON Web Tokens
 //! - [`sink`]: a service on this machine, for tests and benchmarks
 
@@ -27,20 +27,20 @@ mod jwt;
 mod mail;
 pub mod message;
 pub mod outcome;
+mod part;
 mod relay;
 pub mod senders;
 pub mod settings;
 pub mod sink;
 mod sms;
 mod smtp;
-mod tls;
 mod vapid;
 mod web_push;
 pub mod workers;
 
 pub use message::Message;
 pub use outcome::{NotSent, Sent};
+pub use part::Notifications;
 pub use senders::{Lookup, Ports, Senders};
-pub use settings::{SettingError, Settings};
+pub use settings::Settings;
 pub use social::notifications::api::{Address, Urgency};
-pub use tls::trusting;

@@ -15,7 +15,8 @@ use crate::message::{Message, short_name};
 use crate::outcome::{NotSent, Sent};
 use crate::relay::{Envelope, Relay};
 use crate::senders::Ports;
-use crate::settings::{SettingError, Settings, needed};
+use crate::settings::{Settings, needed, refuse};
+use config::SettingError;
 
 /// Name of this channel.
 const NAME: &str = "mail";
@@ -57,7 +58,7 @@ impl Mail {
         }
         needed("public_url", &settings.public_url)?;
         let from = Mailbox::read(needed("mail_from", &settings.mail_from)?);
-        let expected = || SettingError::new("mail_from", "expected Name <name@example.com>");
+        let expected = || refuse("mail_from", "expected Name <name@example.com>");
         let from = from.ok_or_else(expected)?;
         let relay = Relay::open(settings, from.domain(), ports.deadline, roots)?;
         let (relay, holds) = (Arc::new(relay), Holds::default());

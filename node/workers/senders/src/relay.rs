@@ -13,9 +13,10 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use crate::outcome::{NotSent, Sent};
-use crate::settings::{SettingError, Settings, read_line};
+use crate::settings::trusting;
+use crate::settings::{Settings, read_line, refuse};
 use crate::smtp::{Connection, Login, SmtpError};
-use crate::tls::trusting;
+use config::SettingError;
 
 /// Most connections at once. Relays refuse clients that open many.
 pub(crate) const CONNECTIONS_MAX: u32 = 10;
@@ -71,7 +72,7 @@ impl Relay {
     ) -> Result<Self, SettingError> {
         let expected = || {
             let expected = "expected smtps://host:465 or smtp://host:587; the user is in mail_user";
-            SettingError::new("mail_relay", expected)
+            refuse("mail_relay", expected)
         };
         let url: Uri = settings.mail_relay.parse().map_err(|_malformed| expected())?;
         let (is_secure, port) = match url.scheme_str() {

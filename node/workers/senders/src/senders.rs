@@ -16,9 +16,10 @@ use crate::fcm::Fcm;
 use crate::mail::Mail;
 use crate::message::Message;
 use crate::outcome::{NotSent, Sent};
-use crate::settings::{SettingError, Settings, read_roots};
+use crate::settings::{Settings, read_roots};
 use crate::sms::Sms;
 use crate::web_push::WebPush;
+use config::SettingError;
 
 /// All channels.
 pub(crate) const CHANNELS: [Channel; 5] =

@@ -1,14 +1,17 @@
 //! Settings of the channels: the section `[notifications]` of the configuration.
 
-use std::collections::BTreeMap;
+use rustls::ClientConfig;
 use std::fmt;
 use std::fs;
 use std::path::Path;
 
+use config::{Section, SettingError};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
-use serde::de::value::{Error, MapDeserializer};
 use serde::{Deserialize, Serialize};
+
+/// Where these settings are.
+pub const SECTION: Section = Section::table("notifications");
 
 /// Most bytes of a file with a key or certificates.
 const FILE_BYTES_MAX: usize = 1 << 20;
@@ -51,14 +54,6 @@ pub struct Settings {
     pub sms_secret_file: String,
 }
 
-/// Why a setting is refused. It tells no secret.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct SettingError {
-    /// Which one; empty if it is all of them.
-    name: &'static str,
-    why: String,
-}
-
 impl Default for Settings {
     fn default() -> Self {
         let none = String::new;
@@ -83,39 +78,15 @@ impl Default for Settings {
     }
 }
 
-impl Settings {
-    /// Reads what the configuration says, by name.
-    ///
-    /// # Errors
-    ///
-    /// [`SettingError`] when there is no setting of a name.
-    pub fn read(told: &BTreeMap<String, String>) -> Result<Self, SettingError> {
-        let told = told.iter().map(|(name, text)| (name.as_str(), text.as_str()));
-        let read = Self::deserialize(MapDeserializer::<_, Error>::new(told));
-        read.map_err(|error| SettingError::new("", error))
-    }
+/// Refuses a setting.
+pub(crate) fn refuse(name: &'static str, why: impl fmt::Display) -> SettingError {
+    SECTION.refuse(format_args!("{name}: {why}"))
 }
-
-impl SettingError {
-    pub(crate) fn new(name: &'static str, why: impl fmt::Display) -> Self {
-        Self { name, why: why.to_string() }
-    }
-}
-
-impl fmt::Display for SettingError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { name, why } = self;
-        let separator = if name.is_empty() { "" } else { ": " };
-        write!(f, "notifications: {name}{separator}{why}")
-    }
-}
-
-impl std::error::Error for SettingError {}
 
 /// A setting that a channel needs.
 pub(crate) fn needed<'a>(name: &'static str, text: &'a str) -> Result<&'a str, SettingError> {
     if text.is_empty() {
-        return Err(SettingError::new(name, "missing; the channel needs it"));
+        return Err(refuse(name, "missing; the channel needs it"));
     }
     Ok(text)
 }
@@ -123,9 +94,9 @@ pub(crate) fn needed<'a>(name: &'static str, text: &'a str) -> Result<&'a str, S
 /// Reads the file that a setting names.
 pub(crate) fn read_file(name: &'static str, path: &str) -> Result<Vec<u8>, SettingError> {
     let read = fs::read(Path::new(needed(name, path)?));
-    let bytes = read.map_err(|error| SettingError::new(name, format!("{path}: {error}")))?;
+    let bytes = read.map_err(|error| refuse(name, format!("{path}: {error}")))?;
     if bytes.len() > FILE_BYTES_MAX {
-        return Err(SettingError::new(name, format!("{path}: more than {FILE_BYTES_MAX} bytes")));
+        return Err(refuse(name, format!("{path}: more than {FILE_BYTES_MAX} bytes")));
     }
     Ok(bytes)
 }
@@ -133,8 +104,7 @@ pub(crate) fn read_file(name: &'static str, path: &str) -> Result<Vec<u8>, Setti
 /// Reads a secret that is a line of text.
 pub(crate) fn read_line(name: &'static str, path: &str) -> Result<String, SettingError> {
     let text = String::from_utf8(read_file(name, path)?);
-    let text =
-        text.map_err(|_malformed| SettingError::new(name, format!("{path}: expected text")))?;
+    let text = text.map_err(|_malformed| refuse(name, format!("{path}: expected text")))?;
     Ok(text.trim().to_owned())
 }
 
@@ -144,8 +114,13 @@ pub(crate) fn read_key(
     path: &str,
 ) -> Result<PrivatePkcs8KeyDer<'static>, SettingError> {
     let pem = read_file(name, path)?;
-    let expected = |_| SettingError::new(name, format!("{path}: expected a PKCS#8 key as PEM"));
+    let expected = |_| refuse(name, format!("{path}: expected a PKCS#8 key as PEM"));
     PrivatePkcs8KeyDer::from_pem_slice(&pem).map_err(expected)
+}
+
+/// TLS that trusts these authorities besides the public ones.
+pub(crate) fn trusting(roots: &[CertificateDer<'static>]) -> Result<ClientConfig, SettingError> {
+    boot::trust::trusting(roots).map_err(|error| refuse("root_cert_file", error))
 }
 
 /// Reads the certificates of authorities; none if no file is named.
@@ -155,11 +130,11 @@ pub(crate) fn read_roots(path: &str) -> Result<Vec<CertificateDer<'static>>, Set
         return Ok(Vec::new());
     }
     let pem = read_file(NAME, path)?;
-    let expected = |_| SettingError::new(NAME, format!("{path}: expected certificates as PEM"));
+    let expected = |_| refuse(NAME, format!("{path}: expected certificates as PEM"));
     let found: Vec<_> =
         CertificateDer::pem_slice_iter(&pem).collect::<Result<_, _>>().map_err(expected)?;
     if found.is_empty() {
-        return Err(SettingError::new(NAME, format!("{path}: no certificate in it")));
+        return Err(refuse(NAME, format!("{path}: no certificate in it")));
     }
     Ok(found)
 }

@@ -18,7 +18,8 @@ use crate::http::{Answer, Http};
 use crate::message::{Message, short_name};
 use crate::outcome::{NotSent, Sent};
 use crate::senders::Ports;
-use crate::settings::{SettingError, Settings, needed, read_line};
+use crate::settings::{Settings, needed, read_line, refuse};
+use config::SettingError;
 
 /// Name of this channel.
 const NAME: &str = "sms";
@@ -57,7 +58,7 @@ impl Sms {
         let secret = text.strip_prefix("whsec_").and_then(|it| BASE64_STANDARD.decode(it).ok());
         let secret = secret.filter(|it| SECRET_BYTES.contains(&it.len()));
         let expected = "expected whsec_ and 24 to 64 random bytes as base64";
-        let secret = secret.ok_or_else(|| SettingError::new(FILE, expected))?;
+        let secret = secret.ok_or_else(|| refuse(FILE, expected))?;
         Ok(Some(Self {
             http: Http::new(ports, roots, None)?,
             url: settings.sms_url.clone(),

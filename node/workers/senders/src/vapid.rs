@@ -16,7 +16,8 @@ use serde_json::json;
 use tasks::Shared;
 
 use crate::jwt::SigningKey;
-use crate::settings::{SettingError, Settings, read_key};
+use crate::settings::{Settings, read_key, refuse};
+use config::SettingError;
 
 /// How long a token is valid. Push services accept 24 hours by their clocks.
 const TOKEN_TTL: Duration = Duration::from_hours(20);
@@ -48,9 +49,7 @@ impl Vapid {
             let der = read_key(FILE, &settings.web_push_key_file)?;
             let algorithm = &ECDSA_P256_SHA256_FIXED_SIGNING;
             EcdsaKeyPair::from_pkcs8(algorithm, der.secret_pkcs8_der(), &SystemRandom::new())
-                .map_err(|error| {
-                    SettingError::new(FILE, format!("expected a P-256 key: {error}"))
-                })?
+                .map_err(|error| refuse(FILE, format!("expected a P-256 key: {error}")))?
         };
         let public_key = BASE64_URL_SAFE_NO_PAD.encode(key.public_key());
         let subject = Some(&settings.public_url).filter(|it| it.starts_with("https://")).cloned();

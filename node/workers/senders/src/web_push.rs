@@ -18,8 +18,9 @@ use crate::http::{Answer, Http};
 use crate::message::{Message, fit};
 use crate::outcome::{NotSent, Sent};
 use crate::senders::Ports;
-use crate::settings::{SettingError, Settings};
+use crate::settings::Settings;
 use crate::vapid::Vapid;
+use config::SettingError;
 
 /// Longest time that push services keep a message: four weeks. Source: the documentation of FCM, which serves Chrome.
 const KEPT_MAX: Duration = Duration::from_hours(4 * 7 * 24);

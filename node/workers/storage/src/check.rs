@@ -48,7 +48,7 @@ const COMPARED_ONE_OF: u64 = 30;
 const COLD_COMPARED_ONE_OF: u64 = 365;
 
 /// Asks for checks, and for moves to cold storage, for as long as the node runs.
-pub async fn ask_for_checks(objects: ObjectClient) {
+pub(crate) async fn ask_for_checks(objects: ObjectClient) {
     let mut pause = ASKED_FIRST;
     loop {
         sleep(pause).await;
@@ -72,7 +72,7 @@ async fn ask_for(queue: &'static str, objects: &ObjectClient) {
 }
 
 /// The worker of the checks.
-pub fn worker(objects: ObjectClient) -> Worker {
+pub(crate) fn worker(objects: ObjectClient) -> Worker {
     let run = move |_, _| {
         let objects = objects.clone();
         async move { check(&objects).await }

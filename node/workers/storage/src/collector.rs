@@ -13,7 +13,7 @@ use crate::tiering::forget_reads;
 const AT_ONCE: u32 = 2;
 
 /// The worker of [`COLLECT_QUEUE`].
-pub fn worker(objects: ObjectClient) -> Worker {
+pub(crate) fn worker(objects: ObjectClient) -> Worker {
     let run = move |job, _| {
         let objects = objects.clone();
         async move { collect(&objects, &job).await }

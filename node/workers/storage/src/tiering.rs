@@ -19,7 +19,7 @@ use crate::pages::pages;
 pub(crate) const QUEUE: &str = "objects.tier";
 
 /// The worker of moves.
-pub fn worker(objects: ObjectClient) -> Worker {
+pub(crate) fn worker(objects: ObjectClient) -> Worker {
     let run = move |_, _| {
         let objects = objects.clone();
         async move { tier(&objects).await }

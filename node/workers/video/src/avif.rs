@@ -19,7 +19,11 @@ const ENCODED_BYTES_MAX: usize = 16 << 20;
 /// # Errors
 ///
 /// The process does not start, fails, or takes longer than it may.
-pub async fn encode(program: &Path, pixels: &Pixels, timeout: Duration) -> io::Result<Vec<u8>> {
+pub(crate) async fn encode(
+    program: &Path,
+    pixels: &Pixels,
+    timeout: Duration,
+) -> io::Result<Vec<u8>> {
     let mut file = File::from(memfd_create("pixels", MemfdFlags::CLOEXEC)?);
     file.write_all(&pixels.rgb)?;
     file.rewind()?;

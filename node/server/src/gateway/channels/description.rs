@@ -2,21 +2,27 @@
 
 use entity::ChannelType;
 use entity::channel::Audience;
-use schemars::{JsonSchema, SchemaGenerator};
+use schemars::SchemaGenerator;
 use serde_json::{Map, Value, json};
 
 use crate::gateway::answered::open;
-use crate::gateway::console::{self, ClusterStatus};
 use crate::gateway::knobs::RECOVERED_MAX;
 use crate::gateway::socket;
+use crate::gateway::status::StatusChannel;
 
-/// Describes the channels of services and that of the gateway itself. What their schemas refer to is left
+/// Describes the channels of services and the status channel. What their schemas refer to is left
 /// with `generator`.
-pub(crate) fn described(channels: &[ChannelType], generator: &mut SchemaGenerator) -> Value {
+pub(crate) fn described(
+    channels: &[ChannelType],
+    status: Option<&StatusChannel>,
+    generator: &mut SchemaGenerator,
+) -> Value {
     let one = |it: &ChannelType| (it.name.to_owned(), channel(it, generator));
     let mut described: Map<String, Value> = channels.iter().map(one).collect();
-    let (name, _) = console::CHANNEL.split_once(':').expect("it is named as others are");
-    described.insert(name.to_owned(), status(generator));
+    if let Some(status) = status {
+        let (name, _) = status.name.split_once(':').expect("it is named as others are");
+        described.insert(name.to_owned(), status_channel(status));
+    }
     let mut described = Value::Object(described);
     open(&mut described);
     json!({
@@ -41,14 +47,14 @@ fn channel(it: &ChannelType, generator: &mut SchemaGenerator) -> Value {
 }
 
 /// The one channel that has no stream behind it, and no past.
-fn status(generator: &mut SchemaGenerator) -> Value {
+fn status_channel(status: &StatusChannel) -> Value {
     json!({
-        "name": console::CHANNEL,
-        "description": "How the whole cluster is doing, every second.",
+        "name": status.name,
+        "description": status.description,
         "tags": ["operator"],
         "audience": "Operators.",
         "security": [{ "operator": [] }],
-        "publication": ClusterStatus::json_schema(generator),
+        "publication": status.schema,
         "history_items_max": 0,
         "recovered_items_max": 0,
     })

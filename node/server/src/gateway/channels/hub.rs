@@ -13,7 +13,7 @@ use runtime::client::Client;
 use runtime::follow::Event;
 use tasks::Shared;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::authorization::Authorizer;
 use super::found::{Found, Source};
@@ -21,10 +21,10 @@ use super::outbox::{Outbox, Push};
 use super::publication::{Content, Line, Publication};
 use super::showing::{Item, SHOW_MAX, Showing};
 use super::topic::{Joined, Membership, Topic};
-use crate::gateway::console::{self, Observer};
 use crate::gateway::driver::{Drive, Driver};
-use crate::gateway::edge::EdgeCache;
 use crate::gateway::knobs::Knobs;
+use crate::gateway::status::StatusChannel;
+use futures::StreamExt;
 
 /// Longest name of a channel, in bytes.
 pub(crate) const CHANNEL_BYTES_MAX: usize = 255;
@@ -83,7 +83,7 @@ pub(crate) struct Hub(Arc<Inner>);
 struct Inner {
     client: Client,
     driver: Driver,
-    edge: EdgeCache,
+    status: Option<StatusChannel>,
     showing: Showing,
     knobs: Knobs,
     channels: BTreeMap<&'static str, Arc<ChannelType>>,
@@ -100,7 +100,7 @@ impl Hub {
         driver: Driver,
         channels: Vec<ChannelType>,
         knobs: Knobs,
-        edge: EdgeCache,
+        status: Option<StatusChannel>,
     ) -> Self {
         let channels = channels.into_iter().map(|it| (it.name, Arc::new(it))).collect();
         let (client, showing) = (driver.client.clone(), Showing::new(driver.clone()));
@@ -108,7 +108,7 @@ impl Hub {
         Self(Arc::new(Inner {
             client,
             driver,
-            edge,
+            status,
             showing,
             knobs,
             channels,
@@ -127,9 +127,13 @@ impl Hub {
         format!("{:x}", self.0.client.router().roster().incarnation())
     }
 
-    /// Whether a name is that of a channel of a service, or of the gateway.
+    /// Whether a name is that of a channel of a service, or the status channel.
     pub(crate) fn has(&self, name: &str) -> bool {
-        name == console::CHANNEL || self.declared(name).is_some()
+        self.status(name).is_some() || self.declared(name).is_some()
+    }
+
+    fn status(&self, name: &str) -> Option<&StatusChannel> {
+        self.0.status.as_ref().filter(|it| it.name == name)
     }
 
     fn declared(&self, name: &str) -> Option<(&Arc<ChannelType>, Address)> {
@@ -144,7 +148,7 @@ impl Hub {
     ///
     /// [`Refused`]
     pub(crate) async fn find(&self, name: &str, caller: &Caller) -> Result<Found, Refused> {
-        if name == console::CHANNEL {
+        if self.status(name).is_some() {
             let status = Found { stream: None, authorized: None };
             return (*caller == Caller::Operator).then_some(status).ok_or(Refused::Forbidden);
         }
@@ -175,7 +179,7 @@ impl Hub {
         outbox: &Arc<Outbox>,
     ) -> Result<Followed, Refused> {
         let Some((stream, source)) = &found.stream else {
-            let membership = self.watch(outbox).ok_or(Refused::NotNow)?;
+            let membership = self.watch(name, outbox).ok_or(Refused::NotNow)?;
             return Ok(Followed { membership, position: None });
         };
         let Joined { membership, begins } = self.join(name, stream, source, outbox)?;
@@ -192,37 +196,34 @@ impl Hub {
     }
 
     /// Follows how the cluster is doing. The first follower has the node begin to observe it.
-    fn watch(&self, outbox: &Arc<Outbox>) -> Option<Membership> {
+    fn watch(&self, name: &str, outbox: &Arc<Outbox>) -> Option<Membership> {
+        let status = self.status(name)?;
         let (joined, first) = self.0.topics.with(|topics| {
-            if let Some(joined) = topics.get(console::CHANNEL).and_then(|it| it.join(outbox)) {
+            if let Some(joined) = topics.get(name).and_then(|it| it.join(outbox)) {
                 return Some((joined, None));
             }
-            let topic = Arc::new(Topic::new(console::CHANNEL));
+            let topic = Arc::new(Topic::new(name));
             topic.begin(Offset(0));
-            topics.insert(console::CHANNEL.to_owned(), Arc::clone(&topic));
+            topics.insert(name.to_owned(), Arc::clone(&topic));
             Some((topic.join(outbox)?, Some(topic)))
         })?;
         if let Some(topic) = first {
-            self.0.client.supervisor().spawn(TASKS, self.clone().tell(topic));
+            self.0
+                .client
+                .supervisor()
+                .spawn(TASKS, self.clone().publish_status(topic, status.clone()));
         }
         Some(joined.membership)
     }
 
     /// Publishes how the cluster is doing, as long as there are followers.
-    async fn tell(self, topic: Arc<Topic>) {
+    async fn publish_status(self, topic: Arc<Topic>, status: StatusChannel) {
         let _ending = Ending(&self.0.topics, &topic);
-        let mut observer = Observer::new(self.0.client.clone(), self.0.edge.clone());
-        let telling = async {
-            loop {
-                let begun = Instant::now();
-                topic.show(&observer.look().await);
-                sleep_until(begun + console::PERIOD).await;
-            }
-        };
+        let publishing = (status.observe)().for_each(async |it| topic.show(&it));
         tokio::select! {
             biased;
             () = topic.emptied() => {}
-            () = telling => {}
+            () = publishing => {}
         }
     }
 

@@ -1,6 +1,6 @@
 //! Operator console at `/console`: live status of the cluster.
 //!
-//! The page of the web app gets all that it shows from the channel [`CHANNEL`], which is the gateway's own: no
+//! The page of the web app gets all that it shows from the channel [`CHANNEL`]: no
 //! service declares it, and no stream is behind it. A node finds out how the cluster is doing as long as
 //! an operator is subscribed to it there, once for all of them. Each publication says everything, so there is nothing
 //! to recover: in terms of the protocol the channel is neither positioned nor recoverable.
@@ -15,5 +15,5 @@ mod observer;
 mod rates;
 mod status;
 
-pub(super) use observer::{CHANNEL, Observer, PERIOD};
+pub(super) use observer::{CHANNEL, Observer};
 pub(super) use status::ClusterStatus;

@@ -7,24 +7,26 @@ use client::status::{CopyStatus, NodeStatus, ShardStatus};
 use cluster::transport::NodeId;
 use runtime::client::Client;
 use serde_json::Value;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
 use super::health::health;
 use super::rates::Rates;
 use super::status::{ClusterStatus, CopyLine, NodeLine, ShardLine, Totals};
-use crate::gateway::edge::EdgeCache;
 use crate::gateway::overview::{Overview, Unready};
+use crate::gateway::status::Figures;
+use futures::Stream;
+use futures::stream::unfold;
 
 /// What the channel is called. It is for operators.
 pub(in crate::gateway) const CHANNEL: &str = "cluster:status";
 
-/// Between two publications, unless finding out takes longer.
-pub(in crate::gateway) const PERIOD: Duration = Duration::from_secs(1);
+/// Interval of publications, unless polling takes longer.
+const PERIOD: Duration = Duration::from_secs(1);
 
 /// Looks at the cluster again and again, and compares.
 pub(in crate::gateway) struct Observer {
     client: Client,
-    edge: EdgeCache,
+    figures: Vec<Figures>,
     rates: Rates<Counted>,
     /// Since when a shard is not served.
     unserved: BTreeMap<u32, Instant>,
@@ -41,12 +43,21 @@ enum Counted {
 
 impl Observer {
     /// An observer that has not looked yet.
-    pub(in crate::gateway) fn new(client: Client, edge: EdgeCache) -> Self {
-        Self { client, edge, rates: Rates::default(), unserved: BTreeMap::new() }
+    pub(in crate::gateway) fn new(client: Client, figures: Vec<Figures>) -> Self {
+        Self { client, figures, rates: Rates::default(), unserved: BTreeMap::new() }
+    }
+
+    /// The status, again and again.
+    pub(in crate::gateway) fn into_stream(self) -> impl Stream<Item = Value> {
+        unfold((self, Instant::now()), async |(mut observer, due_at)| {
+            sleep_until(due_at).await;
+            let next_at = Instant::now() + PERIOD;
+            Some((observer.look().await, (observer, next_at)))
+        })
     }
 
     /// Looks once, which takes a second at most. Rates are known from the second time on.
-    pub(in crate::gateway) async fn look(&mut self) -> Value {
+    async fn look(&mut self) -> Value {
         let overview = Overview::take(&self.client).await;
         let now = Instant::now();
         let nodes = overview.nodes().into_iter().map(|it| self.node(&overview, it, now));
@@ -59,7 +70,7 @@ impl Observer {
             node: self.client.router().peers().me().0,
             health: health(&nodes, &shards),
             totals: Totals::of(&nodes, &shards),
-            cache: self.edge.counts().into(),
+            parts: self.figures.iter().map(|it| (it.name, (it.read)())).collect(),
             nodes,
             shards,
         };

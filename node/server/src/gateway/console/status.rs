@@ -1,11 +1,13 @@
 //! Cluster status in the form that the console gets.
 //!
-//! It is at most as large as what waits for a connection may be, for the largest cluster there can be.
+//! It is smaller than the megabyte that may wait for a connection, for the largest cluster there can be.
 
+use crate::gateway::status::Figures;
 use client::status::NodeStatus;
-use http_cache::{Counts, Traffic};
-use schemars::JsonSchema;
+use schemars::{JsonSchema, SchemaGenerator};
 use serde::Serialize;
+use serde_json::Value;
+use std::collections::BTreeMap;
 
 use super::health::Health;
 
@@ -20,8 +22,10 @@ pub(in crate::gateway) struct ClusterStatus {
     pub(super) health: Health,
     /// Of all nodes and shards.
     pub(super) totals: Totals,
-    /// The edge cache of the node that says so.
-    pub(super) cache: CacheLine,
+    /// Figures of the parts of the node that says so.
+    #[serde(flatten)]
+    #[schemars(skip)]
+    pub(super) parts: BTreeMap<&'static str, Value>,
     /// By their numbers.
     pub(super) nodes: Vec<NodeLine>,
     /// By their numbers, the meta group last.
@@ -41,31 +45,6 @@ pub(super) struct Totals {
     commits: f64,
     /// Sockets that are open.
     sockets: u64,
-}
-
-/// What the edge cache of a node has done since the node started, and has.
-#[derive(Clone, Copy, Debug, JsonSchema, Serialize)]
-pub(super) struct CacheLine {
-    /// Requests that were answered with stored responses.
-    hits: u64,
-    /// Requests that went to an origin.
-    misses: u64,
-    /// Bytes in memory.
-    memory_bytes: u64,
-    /// Bytes in files.
-    disk_bytes: u64,
-}
-
-impl From<Counts> for CacheLine {
-    fn from(counts: Counts) -> Self {
-        let sum = |all: [Traffic; 3]| all.into_iter().map(|it| counts.of(it)).sum();
-        Self {
-            hits: sum([Traffic::Hit, Traffic::Stale, Traffic::Collapsed]),
-            misses: sum([Traffic::Miss, Traffic::Bypass, Traffic::Failed]),
-            memory_bytes: counts.memory_bytes,
-            disk_bytes: counts.disk_bytes,
-        }
-    }
 }
 
 /// A node.
@@ -122,6 +101,21 @@ pub(super) struct CopyLine {
     pub(super) trouble: Option<&'static str>,
 }
 
+impl ClusterStatus {
+    /// Its JSON schema, with the figures of parts.
+    pub(in crate::gateway) fn schema(
+        generator: &mut SchemaGenerator,
+        figures: &[Figures],
+    ) -> Value {
+        let mut schema = Self::json_schema(generator).to_value();
+        for it in figures {
+            schema["properties"][it.name] = it.schema.clone();
+            schema["required"].as_array_mut().expect("it has fields").push(it.name.into());
+        }
+        schema
+    }
+}
+
 impl Totals {
     pub(super) fn of(nodes: &[NodeLine], shards: &[ShardLine]) -> Self {
         let sum = |of: fn(&NodeLine) -> Option<f64>| nodes.iter().filter_map(of).sum();
@@ -150,7 +144,6 @@ pub(super) mod tests {
 
     use super::*;
     use crate::gateway::console::health::health;
-    use crate::gateway::knobs::Knobs;
     use crate::gateway::overview::Unready;
 
     /// A node that is there.
@@ -222,14 +215,10 @@ pub(super) mod tests {
         let health = health(&nodes, &shards);
         let totals = Totals::of(&nodes, &shards);
         let cluster = long(NAME_BYTES_MAX);
-        let cache = CacheLine {
-            hits: u64::MAX,
-            misses: u64::MAX,
-            memory_bytes: u64::MAX,
-            disk_bytes: u64::MAX,
-        };
-        let status = ClusterStatus { cluster, node: 1, health, totals, cache, nodes, shards };
+        // Room for the figures of parts.
+        let parts = [("parts", long(4_096).into())].into();
+        let status = ClusterStatus { cluster, node: 1, health, totals, parts, nodes, shards };
         let text = serde_json::to_string(&status).expect("it is plain data");
-        assert!(text.len() < Knobs::default().outbox_bytes_max, "{} bytes", text.len());
+        assert!(text.len() < 1024 * 1024, "{} bytes", text.len());
     }
 }

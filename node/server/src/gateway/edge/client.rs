@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{Request, Response, Uri, Version};
+use boot::trust::trusting;
 use futures::FutureExt;
 use futures::stream::try_unfold;
 use http_body_util::{BodyExt, StreamBody};
@@ -16,7 +17,6 @@ use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioTimer;
-use senders::SettingError;
 use tasks::NodeContext;
 use tokio::time::timeout;
 
@@ -48,13 +48,13 @@ impl<F: Future<Output: Send> + Send + 'static> Executor<F> for Tasks {
 }
 
 impl UpstreamClient {
-    pub(super) fn new(context: &NodeContext) -> Result<Self, SettingError> {
+    pub(super) fn new(context: &NodeContext) -> Self {
         let mut connector = HttpConnector::new();
         connector.enforce_http(false);
         connector.set_nodelay(true);
         connector.set_connect_timeout(Some(CONNECT_MAX));
         let connector = HttpsConnectorBuilder::new()
-            .with_tls_config(senders::trusting(&[])?)
+            .with_tls_config(trusting(&[]).expect("public authorities are sound"))
             .https_or_http()
             .enable_http1()
             .wrap_connector(connector);
@@ -62,7 +62,7 @@ impl UpstreamClient {
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_MAX)
             .build(connector);
-        Ok(Self(client))
+        Self(client)
     }
 
     /// The way to each upstream, by its host.

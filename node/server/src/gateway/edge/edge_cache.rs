@@ -1,9 +1,7 @@
 //! The edge cache of a node with its upstreams.
 
 use std::collections::BTreeMap;
-use std::error::Error;
 use std::fmt;
-use std::io;
 use std::sync::Arc;
 
 use axum::body::Body as AxumBody;
@@ -22,8 +20,8 @@ use super::client::UpstreamClient;
 use super::purges::follow;
 use super::room::keep_free;
 use super::upstreams::Upstreams;
+use crate::gateway::part::OpenError;
 use crate::gateway::peer::Peer;
-use crate::settings::SettingError;
 
 const FORWARDED: HeaderName = HeaderName::from_static("forwarded");
 const FORWARDED_PORT: HeaderName = HeaderName::from_static("x-forwarded-port");
@@ -31,38 +29,23 @@ const FORWARDED_PORT: HeaderName = HeaderName::from_static("x-forwarded-port");
 /// The folder within the data folder that has large bodies.
 const FOLDER: &str = "cache";
 
-/// The edge cache of a node. Clones are the same. The default stores nothing and has no upstreams.
-#[derive(Clone, Debug, Default)]
-pub struct EdgeCache(Option<Arc<Inner>>);
-
-struct Inner {
+/// The edge cache of a node.
+pub struct EdgeCache {
     cache: Cache,
     upstreams: Upstreams,
     /// The way to each upstream, by its host.
     origins: BTreeMap<String, Origin>,
 }
 
-/// Why there is no edge cache.
-#[derive(Debug)]
-pub enum OpenError {
-    /// A setting is refused.
-    Setting(SettingError),
-    /// TLS for upstreams is refused.
-    Tls(senders::SettingError),
-    /// The folder cannot be emptied.
-    Folder(io::Error),
-}
-
 impl EdgeCache {
     /// An empty cache, as the configuration says. Call it within a runtime: it follows the purges of the cluster.
-    ///
-    /// # Errors
-    ///
-    /// [`OpenError`]
-    pub fn open(config: &Config, client: &Client) -> Result<Self, OpenError> {
-        let upstreams = Upstreams::read(&config.upstreams).map_err(OpenError::Setting)?;
+    pub(super) fn open(
+        config: &Config,
+        client: &Client,
+        upstreams: Upstreams,
+    ) -> Result<Self, OpenError> {
         let context = client.router().peers().context().clone();
-        let origins = UpstreamClient::new(&context).map_err(OpenError::Tls)?.origins(&upstreams);
+        let origins = UpstreamClient::new(&context).origins(&upstreams);
         let disk =
             Disk { folder: config.data.join(FOLDER), bytes_max: config.cache_disk_mib << 20 };
         let supervisor = client.supervisor().clone();
@@ -72,7 +55,9 @@ impl EdgeCache {
             clock: Arc::new(world::wall),
             spawn: Arc::new(move |task| drop(supervisor.spawn("cache.fetch", task))),
         });
-        let cache = cache.map_err(OpenError::Folder)?;
+        let cache = cache.map_err(|error| {
+            OpenError::Io("cannot empty the folder of the edge cache".to_owned(), error)
+        })?;
         let (folder, free_bytes_min) = (config.data.clone(), config.disk_free_min_mib << 20);
         let freed = cache.clone();
         client.supervisor().keep("cache.disk", move || {
@@ -81,22 +66,17 @@ impl EdgeCache {
         let (follower, purged, sites) = (client.clone(), cache.clone(), upstreams.clone());
         let follow = move || follow(follower.clone(), purged.clone(), sites.clone());
         client.supervisor().keep("cache.purges", follow);
-        Ok(Self(Some(Arc::new(Inner { cache, upstreams, origins }))))
+        Ok(Self { cache, upstreams, origins })
     }
 
     /// What it has done, and has.
-    pub(crate) fn counts(&self) -> Counts {
-        self.0.as_ref().map(|it| it.cache.counts()).unwrap_or_default()
-    }
-
-    /// Whether requests to some hosts are for upstreams.
-    pub(super) fn has_upstreams(&self) -> bool {
-        self.0.as_ref().is_some_and(|it| !it.upstreams.is_empty())
+    pub(super) fn counts(&self) -> Counts {
+        self.cache.counts()
     }
 
     /// Whether requests to a host are for an upstream.
     pub(super) fn is_upstream(&self, host: &str) -> bool {
-        self.0.as_ref().is_some_and(|it| it.upstreams.find(host).is_some())
+        self.upstreams.find(host).is_some()
     }
 
     /// Serves a request out of the cache, with responses of an origin inside the node: an async function that gets the
@@ -113,10 +93,7 @@ impl EdgeCache {
     where
         F: Future<Output = Response> + Send + 'static,
     {
-        match self.0.as_deref() {
-            Some(Inner { cache, .. }) => within(cache, request, origin).await,
-            None => Ok(origin(request).await),
-        }
+        within(&self.cache, request, origin).await
     }
 
     /// Serves a request to the host of an upstream.
@@ -130,9 +107,8 @@ impl EdgeCache {
         peer: &Peer,
     ) -> Result<Response, OriginError> {
         let unknown = || OriginError::Unreachable("there is no such upstream".to_owned());
-        let inner = self.0.clone().ok_or_else(unknown)?;
         let host = peer.host.as_deref().unwrap_or_default();
-        let name = inner.upstreams.find(host).ok_or_else(unknown)?.0;
+        let name = self.upstreams.find(host).ok_or_else(unknown)?.0;
         let headers = request.headers_mut();
         // Its own host belongs to its address, and the server has said already that the body may come. What clients say of
         // the way must not get into responses that others receive.
@@ -150,8 +126,8 @@ impl EdgeCache {
                 headers.insert(header, value);
             }
         }
-        let (site, origin) = (site(scheme, name), &inner.origins[name]);
-        let response = inner.cache.serve(&site, request.map(streaming), origin).await?;
+        let (site, origin) = (site(scheme, name), &self.origins[name]);
+        let response = self.cache.serve(&site, request.map(streaming), origin).await?;
         Ok(response.map(AxumBody::new))
     }
 }
@@ -182,21 +158,9 @@ fn streaming(body: AxumBody) -> Body {
     body.map_err(Into::into).boxed_unsync()
 }
 
-impl fmt::Display for OpenError {
+impl fmt::Debug for EdgeCache {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Setting(error) => error.fmt(f),
-            Self::Tls(error) => error.fmt(f),
-            Self::Folder(error) => write!(f, "cannot empty the folder of the edge cache: {error}"),
-        }
-    }
-}
-
-impl Error for OpenError {}
-
-impl fmt::Debug for Inner {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Inner").field("cache", &self.cache).finish_non_exhaustive()
+        f.debug_struct("EdgeCache").field("cache", &self.cache).finish_non_exhaustive()
     }
 }
 

@@ -1,13 +1,15 @@
-//! Metrics of the edge cache.
+//! Metrics of the edge cache, and its figures for the console.
 
 use http_cache::{Counts, Traffic};
 use prometheus::proto::MetricFamily;
 use prometheus::{GaugeVec, IntCounterVec, Opts, Registry};
+use schemars::JsonSchema;
+use serde::Serialize;
 
 use crate::gateway::metrics::{add, as_float};
 
 /// What the cache has done and has, for Prometheus.
-pub(crate) fn figures(counts: &Counts) -> Vec<MetricFamily> {
+pub(super) fn metrics(counts: &Counts) -> Vec<MetricFamily> {
     let registry = Registry::new();
     let requests = "Requests to the edge cache by result.";
     let requests = Opts::new("roost_cache_requests_total", requests);
@@ -23,4 +25,29 @@ pub(crate) fn figures(counts: &Counts) -> Vec<MetricFamily> {
     }
     add(&registry, bytes);
     registry.gather()
+}
+
+/// What the edge cache of a node has done since the node started, and has.
+#[derive(Clone, Copy, Debug, JsonSchema, Serialize)]
+pub(super) struct CacheLine {
+    /// Requests that were answered with stored responses.
+    hits: u64,
+    /// Requests that went to an origin.
+    misses: u64,
+    /// Bytes in memory.
+    memory_bytes: u64,
+    /// Bytes in files.
+    disk_bytes: u64,
+}
+
+impl From<Counts> for CacheLine {
+    fn from(counts: Counts) -> Self {
+        let sum = |all: [Traffic; 3]| all.into_iter().map(|it| counts.of(it)).sum();
+        Self {
+            hits: sum([Traffic::Hit, Traffic::Stale, Traffic::Collapsed]),
+            misses: sum([Traffic::Miss, Traffic::Bypass, Traffic::Failed]),
+            memory_bytes: counts.memory_bytes,
+            disk_bytes: counts.disk_bytes,
+        }
+    }
 }

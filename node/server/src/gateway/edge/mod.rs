@@ -5,7 +5,7 @@
 //! | `edge_cache`   | the cache with its upstreams                                |
 //! | `upstreams`    | the tables `[[upstreams]]` of the configuration             |
 //! | `client`       | HTTP client for upstreams                                   |
-//! | `proxy`        | middleware: requests for upstreams do not reach the API     |
+//! | `proxy`        | the part: requests for upstreams do not reach the API       |
 //! | `purges`       | follower of the purges that operators order                 |
 //! | `room`         | disk space monitor                                          |
 //! | `figures`      | metrics                                                     |
@@ -18,6 +18,5 @@ mod purges;
 mod room;
 mod upstreams;
 
-pub use edge_cache::{EdgeCache, OpenError};
-pub(crate) use figures::figures;
-pub(crate) use proxy::in_front_of;
+pub use edge_cache::EdgeCache;
+pub use proxy::Proxy;

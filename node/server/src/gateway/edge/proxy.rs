@@ -1,21 +1,23 @@
-//! Middleware in front of the API: requests to the host of an upstream go to the edge cache instead.
+//! The part: opens the edge cache, and serves the requests to the hosts of upstreams through it.
 
 use std::sync::Arc;
 
-use axum::Router;
-use axum::extract::{Extension, Request, State};
+use axum::body::Body;
+use axum::extract::Request;
 use axum::http::HeaderValue;
-use axum::http::header::{CACHE_CONTROL, HeaderName};
-use axum::middleware::{Next, from_fn_with_state};
+use axum::http::header::HeaderName;
 use axum::response::Response;
+use config::{Config, Section, SettingError};
+use entity::route::Access;
 use entity::{Problem, ProblemClass};
 use http_cache::OriginError;
 
-use crate::gateway::Gateway;
-use crate::gateway::envelope::{Arrival, Panicked, REQUEST_ID, caught};
-use crate::gateway::limiter::Visitor;
-use crate::gateway::peer::{Peer, Remote};
-use crate::gateway::problem::{INTERNAL, respond};
+use super::edge_cache::EdgeCache;
+use super::figures::{CacheLine, metrics};
+use super::upstreams::{SECTION, Upstreams};
+use crate::gateway::adapter::AdapterRequest;
+use crate::gateway::door::Credentials;
+use crate::gateway::part::{Mount, OpenError, Part};
 
 /// What metrics call requests to upstreams.
 const ROUTE: &str = "upstreams";
@@ -37,60 +39,45 @@ const UPSTREAM_TIMEOUT: ProblemClass = ProblemClass { status: 504, code: "upstre
 /// The upstream leads back to this cluster.
 const UPSTREAM_LOOP: ProblemClass = ProblemClass { status: 508, code: "upstream_loop" };
 
-/// Puts the edge cache in front of the API, if there are upstreams.
-pub(crate) fn in_front_of(router: Router, gateway: Arc<Gateway>) -> Router {
-    if !gateway.edge.has_upstreams() {
-        return router;
-    }
-    Router::new().fallback_service(router).layer(from_fn_with_state(gateway, proxy))
-}
+/// Caching reverse proxy. It provides the [`EdgeCache`].
+#[derive(Debug)]
+pub struct Proxy(Upstreams);
 
-async fn proxy(
-    State(gateway): State<Arc<Gateway>>,
-    Extension(remote): Extension<Remote>,
-    request: Request,
-    next: Next,
-) -> Response {
-    let peer = Peer::of(remote, &gateway.trusted_proxies, &request);
-    if !peer.host.as_deref().is_some_and(|it| gateway.edge.is_upstream(it)) {
-        return next.run(request).await;
-    }
-    let arrival = Arrival::new(&gateway, Some(request.headers()));
-    let (method, uri) = (request.method().clone(), request.uri().clone());
-    let response = caught(forward(&gateway, request, &peer)).await;
-    let response = response.unwrap_or_else(|Panicked| {
-        Err(INTERNAL.because("Internal error: the edge cache panicked. Report its id."))
-    });
-    let response = response.unwrap_or_else(|problem| refuse(&problem, arrival));
-    let status = response.status().as_u16();
-    let host = peer.host.as_deref().unwrap_or_default();
-    arrival.log(format_args!("{method} {host}{}", uri.path()), status);
-    gateway.metrics.answered(ROUTE, status, arrival.at.elapsed());
-    response
-}
+impl Part for Proxy {
+    const SECTIONS: &[Section] = &[SECTION];
 
-/// What the node itself responds, as it does for routes of the API.
-fn refuse(problem: &Problem, arrival: Arrival) -> Response {
-    let mut response = respond(problem, arrival.trace);
-    let trace = HeaderValue::from_str(&arrival.trace.to_string()).expect("digits are ASCII");
-    response.headers_mut().insert(REQUEST_ID, trace);
-    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    response
+    fn read(config: &Config) -> Result<Self, SettingError> {
+        Upstreams::read(config).map(Self)
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let has_upstreams = !self.0.is_empty();
+        let cache = Arc::new(EdgeCache::open(node.config, &node.gateway.client, self.0)?);
+        if has_upstreams {
+            node.claim_hosts(ROUTE, EdgeCache::is_upstream, &cache, forward);
+        }
+        let (scraped, shown) = (Arc::clone(&cache), Arc::clone(&cache));
+        node.gateway.metrics.add_source(move || metrics(&scraped.counts()));
+        let about = "The edge cache of the node that says so.";
+        node.figures("cache", about, move || CacheLine::from(shown.counts()));
+        node.provide(cache);
+        Ok(())
+    }
 }
 
 async fn forward(
-    gateway: &Gateway,
-    mut request: Request,
-    peer: &Peer,
+    cache: Arc<EdgeCache>,
+    request: AdapterRequest,
+    body: Body,
 ) -> Result<Response, Problem> {
-    let visitor = Visitor::new(peer.address, request.headers());
-    let _permit = gateway.limiter.arrive(&visitor, &request).await?;
+    let _pass = request.enter(Access::Anyone, Credentials::Public(&request.head.headers)).await?;
+    let (peer, mut request) = (request.peer, Request::from_parts(request.head, body));
     let passes = request.headers().get_all(CDN_LOOP).iter().filter(|it| *it == LOOP_NAME).count();
     if passes >= PASSES_MAX {
         return Err(UPSTREAM_LOOP.because("The URL of this upstream leads back to this host."));
     }
     request.headers_mut().append(CDN_LOOP, HeaderValue::from_static(LOOP_NAME));
-    gateway.edge.forward(request, peer).await.map_err(|error| match error {
+    cache.forward(request, &peer).await.map_err(|error| match error {
         OriginError::Unreachable(why) => {
             tracing::warn!(host = peer.host, why, "upstream unreachable");
             UPSTREAM_UNREACHABLE

@@ -6,7 +6,10 @@ use axum::http::Uri;
 use axum::http::uri::{Authority, Scheme};
 use serde::Deserialize;
 
-use crate::settings::SettingError;
+use config::{Config, Section, SettingError};
+
+/// Where they are in the configuration.
+pub(super) const SECTION: Section = Section::list("upstreams");
 
 /// Most upstreams.
 pub(super) const UPSTREAMS_MAX: usize = 1_000;
@@ -34,16 +37,13 @@ struct Written {
 
 impl Upstreams {
     /// Reads the tables of the configuration.
-    ///
-    /// # Errors
-    ///
-    /// [`SettingError::Upstream`]
-    pub(super) fn read(tables: &[String]) -> Result<Self, SettingError> {
+    pub(super) fn read(config: &Config) -> Result<Self, SettingError> {
         let mut found = BTreeMap::new();
-        for text in tables {
-            let wrong = |why: String| SettingError::Upstream { table: text.clone(), why };
+        for table in SECTION.tables(config) {
+            let wrong = |why: String| SECTION.refuse_table(table, why);
+            let written = table.clone().try_into();
             let Written { host, url } =
-                toml::from_str(text).map_err(|error| wrong(format!("{}.", error.message())))?;
+                written.map_err(|error: toml::de::Error| wrong(format!("{}.", error.message())))?;
             let upstream = upstream(&url).ok_or_else(|| {
                 wrong("`url` is a scheme and a host: \"http://10.0.0.7:9000\".".to_owned())
             })?;
@@ -93,8 +93,9 @@ mod tests {
     use super::*;
 
     fn read(tables: &[&str]) -> Result<Upstreams, String> {
-        let tables: Vec<_> = tables.iter().map(ToString::to_string).collect();
-        Upstreams::read(&tables).map_err(|error| error.to_string())
+        let config =
+            tables.iter().fold(Config::default(), |it, text| it.with_table("upstreams", text));
+        Upstreams::read(&config).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -123,7 +124,7 @@ mod tests {
         ];
         for (tables, expected) in cases {
             let error = read(tables).unwrap_err();
-            assert!(error.starts_with("upstreams: ") && error.contains(expected), "{error}");
+            assert!(error.contains("[upstreams] ") && error.contains(expected), "{error}");
         }
     }
 }

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use axum::extract::{MatchedPath, Request};
-use axum::http::{HeaderMap, Method};
-use base::limits::api::{CounterId, Mode, SetLimit};
-use entity::route::Input;
+use axum::extract::Request;
+use axum::http::HeaderMap;
+use base::limits::api::{CounterId, Mode, Part, SetLimit};
 use entity::{Caller, Problem, Time};
 use prometheus::IntCounterVec;
 use runtime::client::Client;
@@ -20,7 +19,7 @@ use super::standing::{Standing, seconds};
 use super::table::Table;
 use super::upkeep::{TASKS, keep};
 use super::visitor::{Asked, Visitor};
-use crate::gateway::endpoint::Endpoint;
+use crate::gateway::door::Target;
 use crate::gateway::ports::Ports;
 use crate::gateway::problem::TOO_MANY_REQUESTS;
 
@@ -53,7 +52,7 @@ pub(super) struct Inner {
 
 /// Which rules are applied.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum Scope {
+pub enum Scope {
     /// Those that need to know address and route only.
     Arrival,
     /// Those that need to know account, token or input.
@@ -63,6 +62,7 @@ pub(crate) enum Scope {
 }
 
 /// A request that is served. It counts as running until this is dropped.
+#[derive(Debug)]
 pub(crate) struct Permit {
     limiter: Limiter,
     counters: Vec<CounterId>,
@@ -102,38 +102,27 @@ impl Limiter {
         visitor: &Visitor,
         request: &Request,
     ) -> impl Future<Output = Result<Permit, Problem>> + use<> {
-        let route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
-        let path = route.unwrap_or_else(|| request.uri().path());
-        // Routes that can be read answer to HEAD as well.
-        let method = if request.method() == Method::HEAD { &Method::GET } else { request.method() };
-        let asked = Asked { method: method.as_str(), path, account: None, handle: None };
-        held_back(self.decide(visitor, &asked, Scope::Arrival))
+        let target = Target::of(request.method(), request.uri(), request.extensions());
+        held_back(self.decide(visitor, &Asked { target, account: None }, Scope::Arrival))
     }
 
-    /// Decides about a request to a route.
-    pub(crate) async fn admit_input(
+    /// Decides about a request whose caller is known.
+    pub(crate) fn admit(
         &self,
         visitor: &Visitor,
-        endpoint: &Endpoint,
+        target: Target<'_>,
         caller: &Caller,
-        input: &Input,
         scope: Scope,
-    ) -> Result<Permit, Problem> {
-        let (method, path) = (endpoint.route.method.name(), endpoint.route.path);
-        let handle = input.fields.get("handle").and_then(|it| it.as_str());
-        let asked = Asked { method, path, account: account(caller), handle };
-        held_back(self.decide(visitor, &asked, scope)).await
+    ) -> impl Future<Output = Result<Permit, Problem>> + use<> {
+        held_back(self.decide(visitor, &Asked { target, account: account(caller) }, scope))
     }
 
-    /// Decides about a command over a socket that is no request to a route.
-    pub(crate) async fn admit_command(
-        &self,
-        visitor: &Visitor,
-        path: &str,
-        caller: &Caller,
-    ) -> Result<Permit, Problem> {
-        let asked = Asked { method: "GET", path, account: account(caller), handle: None };
-        held_back(self.decide(visitor, &asked, Scope::All)).await
+    /// Whether a rule counts the requests to a target by account.
+    pub(crate) fn counts_accounts(&self, Target { method, path, .. }: Target<'_>) -> bool {
+        let is_counting = |it: &SetLimit| {
+            it.mode != Mode::Off && it.by.contains(&Part::Account) && it.concerns(method, path)
+        };
+        self.0.rules.with(|rules| rules.iter().any(|it| is_counting(&it.rule)))
     }
 
     /// Writes into a response how the client stands.
@@ -150,11 +139,12 @@ impl Limiter {
     ) -> Result<(Permit, Duration), Problem> {
         let (rules, now) = (self.0.rules.with(|it| Arc::clone(it)), self.now());
         self.wake(now);
-        let is_free = FREE.contains(&asked.path);
+        let Target { method, path, .. } = asked.target;
+        let is_free = FREE.contains(&path);
         let mut permit = Permit { limiter: self.clone(), counters: Vec::new() };
         let mut delay = Duration::ZERO;
         for rule in rules.iter().filter(|it| it.is_due(scope)) {
-            if !rule.rule.concerns(asked.method, asked.path) {
+            if !rule.rule.concerns(method, path) {
                 continue;
             }
             if is_free || rule.exempts(visitor.address) {
@@ -164,7 +154,7 @@ impl Limiter {
                 continue;
             }
             let Some(id) = asked.counter(visitor, &rule.rule) else { continue };
-            let units = rule.rule.units(asked.method, asked.path).into();
+            let units = rule.rule.units(method, path).into();
             let verdict = self.0.table.with(|it| it.take(id, &rule.quota, now, units));
             rule.count(verdict.is_allowed);
             if verdict.is_allowed && rule.is_parallel() {

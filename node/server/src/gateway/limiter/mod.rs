@@ -7,6 +7,7 @@
 //! | `limiter`  | decisions about requests                                                  |
 //! | `visitor`  | client of a request, and the counters that it belongs to                  |
 //! | `rules`    | rules that hold now: those of the settings, and those of operators        |
+//! | `settings` | the tables `[[limits]]` of the configuration                              |
 //! | `table`    | copies of counters, within their memory                                   |
 //! | `standing` | rate limit headers of responses                                           |
 //! | `upkeep`   | background work: reports to counters, changed rules, figures for operators |
@@ -14,10 +15,13 @@
 #[expect(clippy::module_inception, reason = "the limiter itself, beside its parts")]
 mod limiter;
 mod rules;
+mod settings;
 mod standing;
 mod table;
 mod upkeep;
 mod visitor;
 
-pub(crate) use limiter::{Limiter, Scope};
-pub(crate) use visitor::Visitor;
+pub use limiter::Scope;
+pub(crate) use limiter::{Limiter, Permit};
+pub use settings::{LIMITS, limits};
+pub use visitor::Visitor;

@@ -1,5 +1,6 @@
 //! Client of a request, as rules tell clients apart.
 
+use crate::gateway::door::Target;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -16,7 +17,7 @@ use crate::gateway::cookie;
 
 /// Client of a request or of a WebSocket connection.
 #[derive(Clone, Debug)]
-pub(crate) struct Visitor {
+pub struct Visitor {
     pub(super) address: IpAddr,
     token: Option<Arc<str>>,
     pub(super) standings: Standings,
@@ -25,12 +26,8 @@ pub(crate) struct Visitor {
 /// A request, as far as it is known.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Asked<'a> {
-    pub(super) method: &'a str,
-    /// The path of the route, or else of the request.
-    pub(super) path: &'a str,
+    pub(super) target: Target<'a>,
     pub(super) account: Option<Id>,
-    /// The field `handle` of the input.
-    pub(super) handle: Option<&'a str>,
 }
 
 impl Visitor {
@@ -40,7 +37,7 @@ impl Visitor {
         Self { address, token: token.map(Into::into), standings: Standings::told() }
     }
 
-    /// The client of a WebSocket connection, which has not said any token yet. No response tells it how it stands.
+    /// The client of a connection that is no HTTP request, which has not said any token yet. No response tells it how it stands.
     pub(crate) fn of_socket(address: IpAddr) -> Self {
         Self { address, token: None, standings: Standings::default() }
     }
@@ -50,9 +47,14 @@ impl Visitor {
         head.extensions.get().expect("the envelope has put it there")
     }
 
-    /// The same for lines of a request: no response tells how each of them stands.
+    /// The client of a line of a bulk request: no response tells how it stands.
     pub(crate) fn without_headers(&self) -> Self {
         Self { standings: Standings::default(), ..self.clone() }
+    }
+
+    /// The client with a token that is not in the usual headers.
+    pub(crate) fn with_token(&self, token: &str) -> Self {
+        Self { token: Some(token.into()), ..self.clone() }
     }
 
     /// The client has said another token. An empty one is none.
@@ -74,11 +76,13 @@ impl Asked<'_> {
                 Part::Account => add(&mut subject, &self.account?.0.to_be_bytes()),
                 Part::Token => add(&mut subject, visitor.token.as_ref()?.as_bytes()),
                 Part::Route => {
-                    add(&mut subject, self.method.as_bytes());
-                    add(&mut subject, self.path.as_bytes());
+                    add(&mut subject, self.target.method.as_bytes());
+                    add(&mut subject, self.target.path.as_bytes());
                 }
                 // Handles with capital letters are the same.
-                Part::Handle => add(&mut subject, self.handle?.to_ascii_lowercase().as_bytes()),
+                Part::Handle => {
+                    add(&mut subject, self.target.handle?.to_ascii_lowercase().as_bytes())
+                }
             }
         }
         let digest = sha256(&subject);

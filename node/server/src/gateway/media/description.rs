@@ -3,29 +3,31 @@
 use blobs::client::{CONTENT_INCOMPLETE, STORE_FAILED, STORE_NOT_SHARED};
 use entity::route::Access;
 use entity::{Method, Refusal};
-use files::media::api::{AddFileError, FILE_BYTES_MAX, FindFileError, NAME_CHARS_MAX};
+use files::media::api::{AddFileError, FILE_BYTES_MAX, FileView, FindFileError, NAME_CHARS_MAX};
 use files::objects::api::StoreError;
 use serde_json::{Value, json};
 
-use super::super::openapi::{DEFINITIONS, idempotency_key, security};
-use super::super::problem::{RANGE_NOT_SATISFIABLE, SIGNATURE_INVALID, UNAUTHENTICATED};
-use super::super::responses::of_adapter;
 use super::show::SHOW;
 use super::upload::{NAME, UPLOAD};
+use crate::gateway::openapi::{Description, idempotency_key, security};
+use crate::gateway::problem::{RANGE_NOT_SATISFIABLE, SIGNATURE_INVALID, UNAUTHENTICATED};
+use crate::gateway::responses::of_adapter;
 
 /// The service among whose routes they are listed.
 const TAG: &str = "media";
 
-/// Each with its path and method.
-pub(crate) fn operations() -> [(&'static str, &'static str, Value); 2] {
-    [(UPLOAD.path, "post", upload()), (SHOW.path, "get", show())]
+/// Adds both to the document.
+pub(super) fn describe(description: &mut Description) {
+    let file = description.schema::<FileView>();
+    description.add(UPLOAD.path, "post", upload(&file));
+    description.add(SHOW.path, "get", show());
 }
 
-fn upload() -> Value {
+fn upload(file: &Value) -> Value {
     let quota = StoreError::Quota { quota_mib: 0 }.problem().class;
     let own = [CONTENT_INCOMPLETE, STORE_FAILED, STORE_NOT_SHARED, UNAUTHENTICATED, quota];
     let mut responses = of_adapter(Method::Post, &[&own, AddFileError::PROBLEMS].concat());
-    let file = json!({ "schema": { "$ref": format!("#{DEFINITIONS}/FileView") } });
+    let file = json!({ "schema": file });
     responses["201"] = json!({ "description": "Done.", "content": { "application/json": file } });
     let name =
         json!({ "type": "string", "minLength": 1, "maxLength": NAME_CHARS_MAX, "default": NAME });

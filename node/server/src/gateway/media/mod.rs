@@ -8,12 +8,13 @@
 
 mod description;
 mod object_bytes;
+mod part;
 mod resizer;
 mod show;
 mod upload;
 
-pub(crate) use description::operations;
-pub(crate) use object_bytes::{ObjectBytes, ascii};
-pub(crate) use resizer::Resizer;
-pub(crate) use show::{CACHE_TAG, FOR_EVER, SHOW, storage};
-pub(crate) use upload::{UPLOAD, pieces};
+pub use object_bytes::{ObjectBytes, ascii};
+pub use part::Uploads;
+pub(crate) use part::{Files, Uploader};
+pub use show::{CACHE_TAG, FOR_EVER};
+pub(crate) use upload::pieces;

@@ -11,17 +11,17 @@ use bytes::Bytes;
 use cluster::request::Trace;
 use http_range_header::parse_range_header;
 
-use super::super::problem::{RANGE_NOT_SATISFIABLE, respond};
+use crate::gateway::problem::{RANGE_NOT_SATISFIABLE, respond};
 
 /// Bytes that clients see as a whole.
-pub(crate) struct ObjectBytes {
-    pub(crate) size: u64,
+pub struct ObjectBytes {
+    size: u64,
     /// `ETag`, without its quotation marks.
-    pub(crate) tag: String,
+    tag: String,
     /// Reads a range of them.
-    pub(crate) read: Box<dyn FnOnce(Range<u64>) -> Body + Send>,
+    read: Box<dyn FnOnce(Range<u64>) -> Body + Send>,
     /// Headers that say what they are, and how long they may be cached.
-    pub(crate) described: HeaderMap,
+    described: HeaderMap,
 }
 
 /// What a client wants of them.
@@ -37,12 +37,7 @@ enum Wanted {
 
 impl ObjectBytes {
     /// A range of the bytes of an object.
-    pub(crate) fn of(
-        storage: FileStorage,
-        found: Found,
-        range: Range<u64>,
-        described: HeaderMap,
-    ) -> Self {
+    pub fn of(storage: FileStorage, found: Found, range: Range<u64>, described: HeaderMap) -> Self {
         let (from, tag) = (range.start, found.version());
         let read = move |it: Range<u64>| {
             Body::from_stream(storage.read(&found, from + it.start..from + it.end))
@@ -59,7 +54,7 @@ impl ObjectBytes {
     }
 
     /// The response to a request of this trace with these headers.
-    pub(crate) fn respond(self, asked: &HeaderMap, trace: Trace) -> Response {
+    pub fn respond(self, asked: &HeaderMap, trace: Trace) -> Response {
         let Self { size, tag, read, described } = self;
         let tag = format!("\"{tag}\"");
         let mut response = match wanted(asked, &tag, size) {
@@ -120,7 +115,7 @@ fn with_status(status: StatusCode, body: Body) -> Response {
 }
 
 /// A text as the value of a header.
-pub(crate) fn ascii(text: &str) -> HeaderValue {
+pub fn ascii(text: &str) -> HeaderValue {
     HeaderValue::from_str(text).expect("it is ASCII without control characters")
 }
 

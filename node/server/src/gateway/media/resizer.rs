@@ -1,30 +1,27 @@
 //! Makes pictures in sizes and formats that are asked for: a few at once, on threads that give way to others.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use config::{Config, find_program};
 use entity::Problem;
 use files::media::api::{AnySize, CustomSize};
 use futures::TryStreamExt;
-use sizes::{ImageError, Output, pixels, resize};
+use sizes::{Formats, ImageError, Output, pixels, resize};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 
-use super::super::ports::Ports;
-use super::super::problem::{INTERNAL, OVERLOADED};
+use crate::gateway::ports::Ports;
+use crate::gateway::problem::{INTERNAL, OVERLOADED};
 
 /// Pictures that a node makes at once. Each takes a processor, and up to 150 MB of memory.
 const AT_ONCE: usize = 2;
 
 /// Makes pictures in other sizes. Clones are the same.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Resizer {
     ports: Ports,
     permits: Arc<Semaphore>,
-    /// The path of `media-worker`, if AVIF is served.
-    avif: Option<PathBuf>,
+    formats: Formats,
 }
 
 /// What is made.
@@ -35,13 +32,13 @@ pub(super) struct Made {
 }
 
 impl Resizer {
-    pub(crate) fn new(ports: Ports, config: &Config) -> Self {
-        Self { ports, permits: Arc::new(Semaphore::new(AT_ONCE)), avif: avif_encoder(config) }
+    pub(crate) fn new(ports: Ports, formats: Formats) -> Self {
+        Self { ports, permits: Arc::new(Semaphore::new(AT_ONCE)), formats }
     }
 
     /// Whether clients that accept AVIF get it.
     pub(super) fn has_avif(&self) -> bool {
-        self.avif.is_some()
+        self.formats.avif.is_some()
     }
 
     /// Makes a picture as AVIF, of one that is at least as large.
@@ -51,10 +48,10 @@ impl Resizer {
         size: AnySize,
         deadline: Instant,
     ) -> Result<Bytes, Problem> {
-        let program = self.avif.as_deref().ok_or_else(|| failed(&"there is no encoder"))?;
+        let encoder = self.formats.avif.as_ref().ok_or_else(|| failed(&"there is no encoder"))?;
         let (pixels, _permit) = self.run(source, deadline, move |it| pixels(it, size)).await?;
         let left = deadline.saturating_duration_since(Instant::now());
-        let encoded = video::avif::encode(program, &pixels, left).await;
+        let encoded = (encoder.0)(pixels, left).await;
         Ok(encoded.map_err(|error| failed(&error))?.into())
     }
 
@@ -87,18 +84,6 @@ impl Resizer {
         let (made, permit) = working.await.map_err(|error| failed(&error))?;
         Ok((made.map_err(|error| failed(&error))?, permit))
     }
-}
-
-fn avif_encoder(config: &Config) -> Option<PathBuf> {
-    if !pictures::Settings::read(&config.media).expect("checked before").avif {
-        return None;
-    }
-    let named = video::Settings::read(&config.video).expect("checked before").worker;
-    let program = named.or_else(|| find_program(video::PROGRAM));
-    if program.is_none() {
-        tracing::warn!("no media-worker beside roost or in the PATH; this node serves no AVIF");
-    }
-    program
 }
 
 fn failed(why: &dyn std::fmt::Display) -> Problem {

@@ -12,40 +12,34 @@ use axum::routing::MethodFilter;
 use base::accounts::api::UserId;
 use blobs::FileStorage;
 use entity::digest::{hex, sha256};
-use entity::{Caller, Operation, Problem};
+use entity::{Operation, Problem};
 use files::media::api::{AnySize, FileId, Located, Size, cache_tag};
 use files::media::find_file::FindFile;
-use futures::FutureExt;
 use sizes::Output;
 use tokio::time::Instant;
 
-use super::super::Gateway;
-use super::super::adapter::{Adapter, AdapterRequest};
-use super::super::authentication::NOTHING;
-use super::super::driver::Drive;
-use super::super::envelope::Arrival;
-use super::super::problem::{INTERNAL, NOT_FOUND, SIGNATURE_INVALID, respond};
-use super::super::signer::Signer;
+use super::Files;
 use super::object_bytes::{ObjectBytes, ascii};
 use super::resizer::Made;
+use crate::gateway::adapter::{Adapter, AdapterRequest};
+use crate::gateway::authentication::NOTHING;
+use crate::gateway::door::{Credentials, Pass};
+use crate::gateway::problem::{INTERNAL, NOT_FOUND, SIGNATURE_INVALID, respond};
+use crate::gateway::signer::Signer;
+use entity::route::Access;
 
 /// Shows files.
-pub(crate) const SHOW: Adapter = Adapter {
-    name: "ShowFile",
-    method: MethodFilter::GET,
-    path: "/media/{owner}/{file}/{size}",
-    serve: |request, _| serve(request).boxed(),
-};
+pub(crate) const SHOW: Adapter =
+    Adapter { name: "ShowFile", method: MethodFilter::GET, path: "/media/{owner}/{file}/{size}" };
 
 /// Names what the edge cache drops together.
-pub(crate) const CACHE_TAG: HeaderName = HeaderName::from_static("cache-tag");
+pub const CACHE_TAG: HeaderName = HeaderName::from_static("cache-tag");
 
 /// What clients are told whose address is not signed.
 const UNSIGNED: &str = "The address is not signed, or was altered. Ask for it: GET /v1/users/{user}/files/{file}/address";
 
 /// What an address shows never changes.
-pub(crate) const FOR_EVER: HeaderValue =
-    HeaderValue::from_static("public, max-age=31536000, immutable");
+pub const FOR_EVER: HeaderValue = HeaderValue::from_static("public, max-age=31536000, immutable");
 
 /// What users upload runs no script and loads nothing, whatever it is.
 const SANDBOX: HeaderValue =
@@ -55,21 +49,24 @@ const SANDBOX: HeaderValue =
 const AVIF: &str = "image/avif";
 const WEBP: &str = "image/webp";
 
-async fn serve(request: AdapterRequest) -> Response {
-    let AdapterRequest { gateway, arrival, head, .. } = request;
-    let origin = Arc::clone(&gateway);
+pub(super) async fn serve(
+    files: Arc<Files>,
+    request: AdapterRequest,
+    _: Body,
+) -> Result<Response, Problem> {
+    let pass = request.enter(Access::Anyone, Credentials::Public(&request.head.headers)).await?;
+    let cached = cached(&request.head, files.resizer.has_avif());
+    let origin = Arc::new((Arc::clone(&files), request.gateway, pass));
     let fetch = move |request: Request| {
-        let gateway = Arc::clone(&origin);
+        let origin = Arc::clone(&origin);
         async move {
-            let (head, _) = request.into_parts();
-            let shown = attempt(&gateway, arrival, &head).await;
-            shown.unwrap_or_else(|problem| respond(&problem, arrival.trace))
+            let ((files, gateway, pass), (head, _)) = (&*origin, request.into_parts());
+            let shown = attempt(files, &gateway.driver.signer, pass, &head).await;
+            shown.unwrap_or_else(|problem| respond(&problem, pass.trace()))
         }
     };
-    let served = gateway.edge.serve(cached(&head, gateway.resizer.has_avif()), fetch).await;
-    served.unwrap_or_else(|error| {
-        respond(&INTERNAL.because(format!("The file was not read: {error}")), arrival.trace)
-    })
+    let served = files.cache.serve(cached, fetch).await;
+    served.map_err(|error| INTERNAL.because(format!("The file was not read: {error}")))
 }
 
 /// A request as the cache sees it: without a query string, and `Accept` only names the formats that are offered. So all
@@ -90,25 +87,28 @@ fn cached(head: &Parts, has_avif: bool) -> Request {
     request
 }
 
-async fn attempt(gateway: &Gateway, arrival: Arrival, head: &Parts) -> Result<Response, Problem> {
+async fn attempt(
+    files: &Files,
+    signer: &Signer,
+    pass: &Pass,
+    head: &Parts,
+) -> Result<Response, Problem> {
     let headers = &head.headers;
-    let find = read(head.uri.path(), headers, &gateway.driver.signer)?;
-    let (deadline, trace) = (arrival.deadline, arrival.trace);
-    let drive = Drive { caller: Caller::Anyone, key: None, deadline, trace, is_counted: true };
-    let located = gateway.driver.run(&drive, |cx| find.run(cx)).await?;
-    let shown = open(gateway, &find, &located, takes(headers, AVIF), deadline).await?;
-    Ok(shown.respond(headers, trace))
+    let find = read(head.uri.path(), headers, signer)?;
+    let located = pass.run(|cx| find.run(cx)).await?;
+    let shown = open(files, &find, &located, takes(headers, AVIF), pass.deadline()).await?;
+    Ok(shown.respond(headers, pass.trace()))
 }
 
 /// Finds what is stored, and makes what is not.
 async fn open(
-    gateway: &Gateway,
+    files: &Files,
     find: &FindFile,
     located: &Located,
     takes_avif: bool,
     deadline: Instant,
 ) -> Result<ObjectBytes, Problem> {
-    let storage = storage(gateway)?;
+    let storage = FileStorage::new(files.objects.clone());
     let found = storage.find(find.owner, located.key.clone()).await?;
     let found = found.ok_or_else(|| NOT_FOUND.because("The file was deleted."))?;
     let (bytes, version) = (found.size(), found.version());
@@ -119,7 +119,7 @@ async fn open(
     if takes_avif && is_photo && find.size != AnySize::Named(Size::Original) {
         // The other half of the time is left for another format.
         let half = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
-        match gateway.resizer.avif(storage.read(&found, 0..bytes), find.size, half).await {
+        match files.resizer.avif(storage.read(&found, 0..bytes), find.size, half).await {
             Ok(made) => {
                 described.insert(header::CONTENT_TYPE, HeaderValue::from_static(AVIF));
                 // Nodes may have other versions of the encoder.
@@ -139,15 +139,9 @@ async fn open(
     };
     let output = if find.takes_webp { Output::Webp } else { Output::Jpeg };
     let source = storage.read(&found, 0..bytes);
-    let made = gateway.resizer.resize(source, Made { size, output }, deadline).await?;
+    let made = files.resizer.resize(source, Made { size, output }, deadline).await?;
     let tag = format!("{version}-{size}-{}", located.content_type);
     Ok(ObjectBytes::made(made, tag, described))
-}
-
-/// Where the bytes of files are.
-pub(crate) fn storage(gateway: &Gateway) -> Result<FileStorage, Problem> {
-    let objects = gateway.objects.clone().ok_or_else(|| NOT_FOUND.because(NOTHING))?;
-    Ok(FileStorage::new(objects))
 }
 
 /// Reads an address.

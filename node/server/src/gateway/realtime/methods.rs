@@ -13,7 +13,7 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use super::broker::{Channel, json_line};
 use super::connections::{Close, Effect, Order};
-use crate::gateway::Gateway;
+use crate::gateway::centrifugo::Realtime;
 use crate::gateway::channels::codes::{
     BAD_FIELDS, Code, FORCE_DISCONNECT, METHOD_NOT_FOUND, NO_JSON, UNKNOWN_CHANNEL,
 };
@@ -41,7 +41,7 @@ type Outcome = Result<Box<RawValue>, Code>;
 /// A request that has shown the key.
 #[derive(Clone, Copy)]
 pub(super) struct Call<'a> {
-    pub(super) gateway: &'a Gateway,
+    pub(super) realtime: &'a Realtime,
     pub(super) arrival: Arrival,
 }
 
@@ -77,7 +77,7 @@ impl Call<'_> {
     /// Runs a method with its fields, which are JSON.
     pub(super) async fn run(self, method: &str, fields: &[u8]) -> Outcome {
         let fields: Fields = serde_json::from_slice(fields).map_err(|_type| BAD_FIELDS)?;
-        let (broker, arrival) = (&self.gateway.broker, self.arrival);
+        let (broker, arrival) = (&self.realtime.broker, self.arrival);
         let channel =
             given(fields.channel.as_deref()).ok_or(BAD_FIELDS).and_then(|it| self.find(it));
         match method {
@@ -95,7 +95,7 @@ impl Call<'_> {
     }
 
     fn find(self, name: &str) -> Result<Channel, Code> {
-        self.gateway.broker.find(name).ok_or(UNKNOWN_CHANNEL)
+        self.realtime.broker.find(name).ok_or(UNKNOWN_CHANNEL)
     }
 
     async fn publish(
@@ -109,8 +109,8 @@ impl Call<'_> {
             return Err(NO_SKIPPING);
         }
         let key = given(fields.idempotency_key.as_deref());
-        let offset = self.gateway.broker.publish(channel, publication, key, self.arrival).await?;
-        let position = json!({ "offset": offset, "epoch": self.gateway.hub.epoch() });
+        let offset = self.realtime.broker.publish(channel, publication, key, self.arrival).await?;
+        let position = json!({ "offset": offset, "epoch": self.realtime.hub.epoch() });
         Ok(if has_history { raw(&position) } else { nothing() })
     }
 
@@ -132,7 +132,7 @@ impl Call<'_> {
             since: fields.since.map(|it| Position::new(it.epoch, it.offset, 0)),
             is_reverse: fields.reverse.unwrap_or_default(),
         };
-        Ok(raw(&wanted.read(&self.gateway.hub, &channel.history()?).await?))
+        Ok(raw(&wanted.read(&self.realtime.hub, &channel.history()?).await?))
     }
 
     async fn disconnect(self, mut fields: Fields) -> Outcome {
@@ -150,13 +150,13 @@ impl Call<'_> {
         }
         let (user, client) = (fields.user.ok_or(BAD_FIELDS)?, fields.client.unwrap_or_default());
         let order = Order { user, client, spared: fields.whitelist.unwrap_or_default(), effect };
-        self.gateway.broker.connections.order(&order).await.map(|()| nothing())
+        self.realtime.broker.connections.order(&order).await.map(|()| nothing())
     }
 
     /// The nodes that answer.
     async fn info(self) -> Box<RawValue> {
-        let reports = self.gateway.client.node().reports().await;
-        let roster = self.gateway.client.router().roster();
+        let reports = self.realtime.gateway.client.node().reports().await;
+        let roster = self.realtime.gateway.client.router().roster();
         let nodes = reports.into_iter().filter_map(|(node, report)| {
             let (report, name) = (report?, &roster.nodes.get(&node)?.name);
             Some(json!({

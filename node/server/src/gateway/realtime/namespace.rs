@@ -70,9 +70,8 @@ pub(crate) enum Action {
 
 impl Namespace {
     /// Reads a table, or says what is wrong with it.
-    pub(super) fn read(text: &str) -> Result<Self, String> {
+    pub(super) fn read(table: toml::Table) -> Result<Self, String> {
         let wrong = |error: toml::de::Error| format!("{}.", error.message());
-        let table: toml::Table = text.parse().map_err(wrong)?;
         if !table.contains_key("name") {
             return Err(
                 "`name` is missing; \"\" stands for channels without a namespace.".to_owned()
@@ -189,7 +188,9 @@ mod tests {
         for case @ (options, action, role, user, channel, expected) in cases {
             let lines: Vec<_> =
                 options.split_whitespace().map(|it| format!("allow_{it} = true")).collect();
-            let namespace = Namespace::read(&format!("name = ''\n{}", lines.join("\n"))).unwrap();
+            let namespace =
+                Namespace::read(format!("name = ''\n{}", lines.join("\n")).parse().unwrap())
+                    .unwrap();
             assert_eq!(namespace.allows(action, role, user, channel), expected, "{case:?}");
         }
     }

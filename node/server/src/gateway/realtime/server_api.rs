@@ -1,14 +1,17 @@
 //! Server API: Centrifugo's HTTP API for the operator's back ends, at `/api/METHOD`.
 
+use crate::gateway::centrifugo::Realtime;
+use crate::gateway::door::Credentials;
+use entity::route::Access;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use axum::body::Body;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
-use entity::Problem;
 use entity::digest::{same, sha256};
-use futures::FutureExt;
+use entity::{Caller, Problem};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -17,15 +20,11 @@ use crate::gateway::adapter::{Adapter, AdapterRequest};
 use crate::gateway::authentication::NOTHING;
 use crate::gateway::channels::codes::BAD_FIELDS;
 use crate::gateway::json;
-use crate::gateway::problem::{MALFORMED_JSON, NOT_FOUND, TOKEN_INVALID, respond};
+use crate::gateway::problem::{MALFORMED_JSON, NOT_FOUND, TOKEN_INVALID};
 
 /// Serves all methods.
-pub(crate) const SERVER_API: Adapter = Adapter {
-    name: "ServerApi",
-    method: MethodFilter::POST,
-    path: "/api/{method}",
-    serve: |request, body| serve(request, body).boxed(),
-};
+pub(crate) const SERVER_API: Adapter =
+    Adapter { name: "ServerApi", method: MethodFilter::POST, path: "/api/{method}" };
 
 #[derive(Deserialize)]
 struct Batch {
@@ -33,38 +32,34 @@ struct Batch {
     commands: Vec<BTreeMap<String, Box<RawValue>>>,
 }
 
-async fn serve(request: AdapterRequest, body: Body) -> Response {
-    match answer(&request, body).await {
-        Ok(json) => {
-            ([(header::CONTENT_TYPE, "application/json")], Box::<str>::from(json)).into_response()
-        }
-        Err(problem) => respond(&problem, request.arrival.trace),
-    }
-}
-
-async fn answer(request: &AdapterRequest, body: Body) -> Result<Box<RawValue>, Problem> {
-    authenticate(request)?;
+pub(crate) async fn serve_api(
+    realtime: Arc<Realtime>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    let credentials = Credentials::Key(verified_key(&realtime, &request)?, Caller::Operator);
+    let _pass = request.enter(Access::Operator, credentials).await?;
     let body = request.read(body).await?;
     json::object(&body)?;
-    let call = Call { gateway: &request.gateway, arrival: request.arrival };
-    match request.head.uri.path().trim_start_matches("/api/") {
-        "batch" => batch(call, &body).await,
-        method => Ok(outcome("result", call.run(method, &body).await)),
-    }
+    let call = Call { realtime: &realtime, arrival: request.arrival };
+    let json = match request.head.uri.path().trim_start_matches("/api/") {
+        "batch" => batch(call, &body).await?,
+        method => outcome("result", call.run(method, &body).await),
+    };
+    Ok(([(header::CONTENT_TYPE, "application/json")], Box::<str>::from(json)).into_response())
 }
 
-fn authenticate(request: &AdapterRequest) -> Result<(), Problem> {
-    let expected = request.gateway.broker.settings.api_key_digest;
+/// The key of the server API, if the request has it.
+fn verified_key<'a>(realtime: &Realtime, request: &'a AdapterRequest) -> Result<&'a str, Problem> {
+    let expected = realtime.broker.settings.api_key_digest;
     let expected = expected.ok_or_else(|| NOT_FOUND.because(NOTHING))?;
     let text = |name| request.head.headers.get(name)?.to_str().ok();
     let given = text("x-api-key").or_else(|| {
         let (scheme, key) = text("authorization")?.split_once(' ')?;
         scheme.eq_ignore_ascii_case("apikey").then_some(key)
     });
-    if given.is_some_and(|it| same(&sha256(it.as_bytes()), &expected)) {
-        return Ok(());
-    }
-    Err(TOKEN_INVALID.because("Send the key of the server API: `X-API-Key: ...`."))
+    let given = given.filter(|it| same(&sha256(it.as_bytes()), &expected));
+    given.ok_or_else(|| TOKEN_INVALID.because("Send the key of the server API: `X-API-Key: ...`."))
 }
 
 /// Runs commands one after the other. One that fails does not stop the rest.

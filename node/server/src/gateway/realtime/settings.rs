@@ -5,13 +5,15 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::Config;
+use config::{Config, Section, SettingError};
 use entity::digest::{DIGEST_BYTES, sha256};
 use serde::Deserialize;
 
 use super::namespace::Namespace;
 use super::token::Verifier;
-use crate::settings::SettingError;
+
+const REALTIME: Section = Section::table("realtime");
+const NAMESPACES: Section = Section::list("namespaces");
 
 /// Shortest API key, and shortest secret of tokens, in bytes.
 const SECRET_BYTES_MIN: usize = 16;
@@ -21,7 +23,7 @@ const PRESENCE_TTL_SECONDS_MIN: u32 = 3;
 
 /// Settings of channels in namespaces. By default there are no such channels, no tokens and no server API.
 #[derive(Debug, Default)]
-pub struct RealtimeSettings {
+pub(crate) struct RealtimeSettings {
     pub(super) namespaces: BTreeMap<String, Arc<Namespace>>,
     pub(super) api_key_digest: Option<[u8; DIGEST_BYTES]>,
     pub(super) verifier: Option<Verifier>,
@@ -45,21 +47,19 @@ struct Written {
     token_issuer: String,
     expired_close_delay: Option<Seconds>,
     presence_ttl: Option<Seconds>,
-    websocket_compression: Option<String>,
+    websocket_compression: bool,
 }
 
 impl RealtimeSettings {
+    /// Where they are in the configuration.
+    pub(crate) const SECTIONS: [Section; 2] = [REALTIME, NAMESPACES];
+
     /// Reads the tables of a configuration, and the files that they name.
-    ///
-    /// # Errors
-    ///
-    /// [`SettingError::Realtime`], [`SettingError::Namespace`]
-    pub fn read(config: &Config) -> Result<Self, SettingError> {
-        let mut settings =
-            Self::of(&config.realtime).map_err(|why| SettingError::Realtime { why })?;
-        for table in &config.namespaces {
-            let wrong = |why| SettingError::Namespace { table: table.clone(), why };
-            let namespace = Namespace::read(table).map_err(wrong)?;
+    pub(crate) fn read(config: &Config) -> Result<Self, SettingError> {
+        let mut settings = Self::of(REALTIME.read(config)?).map_err(|why| REALTIME.refuse(why))?;
+        for table in NAMESPACES.tables(config) {
+            let wrong = |why: String| NAMESPACES.refuse_table(table, why);
+            let namespace = Namespace::read(table.clone()).map_err(wrong)?;
             if settings.namespaces.insert(namespace.name.clone(), Arc::new(namespace)).is_some() {
                 return Err(wrong("There is another namespace of this name.".to_owned()));
             }
@@ -67,19 +67,11 @@ impl RealtimeSettings {
         Ok(settings)
     }
 
-    fn of(table: &BTreeMap<String, String>) -> Result<Self, String> {
-        let table: toml::Table =
-            table.iter().map(|(name, it)| (name.clone(), it.as_str().into())).collect();
-        let written = table.try_into::<Written>().map_err(|error| error.message().to_owned())?;
+    fn of(written: Written) -> Result<Self, String> {
         let presence_ttl = written.presence_ttl.unwrap_or(Seconds(60));
         if presence_ttl.0 < PRESENCE_TTL_SECONDS_MIN {
             return Err(format!("presence_ttl is at least \"{PRESENCE_TTL_SECONDS_MIN}s\""));
         }
-        let websocket_compression = match written.websocket_compression.as_deref() {
-            None | Some("false") => false,
-            Some("true") => true,
-            Some(_) => return Err("websocket_compression is true or false".to_owned()),
-        };
         let verifier = secret(&written.token_hmac_secret_file)?
             .map(|it| Verifier::new(it.as_bytes(), written.token_audience, written.token_issuer));
         Ok(Self {
@@ -88,7 +80,7 @@ impl RealtimeSettings {
             verifier,
             presence_ttl,
             expired_close_delay: written.expired_close_delay.unwrap_or(Seconds(25)),
-            websocket_compression,
+            websocket_compression: written.websocket_compression,
         })
     }
 }
@@ -140,9 +132,8 @@ mod tests {
             ("websocket_compression", "yes", "true or false"),
         ];
         for (name, value, expected) in cases {
-            let realtime = [(name.to_owned(), value.to_owned())].into();
-            let error =
-                RealtimeSettings::read(&Config { realtime, ..Config::default() }).unwrap_err();
+            let error = RealtimeSettings::read(&Config::default().with("realtime", name, value))
+                .unwrap_err();
             assert!(error.to_string().contains(expected), "{error}");
         }
     }
@@ -160,9 +151,9 @@ mod tests {
             ("name = 'a'\npublish_proxy_enabled = true", "unknown field"),
         ];
         for (table, expected) in cases {
-            let namespaces = vec!["name = 'news'".to_owned(), table.to_owned()];
+            let config = Config::default().with_table("namespaces", "name = 'news'");
             let error =
-                RealtimeSettings::read(&Config { namespaces, ..Config::default() }).unwrap_err();
+                RealtimeSettings::read(&config.with_table("namespaces", table)).unwrap_err();
             assert!(error.to_string().contains(expected), "{error}");
         }
     }

@@ -1,5 +1,8 @@
 //! Commands of a client about channels: subscribe, publish, history and presence.
 
+use crate::gateway::door::{Credentials, Entry, Target};
+use crate::gateway::limiter::Scope;
+use entity::route::Access;
 use std::sync::Arc;
 
 use base::realtime::api::ChannelPublication;
@@ -15,7 +18,7 @@ use super::reply::{Reply, Subscribed, refused};
 use super::session::{Answered, Joined, Session};
 use super::subscription::{Held, Subscription, begin};
 use super::upgrade::{PATH, RPCS_MAX, SUBSCRIPTIONS_MAX};
-use crate::gateway::Gateway;
+use crate::gateway::centrifugo::Realtime;
 use crate::gateway::channels::codes::{
     ALREADY_SUBSCRIBED, Code, LIMIT_EXCEEDED, NOT_AVAILABLE, PERMISSION_DENIED, TOO_MANY_REQUESTS,
     UNKNOWN_CHANNEL,
@@ -23,6 +26,9 @@ use crate::gateway::channels::codes::{
 use crate::gateway::channels::{CHANNEL_BYTES_MAX, History};
 use crate::gateway::envelope::Arrival;
 use crate::gateway::realtime::{Action, Channel, json_line};
+
+/// What rate limits take a command about a channel for.
+const TARGET: Target<'_> = Target { method: "GET", path: PATH, handle: None };
 
 /// A command that is answered later.
 #[derive(Clone, Copy, Debug)]
@@ -46,7 +52,7 @@ impl Session {
             return Err(LIMIT_EXCEEDED);
         }
         self.check_room()?;
-        let broker = &self.gateway.broker;
+        let broker = &self.realtime.broker;
         let found = self.identity.as_ref().zip(broker.find(&asked.channel));
         let grant =
             found.map(|(identity, it)| Grant::asked(broker, identity, it, &asked)).transpose()?;
@@ -57,13 +63,13 @@ impl Session {
             .insert(channel.clone(), Subscription::Joining { number, held: Held::default() });
         let joined = Joined { channel: channel.clone(), number, begun: None };
         let outbox = Arc::clone(&self.outbox);
-        self.work(ticket, Some(joined), move |gateway, caller| async move {
+        self.work(ticket, Some(joined), move |realtime, caller| async move {
             let (result, subscription) = if let Some(grant) = grant {
-                Box::pin(grant.begin(&gateway, &outbox, since)).await?
+                Box::pin(grant.begin(&realtime, &outbox, since)).await?
             } else {
-                let found = gateway.hub.find(&channel, &caller).await?;
+                let found = realtime.hub.find(&channel, &caller).await?;
                 let (place, live) =
-                    begin(&gateway.hub, &channel, &found, &outbox, since).await?.live(None);
+                    begin(&realtime.hub, &channel, &found, &outbox, since).await?.live(None);
                 (
                     Subscribed { is_recoverable: place.is_some(), place, ..Subscribed::default() },
                     live,
@@ -87,8 +93,8 @@ impl Session {
         else {
             return Err(PERMISSION_DENIED);
         };
-        let ttl_seconds = verify(&self.gateway.broker, identity, channel, token)?.ttl_seconds;
-        extras.ends_at = ends_at(&self.gateway, ttl_seconds);
+        let ttl_seconds = verify(&self.realtime.broker, identity, channel, token)?.ttl_seconds;
+        extras.ends_at = ends_at(&self.realtime, ttl_seconds);
         self.plan_expiry();
         Ok(Reply::SubscriptionRefreshed { id, ttl_seconds })
     }
@@ -106,17 +112,17 @@ impl Session {
             ChannelCommand::Publish(data) => self.publish(ticket, &name, &data),
             ChannelCommand::Presence | ChannelCommand::PresenceStats => {
                 let channel = self.permitted(&name, Action::Presence)?.ok_or(NOT_AVAILABLE)?;
-                let (id, arrival) = (ticket.id, Arrival::new(&self.gateway, None));
-                self.work(ticket, None, move |gateway, _| async move {
+                let (id, arrival) = (ticket.id, Arrival::new(&self.realtime.gateway, None));
+                self.work(ticket, None, move |realtime, _| async move {
                     let reply = if what == ChannelCommand::Presence {
                         Reply::Presence {
                             id,
-                            clients: gateway.broker.presence(&channel, arrival).await?,
+                            clients: realtime.broker.presence(&channel, arrival).await?,
                         }
                     } else {
                         Reply::PresenceStats {
                             id,
-                            stats: gateway.broker.presence_stats(&channel, arrival).await?,
+                            stats: realtime.broker.presence_stats(&channel, arrival).await?,
                         }
                     };
                     Ok((reply, None))
@@ -128,13 +134,13 @@ impl Session {
 
     fn history(&mut self, ticket: Ticket, name: String, wanted: History) -> Result<(), Code> {
         let in_namespace = self.permitted(&name, Action::History)?;
-        self.work(ticket, None, move |gateway, caller| async move {
+        self.work(ticket, None, move |realtime, caller| async move {
             let found = match in_namespace {
                 Some(channel) => channel.history()?,
-                None => gateway.hub.find(&name, &caller).await?,
+                None => realtime.hub.find(&name, &caller).await?,
             };
             Ok((
-                Reply::Past { id: ticket.id, page: wanted.read(&gateway.hub, &found).await? },
+                Reply::Past { id: ticket.id, page: wanted.read(&realtime.hub, &found).await? },
                 None,
             ))
         });
@@ -151,10 +157,10 @@ impl Session {
 
         let (turn, next) = oneshot::channel::<()>();
         let before = identity.publishing.replace(next);
-        let answering = self.answer(ticket, None, move |gateway, _| async move {
-            gateway
+        let answering = self.answer(ticket, None, move |realtime, _| async move {
+            realtime
                 .broker
-                .publish(&channel, publication, None, Arrival::new(&gateway, None))
+                .publish(&channel, publication, None, Arrival::new(&realtime.gateway, None))
                 .await?;
             Ok((Reply::Published { id: ticket.id }, None))
         });
@@ -172,7 +178,7 @@ impl Session {
 
     /// The channel of a name, if the client may do this with it; none if it is in no namespace.
     fn permitted(&self, name: &str, action: Action) -> Result<Option<Channel>, Code> {
-        let Some((identity, channel)) = self.identity.as_ref().zip(self.gateway.broker.find(name))
+        let Some((identity, channel)) = self.identity.as_ref().zip(self.realtime.broker.find(name))
         else {
             return Ok(None);
         };
@@ -191,7 +197,7 @@ impl Session {
 
     fn work<W, F>(&mut self, ticket: Ticket, joined: Option<Joined>, work: W)
     where
-        W: FnOnce(Arc<Gateway>, Caller) -> F + Send + 'static,
+        W: FnOnce(Arc<Realtime>, Caller) -> F + Send + 'static,
         F: Future<Output = Result<(Reply, Option<Subscription>), Code>> + Send + 'static,
     {
         let answering = self.answer(ticket, joined, work);
@@ -206,20 +212,29 @@ impl Session {
         work: W,
     ) -> BoxFuture<'static, Answered>
     where
-        W: FnOnce(Arc<Gateway>, Caller) -> F + Send + 'static,
+        W: FnOnce(Arc<Realtime>, Caller) -> F + Send + 'static,
         F: Future<Output = Result<(Reply, Option<Subscription>), Code>> + Send + 'static,
     {
         let Ticket { id, bytes } = ticket;
-        let verified = self.client.as_mut().expect("it is connected").verified(&self.gateway);
-        let (gateway, visitor) = (Arc::clone(&self.gateway), self.visitor.clone());
+        let verified = self.client.as_mut().expect("it is connected").verified(&self.realtime);
+        let (realtime, visitor) = (Arc::clone(&self.realtime), self.visitor.clone());
         self.running_bytes += bytes;
         Box::pin(async move {
             let caller = match verified.await {
                 Ok(caller) => caller,
                 Err(why) => return Answered { bytes, reply: Err(why.into()), joined: None },
             };
-            let done = match gateway.limiter.admit_command(&visitor, PATH, &caller).await {
-                Ok(_permit) => work(Arc::clone(&gateway), caller).await,
+            let (arrival, visitor) = (Arrival::new(&realtime.gateway, None), &visitor);
+            let entry = Entry {
+                arrival,
+                visitor,
+                target: TARGET,
+                access: Access::Anyone,
+                scope: Scope::All,
+            };
+            let done = match realtime.gateway.enter(entry, Credentials::Authenticated(caller)).await
+            {
+                Ok(pass) => work(Arc::clone(&realtime), pass.caller().clone()).await,
                 Err(_limit) => Err(TOO_MANY_REQUESTS),
             };
             let (reply, begun) = done.unwrap_or_else(|code| (refused(id, code), None));

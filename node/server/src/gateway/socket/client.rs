@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::disconnect::{Disconnect, EXPIRED, INVALID_TOKEN, NOT_NOW, SILENT};
 use super::upgrade::TOKEN_VERIFIED;
-use crate::gateway::Gateway;
+use crate::gateway::centrifugo::Realtime;
 use crate::gateway::problem::{NOT_READY, TOKEN_EXPIRED, TOKEN_INVALID};
 
 /// Who it is, or why that is not known.
@@ -45,8 +45,8 @@ pub(super) struct Client {
 }
 
 impl Client {
-    pub(super) fn new(gateway: &Arc<Gateway>, token: String) -> Self {
-        let verified = verify(Arc::clone(gateway), token.clone()).boxed().shared();
+    pub(super) fn new(realtime: &Arc<Realtime>, token: String) -> Self {
+        let verified = verify(Arc::clone(realtime), token.clone()).boxed().shared();
         Self { token, verified, begun: Instant::now() }
     }
 
@@ -54,22 +54,22 @@ impl Client {
     /// others for theirs.
     pub(super) fn verified(
         &mut self,
-        gateway: &Arc<Gateway>,
+        realtime: &Arc<Realtime>,
     ) -> Shared<BoxFuture<'static, Verified>> {
         let has_failed = matches!(self.verified.peek(), Some(Err(_)));
         if has_failed || self.begun.elapsed() > TOKEN_VERIFIED {
-            *self = Self::new(gateway, std::mem::take(&mut self.token));
+            *self = Self::new(realtime, std::mem::take(&mut self.token));
         }
         self.verified.clone()
     }
 }
 
-async fn verify(gateway: Arc<Gateway>, token: String) -> Verified {
+async fn verify(realtime: Arc<Realtime>, token: String) -> Verified {
     if token.is_empty() {
         return Ok(Caller::Anyone);
     }
-    let verified = gateway.authenticator.identify(&token, Trace::default());
-    match timeout_at(Instant::now() + gateway.request_timeout, verified).await {
+    let verified = realtime.gateway.authenticator.identify(&token, Trace::default());
+    match timeout_at(Instant::now() + realtime.gateway.request_timeout, verified).await {
         Ok(Ok(caller)) => Ok(caller),
         Ok(Err(problem)) if problem.class == TOKEN_INVALID => Err(Unverified::Invalid),
         Ok(Err(problem)) if problem.class == TOKEN_EXPIRED => Err(Unverified::Expired),
@@ -85,8 +85,8 @@ async fn verify(gateway: Arc<Gateway>, token: String) -> Verified {
 /// # Errors
 ///
 /// Then they had better connect to another one.
-pub(super) fn is_of_use(gateway: &Gateway) -> Result<(), Disconnect> {
-    if gateway.client.node().is_alone() {
+pub(super) fn is_of_use(realtime: &Realtime) -> Result<(), Disconnect> {
+    if realtime.gateway.client.node().is_alone() {
         probe::sometimes!(AloneTold);
         return Err(SILENT);
     }

@@ -1,6 +1,7 @@
 //! Emulation: what clients of streams say, in requests that may come to any node. The session says which node has its
 //! mailbox.
 
+use crate::gateway::centrifugo::Realtime;
 use axum::body::Body;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -8,34 +9,28 @@ use axum::routing::MethodFilter;
 use bytes::Bytes;
 use cluster::transport::NodeId;
 use entity::Problem;
-use futures::FutureExt;
 use prost::Message;
 use runtime::mailboxes::Delivery;
 use serde_json::Value;
+use std::sync::Arc;
 
 use super::messages;
 use super::stream::{is_binary, read};
 use crate::gateway::adapter::{Adapter, AdapterRequest};
 use crate::gateway::json;
-use crate::gateway::problem::{
-    MALFORMED_JSON, MALFORMED_PROTOBUF, NOT_FOUND, OUTCOME_UNKNOWN, respond,
-};
+use crate::gateway::problem::{MALFORMED_JSON, MALFORMED_PROTOBUF, NOT_FOUND, OUTCOME_UNKNOWN};
 
 /// Takes commands for a session.
-pub(crate) const EMULATION: Adapter = Adapter {
-    name: "Emulation",
-    method: MethodFilter::POST,
-    path: "/emulation",
-    serve: |request, body| emulate(request, body).boxed(),
-};
+pub(crate) const EMULATION: Adapter =
+    Adapter { name: "Emulation", method: MethodFilter::POST, path: "/emulation" };
 
-async fn emulate(request: AdapterRequest, body: Body) -> Response {
-    let delivered = deliver(&request, body).await;
-    delivered.map_or_else(|it| respond(&it, request.arrival.trace), IntoResponse::into_response)
-}
-
-async fn deliver(request: &AdapterRequest, body: Body) -> Result<StatusCode, Problem> {
-    let said = read(request, body).await?;
+pub(crate) async fn emulate(
+    _: Arc<Realtime>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    // The session authenticates and limits each command: its name is all that this request needs.
+    let said = read(&request, body).await?;
     let (session, commands) =
         if is_binary(&request.head.headers) { binary(said)? } else { text(&said)? };
     let client = &request.gateway.client;
@@ -44,7 +39,7 @@ async fn deliver(request: &AdapterRequest, body: Body) -> Result<StatusCode, Pro
     let node = node.ok_or_else(|| NOT_FOUND.because("No node has this session. Connect again."))?;
     match client.node().send_mail(node, &session, commands).await {
         // The stream of a session that is over has ended: its client knows why.
-        Delivery::Done | Delivery::Closed => Ok(StatusCode::NO_CONTENT),
+        Delivery::Done | Delivery::Closed => Ok(StatusCode::NO_CONTENT.into_response()),
         Delivery::Unknown => {
             Err(OUTCOME_UNKNOWN.because("The node of the session does not answer. Connect again."))
         }
@@ -58,7 +53,7 @@ fn binary(said: Bytes) -> Result<(String, Bytes), Problem> {
     Ok((session, data.into()))
 }
 
-/// The same as JSON, in a text.
+/// The session and its commands, which are JSON in a text.
 fn text(said: &[u8]) -> Result<(String, Bytes), Problem> {
     let mut said = json::object(said)?;
     match (said.remove("session"), said.remove("data")) {

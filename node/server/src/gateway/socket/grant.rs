@@ -9,7 +9,7 @@ use super::command::{Features, Subscribe};
 use super::identity::{Identity, ends_at};
 use super::reply::Subscribed;
 use super::subscription::{Subscription, begin};
-use crate::gateway::Gateway;
+use crate::gateway::centrifugo::Realtime;
 use crate::gateway::channels::codes::{Code, NO_FILTERS, PERMISSION_DENIED, TOKEN_EXPIRED};
 use crate::gateway::channels::{Found, Line, Membership, Outbox, Position};
 use crate::gateway::realtime::{Action, Broker, Channel, Claims, Presence, TokenError};
@@ -87,12 +87,12 @@ impl Grant {
     /// Follows the channel, recovers what was missed, and enters the subscriber into the presence set.
     pub(super) async fn begin(
         self,
-        gateway: &Gateway,
+        realtime: &Realtime,
         outbox: &Arc<Outbox>,
         since: Option<Position>,
     ) -> Result<(Subscribed, Subscription), Code> {
         let Self { channel, info, features, ttl_seconds, is_server_side } = self;
-        let (Channel { name, namespace }, hub) = (&channel, &gateway.hub);
+        let (Channel { name, namespace }, hub) = (&channel, &realtime.hub);
         let is_recoverable =
             namespace.force_recovery || features.recoverable && namespace.has_history();
         let is_positioned =
@@ -108,10 +108,10 @@ impl Grant {
         }
         let (chan_info, mut presence) = (info.chan_info.clone(), None);
         if namespace.presence || namespace.join_leave {
-            presence = Some(gateway.broker.enter(&channel, info).await?);
+            presence = Some(realtime.broker.enter(&channel, info).await?);
         }
 
-        let ends_at = ends_at(gateway, ttl_seconds);
+        let ends_at = ends_at(realtime, ttl_seconds);
         let extras = Extras {
             chan_info,
             ends_at,

@@ -17,7 +17,7 @@ use super::grant::Grant;
 use super::reply::{Connected, Reply, refused};
 use super::session::Session;
 use super::upgrade::SUBSCRIPTIONS_MAX;
-use crate::gateway::Gateway;
+use crate::gateway::centrifugo::Realtime;
 use crate::gateway::channels::Position;
 use crate::gateway::channels::codes::{SUBSCRIPTION_EXPIRED, TOKEN_EXPIRED, UNKNOWN_CHANNEL};
 use crate::gateway::realtime::{Claims, Registration, Role, TokenError};
@@ -44,8 +44,8 @@ impl Identity {
 }
 
 /// When what a token allows ends, if it is not refreshed.
-pub(super) fn ends_at(gateway: &Gateway, ttl_seconds: Option<u32>) -> Option<Instant> {
-    ttl_seconds.map(|it| Instant::now() + Duration::from_secs(it.into()) + gateway.broker.grace())
+pub(super) fn ends_at(realtime: &Realtime, ttl_seconds: Option<u32>) -> Option<Instant> {
+    ttl_seconds.map(|it| Instant::now() + Duration::from_secs(it.into()) + realtime.broker.grace())
 }
 
 impl Session {
@@ -59,7 +59,7 @@ impl Session {
         if self.client.is_some() {
             return Err(BAD_REQUEST);
         }
-        match self.gateway.broker.verify(&token, None) {
+        match self.realtime.broker.verify(&token, None) {
             Ok(claims) => {
                 self.visitor.identify(&token);
                 return self.connect_external(id, claims, positions).await;
@@ -70,8 +70,8 @@ impl Session {
         }
         let cookie = self.cookie.take().filter(|_| token.is_empty());
         let token = cookie.unwrap_or(token);
-        let mut client = Client::new(&self.gateway, token.clone());
-        let (role, user) = match client.verified(&self.gateway).await {
+        let mut client = Client::new(&self.realtime, token.clone());
+        let (role, user) = match client.verified(&self.realtime).await {
             Ok(Caller::Account(account)) => (Role::Account, account.to_string()),
             Ok(Caller::Operator) => (Role::Operator, String::new()),
             Ok(Caller::Anyone | Caller::Entity(_) | Caller::Itself) => (Role::Guest, String::new()),
@@ -80,7 +80,7 @@ impl Session {
         };
         self.watch(&token);
         let result = self.admit(client);
-        if self.gateway.broker.is_used() {
+        if self.realtime.broker.is_used() {
             self.identity = Some(Box::new(self.register(role, user, result.client)));
         }
         Ok(Reply::Connected { id, result: Box::new(result) })
@@ -97,15 +97,15 @@ impl Session {
         if subscriptions.len() > SUBSCRIPTIONS_MAX {
             return Err(CHANNEL_LIMIT);
         }
-        let gateway = Arc::clone(&self.gateway);
-        let channels = subscriptions.keys().map(|it| gateway.broker.find(it));
+        let realtime = Arc::clone(&self.realtime);
+        let channels = subscriptions.keys().map(|it| realtime.broker.find(it));
         let Some(channels) = channels.collect::<Option<Vec<_>>>() else {
             return Ok(refused(id, UNKNOWN_CHANNEL));
         };
 
         let mut result =
-            Connected { ttl_seconds, ..self.admit(Client::new(&gateway, String::new())) };
-        let ends_at = ends_at(&gateway, ttl_seconds);
+            Connected { ttl_seconds, ..self.admit(Client::new(&realtime, String::new())) };
+        let ends_at = ends_at(&realtime, ttl_seconds);
         let identity = Identity {
             info,
             ends_at,
@@ -115,7 +115,7 @@ impl Session {
         let mut beginning = Vec::new();
         for (channel, (name, info)) in channels.into_iter().zip(&subscriptions) {
             let grant = Grant::server_side(channel, identity.client_info(info.clone()));
-            beginning.push(grant.begin(&gateway, &self.outbox, positions.remove(name)));
+            beginning.push(grant.begin(&realtime, &self.outbox, positions.remove(name)));
         }
         let begun = try_join_all(beginning).await.map_err(|_code| NOT_NOW)?;
         for (name, (subscribed, subscription)) in subscriptions.into_keys().zip(begun) {
@@ -129,10 +129,10 @@ impl Session {
     fn admit(&mut self, client: Client) -> Connected {
         self.client = Some(client);
         self.heartbeat.connected();
-        let way = self.gateway.client.router();
+        let way = self.realtime.gateway.client.router();
         let node = way.roster().nodes.get(&way.peers().me()).map(|it| it.name.clone());
         Connected {
-            client: self.gateway.driver.ports.id(),
+            client: self.realtime.gateway.driver.ports.id(),
             node: node.unwrap_or_default(),
             session: self.name.take(),
             ttl_seconds: None,
@@ -141,25 +141,25 @@ impl Session {
     }
 
     fn register(&self, role: Role, user: String, client: Id) -> Identity {
-        let registration = self.gateway.broker.connections.register(user, client, &self.outbox);
+        let registration = self.realtime.broker.connections.register(user, client, &self.outbox);
         Identity { registration, role, info: None, ends_at: None, due_at: None, publishing: None }
     }
 
     /// The client has another token of the same user.
     pub(super) async fn refresh(&mut self, id: u64, token: String) -> Result<Reply, Disconnect> {
         if let Some(identity) = self.identity.as_mut().filter(|it| it.role == Role::External) {
-            let ttl_seconds = match self.gateway.broker.verify(&token, None) {
+            let ttl_seconds = match self.realtime.broker.verify(&token, None) {
                 Ok(claims) if claims.user == identity.registration.user() => claims.ttl_seconds,
                 Ok(_) | Err(TokenError::Invalid) => return Err(INVALID_TOKEN),
                 Err(TokenError::Expired) => return Err(EXPIRED),
             };
-            identity.ends_at = ends_at(&self.gateway, ttl_seconds);
+            identity.ends_at = ends_at(&self.realtime, ttl_seconds);
             self.plan_expiry();
             return Ok(Reply::Refreshed { id, ttl_seconds });
         }
-        let before = self.client.as_mut().ok_or(BAD_REQUEST)?.verified(&self.gateway).await?;
-        let mut client = Client::new(&self.gateway, token.clone());
-        if client.verified(&self.gateway).await? != before {
+        let before = self.client.as_mut().ok_or(BAD_REQUEST)?.verified(&self.realtime).await?;
+        let mut client = Client::new(&self.realtime, token.clone());
+        if client.verified(&self.realtime).await? != before {
             return Err(INVALID_TOKEN);
         }
         self.client = Some(client);
@@ -170,7 +170,7 @@ impl Session {
     fn watch(&mut self, token: &str) {
         self.visitor.identify(token);
         if !token.is_empty() {
-            self.watching = Some(self.gateway.watchlist.watch(token, &self.outbox));
+            self.watching = Some(self.realtime.watchlist.watch(token, &self.outbox));
         }
     }
 

@@ -42,7 +42,7 @@ mod upgrade;
 mod watchlist;
 mod wire;
 
-pub(crate) use emulation::EMULATION;
-pub(crate) use stream::{HTTP_STREAM, SSE};
+pub(crate) use emulation::{EMULATION, emulate};
+pub(crate) use stream::{HTTP_STREAM, SSE, http_stream, server_sent_events};
 pub(crate) use upgrade::{PATH, upgrade};
 pub(crate) use watchlist::Watchlist;

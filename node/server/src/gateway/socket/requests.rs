@@ -16,10 +16,10 @@ use super::reply::{Reply, refused, replied};
 use super::rpc_key::key;
 use super::session::{Answered, Session};
 use super::upgrade::RPCS_MAX;
-use crate::gateway::Gateway;
 use crate::gateway::authentication::Authenticator;
+use crate::gateway::centrifugo::Realtime;
 use crate::gateway::channels::codes::METHOD_NOT_FOUND;
-use crate::gateway::driver::Drive;
+use crate::gateway::door::{Credentials, Entry};
 use crate::gateway::endpoint::Endpoint;
 use crate::gateway::envelope::{Arrival, Panicked, caught};
 use crate::gateway::limiter::{Scope, Visitor};
@@ -32,7 +32,7 @@ impl Session {
         said: Commands<'_>,
         replies: &mut Frame,
     ) -> Result<(), Disconnect> {
-        is_of_use(&self.gateway)?;
+        is_of_use(&self.realtime)?;
         self.heartbeat.heard();
         for read in said {
             let (command, bytes) = read.map_err(|problem| {
@@ -84,22 +84,22 @@ impl Session {
         data: Map<String, Value>,
         bytes: usize,
     ) -> Result<Option<Reply>, Disconnect> {
-        let gateway = Arc::clone(&self.gateway);
+        let realtime = Arc::clone(&self.realtime);
         let client = self.client.as_mut().ok_or(BAD_REQUEST)?;
-        let verified = client.verified(&gateway);
-        let Some(endpoint) = gateway.endpoints.get(method).cloned() else {
+        let verified = client.verified(&realtime);
+        let Some(endpoint) = realtime.gateway.endpoints.get(method).cloned() else {
             return Ok(Some(refused(id, METHOD_NOT_FOUND)));
         };
         if self.running.len() >= RPCS_MAX {
             let detail = format!("A connection has at most {RPCS_MAX} requests at once.");
             return Ok(Some(replied(id, Err(OVERLOADED.because(detail)))));
         }
-        let (arrival, visitor) = (Arrival::new(&gateway, None), self.visitor.clone());
+        let (arrival, visitor) = (Arrival::new(&realtime.gateway, None), self.visitor.clone());
         let running = async move {
             let served = async {
                 match verified.await {
                     Ok(caller) => {
-                        Ok(serve(&gateway, &endpoint, arrival, &visitor, caller, data).await)
+                        Ok(serve(&realtime, &endpoint, arrival, &visitor, caller, data).await)
                     }
                     Err(Unverified::Later(problem)) => Ok(Err(problem)),
                     Err(why) => Err(why.into()),
@@ -117,7 +117,7 @@ impl Session {
                 Err(INTERNAL.because("Internal error: the request handler panicked. Report it."))
             });
             let status = answer.as_ref().map_or_else(|it| it.class.status, |_| 200);
-            gateway.metrics.answered(endpoint.route.name, status, arrival.at.elapsed());
+            realtime.gateway.metrics.answered(endpoint.route.name, status, arrival.at.elapsed());
             arrival.log(format_args!("rpc {}", endpoint.route.name), status);
             Answered { bytes, reply: Ok(replied(id, answer)), joined: None }
         };
@@ -128,20 +128,22 @@ impl Session {
 }
 
 async fn serve(
-    gateway: &Gateway,
+    realtime: &Realtime,
     endpoint: &Endpoint,
     arrival: Arrival,
     visitor: &Visitor,
     caller: Caller,
     mut data: Map<String, Value>,
 ) -> Result<Box<RawValue>, Problem> {
-    Authenticator::check(endpoint.route.access, &caller)?;
+    // Before the input is read: its errors would tell of routes that the caller must not know.
+    let access = endpoint.route.access;
+    Authenticator::check(access, &caller)?;
     let key = key(endpoint, &caller, &mut data)?;
     let input = endpoint.input_of(data)?;
-    let _permit =
-        gateway.limiter.admit_input(visitor, endpoint, &caller, &input, Scope::All).await?;
-    let (deadline, trace) = (arrival.deadline, arrival.trace);
-    let drive = Drive { caller, key, deadline, trace, is_counted: true };
-    let reply = gateway.driver.run(&drive, |cx| endpoint.route.run(&input, cx)).await?;
+    let entry =
+        Entry { arrival, visitor, target: endpoint.target(&input), access, scope: Scope::All };
+    let mut pass = realtime.gateway.enter(entry, Credentials::Authenticated(caller)).await?;
+    pass.set_key(key);
+    let reply = pass.run(|cx| endpoint.route.run(&input, cx)).await?;
     reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are sent over HTTP only."))
 }

@@ -22,7 +22,7 @@ use super::subscription::{Due, Subscription};
 use super::upgrade::{FRAME_BYTES, RPC_BYTES, RPCS_MAX};
 use super::watchlist::Watching;
 use super::wire::{Sent, Wire};
-use crate::gateway::Gateway;
+use crate::gateway::centrifugo::Realtime;
 use crate::gateway::channels::codes::INSUFFICIENT_STATE;
 use crate::gateway::channels::{End, Outbox, Push};
 use crate::gateway::hall::Connection;
@@ -34,7 +34,7 @@ pub(super) const TASKS: &str = "sessions";
 
 /// A connection.
 pub(super) struct Session {
-    pub(super) gateway: Arc<Gateway>,
+    pub(super) realtime: Arc<Realtime>,
     /// Held until the session is over.
     connection: Arc<Connection>,
     _counted: OpenSocket,
@@ -93,17 +93,17 @@ enum Event {
 impl Session {
     /// A connection that begins. The token in the cookie of a browser counts if the client says none.
     pub(super) fn new(
-        gateway: Arc<Gateway>,
+        realtime: Arc<Realtime>,
         connection: Arc<Connection>,
         trace: Trace,
         peer: Peer,
         cookie: Option<String>,
     ) -> Self {
-        let room = gateway.knobs.outbox_bytes_max;
+        let room = realtime.hub.knobs().outbox_bytes_max;
         let outbox = Arc::new(Outbox::new(room));
         Self {
-            _counted: gateway.client.node().counters().opened(),
-            gateway,
+            _counted: realtime.gateway.client.node().counters().opened(),
+            realtime,
             connection,
             trace,
             visitor: Visitor::of_socket(peer.address),
@@ -126,7 +126,7 @@ impl Session {
 
     /// Starts its task. A panic closes the connection without a word: the client reconnects, and recovers its channels.
     pub(super) fn start(self, wire: Wire) {
-        let client = self.gateway.client.clone();
+        let client = self.realtime.gateway.client.clone();
         client.supervisor().spawn(TASKS, self.serve(wire));
     }
 
@@ -184,7 +184,7 @@ impl Session {
                 }
                 Event::Due => {
                     self.heartbeat.due()?;
-                    is_of_use(&self.gateway)?;
+                    is_of_use(&self.realtime)?;
                     replies.add(Reply::Ping);
                 }
                 Event::Ending => self.is_ending = true,
@@ -270,7 +270,7 @@ impl Session {
                 }
             }
         }
-        self.gateway.client.node().counters().delivered(items);
+        self.realtime.gateway.client.node().counters().delivered(items);
         Ok(())
     }
 }

@@ -1,6 +1,7 @@
 //! Streams, for clients whose network blocks `WebSocket`: what the server says is a response that does not end, as
 //! lines, messages or server-sent events. What the client says comes to a mailbox (see `emulation`).
 
+use crate::gateway::centrifugo::Realtime;
 use std::convert::Infallible;
 use std::sync::Arc;
 
@@ -11,9 +12,9 @@ use axum::routing::MethodFilter;
 use bytes::Bytes;
 use entity::Problem;
 use entity::digest::hex;
+use futures::StreamExt;
 use futures::future::ready;
 use futures::stream::{once, poll_fn};
-use futures::{FutureExt, StreamExt};
 use runtime::mailboxes::Mailbox;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -26,23 +27,18 @@ use super::upgrade::{WRITE_MAX, check_origin};
 use super::wire::{Sent, Wire};
 use crate::gateway::adapter::{Adapter, AdapterRequest};
 use crate::gateway::hall::Connection;
-use crate::gateway::problem::{INVALID_INPUT, respond};
+use crate::gateway::problem::INVALID_INPUT;
 use crate::gateway::{body, cookie, query};
 
 /// HTTP stream: the request has the command `connect`, as JSON or Protobuf.
-pub(crate) const HTTP_STREAM: Adapter = Adapter {
-    name: "HttpStream",
-    method: MethodFilter::POST,
-    path: "/connection/http_stream",
-    serve: |request, body| http_stream(request, body).boxed(),
-};
+pub(crate) const HTTP_STREAM: Adapter =
+    Adapter { name: "HttpStream", method: MethodFilter::POST, path: "/connection/http_stream" };
 
 /// Server-sent events: the command `connect` is a parameter, as browsers can send it, or the body.
 pub(crate) const SSE: Adapter = Adapter {
     name: "ServerSentEvents",
     method: MethodFilter::GET.or(MethodFilter::POST),
     path: "/connection/sse",
-    serve: |request, body| server_sent_events(request, body).boxed(),
 };
 
 /// The parameter with the command `connect`.
@@ -80,20 +76,28 @@ enum Form {
     Events,
 }
 
-async fn http_stream(request: AdapterRequest, body: Body) -> Response {
+pub(crate) async fn http_stream(
+    realtime: Arc<Realtime>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
     let is_binary = is_binary(&request.head.headers);
     let form = if is_binary { Form::Messages } else { Form::Lines };
     let first = read(&request, body).await;
-    open(request, form, first)
+    open(realtime, request, form, first)
 }
 
-async fn server_sent_events(request: AdapterRequest, body: Body) -> Response {
+pub(crate) async fn server_sent_events(
+    realtime: Arc<Realtime>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
     let first = if request.head.method == Method::POST {
         read(&request, body).await
     } else {
         connect(request.head.uri.query().unwrap_or_default())
     };
-    open(request, Form::Events, first)
+    open(realtime, request, Form::Events, first)
 }
 
 /// The body of a request, which is JSON or Protobuf.
@@ -121,12 +125,15 @@ pub(super) fn is_binary(headers: &HeaderMap) -> bool {
 }
 
 /// Begins a session whose client has said something.
-fn open(request: AdapterRequest, form: Form, first: Result<Bytes, Problem>) -> Response {
-    let AdapterRequest { gateway, arrival, connection, peer, head } = request;
-    let first = match check_origin(&gateway, &head.headers, &peer).and(first) {
-        Ok(first) => Some(first),
-        Err(problem) => return respond(&problem, arrival.trace),
-    };
+fn open(
+    realtime: Arc<Realtime>,
+    request: AdapterRequest,
+    form: Form,
+    first: Result<Bytes, Problem>,
+) -> Result<Response, Problem> {
+    let AdapterRequest { gateway, arrival, connection, peer, head, .. } = request;
+    check_origin(&realtime, &head.headers, &peer)?;
+    let first = Some(first?);
     let node = gateway.client.node().clone();
     let peers = node.router().peers();
     let name = format!("{}.{}", peers.me().0, hex(&gateway.driver.ports.secret()));
@@ -134,7 +141,7 @@ fn open(request: AdapterRequest, form: Form, first: Result<Bytes, Problem>) -> R
     let (told, mut telling) = mpsc::channel(1);
     let stream = Stream { name, first, said, told, form, connection: Arc::clone(&connection) };
     let cookie = cookie::token(&head.headers).map(str::to_owned);
-    let session = Session::new(gateway, connection, arrival.trace, peer, cookie);
+    let session = Session::new(realtime, connection, arrival.trace, peer, cookie);
     session.start(Wire::Stream(stream));
     let hello = once(ready(HELLO)).take(usize::from(form == Form::Events));
     let all = hello.chain(poll_fn(move |cx| telling.poll_recv(cx)));
@@ -144,7 +151,7 @@ fn open(request: AdapterRequest, form: Form, first: Result<Bytes, Problem>) -> R
     headers.insert(BUFFERING, HeaderValue::from_static("no"));
     // See `Connection::finish`.
     headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
-    response
+    Ok(response)
 }
 
 impl Form {

@@ -17,11 +17,12 @@ use super::deflate::{DeflateSocket, Offer};
 use super::encoding::Encoding;
 use super::session::{Session, TASKS};
 use super::wire::Wire;
+use crate::gateway::centrifugo::Realtime;
+use crate::gateway::cookie;
 use crate::gateway::envelope::Arrival;
 use crate::gateway::hall::Connection;
 use crate::gateway::peer::Peer;
 use crate::gateway::problem::{ORIGIN_FORBIDDEN, UPGRADE_REQUIRED, respond};
-use crate::gateway::{Gateway, cookie};
 
 /// Where it is.
 pub(crate) const PATH: &str = "/connection/websocket";
@@ -63,14 +64,14 @@ const PROTOBUF: &str = "centrifuge-protobuf";
 
 /// Makes a socket of a request.
 pub(crate) async fn upgrade(
-    State(gateway): State<Arc<Gateway>>,
+    State(realtime): State<Arc<Realtime>>,
     (Extension(arrival), Extension(peer)): (Extension<Arrival>, Extension<Peer>),
     Extension(connection): Extension<Arc<Connection>>,
     head: (Uri, HeaderMap, Option<Extension<OnUpgrade>>),
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
     let (uri, headers, upgrading) = head;
-    if let Err(problem) = check_origin(&gateway, &headers, &peer) {
+    if let Err(problem) = check_origin(&realtime, &headers, &peer) {
         return respond(&problem, arrival.trace);
     }
     let Ok(upgrade) = upgrade else {
@@ -81,16 +82,16 @@ pub(crate) async fn upgrade(
         .protocols([JSON, PROTOBUF])
         .read_buffer_size(READ_BYTES)
         .write_buffer_size(0)
-        .max_message_size(gateway.body_bytes_max)
-        .max_frame_size(gateway.body_bytes_max);
-    let supervisor = gateway.client.supervisor().clone();
+        .max_message_size(realtime.gateway.body_bytes_max)
+        .max_frame_size(realtime.gateway.body_bytes_max);
+    let supervisor = realtime.gateway.client.supervisor().clone();
     let offered = upgrade.selected_protocol();
     let is_protobuf = offered.is_some_and(|it| it == PROTOBUF) || asks_for_protobuf(&uri);
     let encoding = if is_protobuf { Encoding::Protobuf } else { Encoding::Json };
     let cookie = cookie::token(&headers).map(str::to_owned);
-    let offer = if gateway.broker.compresses() { Offer::first(&headers) } else { None };
-    let bytes_max = gateway.body_bytes_max;
-    let session = Session::new(gateway, connection, arrival.trace, peer, cookie);
+    let offer = if realtime.broker.compresses() { Offer::first(&headers) } else { None };
+    let bytes_max = realtime.gateway.body_bytes_max;
+    let session = Session::new(realtime, connection, arrival.trace, peer, cookie);
     // axum has checked the request, but its socket gives no access to frames.
     // `upgrading` is extracted before `upgrade`, which takes it out of the request.
     if let (Some(offer), Some(Extension(upgrading)), Some(key)) =
@@ -133,11 +134,11 @@ fn asks_for_protobuf(uri: &Uri) -> bool {
 
 /// Refuses pages of other sites.
 pub(super) fn check_origin(
-    gateway: &Gateway,
+    realtime: &Realtime,
     headers: &HeaderMap,
     peer: &Peer,
 ) -> Result<(), Problem> {
-    if gateway.origins.admit(headers, peer) {
+    if realtime.gateway.origins.admit(headers, peer) {
         return Ok(());
     }
     let host = peer.host.as_deref().unwrap_or_default();

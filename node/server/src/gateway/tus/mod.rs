@@ -8,4 +8,4 @@ mod protocol;
 mod requests;
 mod stream;
 
-pub(super) use requests::{COLLECTION, UPLOAD};
+pub(crate) use requests::{COLLECTION, UPLOAD, serve};

@@ -1,13 +1,11 @@
 //! Request handlers of the tus adapter.
 
+use crate::gateway::media::{Files, Uploader};
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
-use base::accounts::api::UserId;
-use blobs::ObjectClient;
-use entity::route::Access;
-use entity::{Caller, Command, Id, Problem, Query, Time};
+use entity::{Command, Id, Problem, Query, Time};
 use files::media::api::{
     AddFile, BUCKET, CheckUpload, FILE_BYTES_MAX, FileId, LibraryId, ReadFile, Stored,
 };
@@ -16,8 +14,7 @@ use files::objects::api::{
     NewBody, ObjectHeaders, ObjectPlace, PutObject, StorageId, TakeOver, TextPair, UploadId,
     UploadView,
 };
-use futures::FutureExt;
-use runtime::calls;
+use std::sync::Arc;
 
 use super::protocol::{
     ALGORITHMS, Concat, EXTENSIONS, HEADER, RESUMABLE, TUS_CHECKSUM_ALGORITHM, TUS_EXTENSION,
@@ -32,34 +29,26 @@ use crate::gateway::problem::{NOT_FOUND, respond};
 const PATH: &str = "/files/tus";
 
 /// Creates uploads, and says what is offered.
-pub(in crate::gateway) const COLLECTION: Adapter = Adapter {
-    name: "Tus",
-    method: MethodFilter::POST.or(MethodFilter::OPTIONS),
-    path: PATH,
-    serve: |request, body| serve(request, body).boxed(),
-};
+pub(crate) const COLLECTION: Adapter =
+    Adapter { name: "Tus", method: MethodFilter::POST.or(MethodFilter::OPTIONS), path: PATH };
 
 /// Goes on with an upload.
-pub(in crate::gateway) const UPLOAD: Adapter = Adapter {
+pub(crate) const UPLOAD: Adapter = Adapter {
     name: "Tus",
     method: MethodFilter::HEAD.or(MethodFilter::PATCH).or(MethodFilter::DELETE),
     path: "/files/tus/{upload}",
-    serve: |request, body| serve(request, body).boxed(),
 };
 
 /// The metadata under which an upload keeps the name and the media type of its file.
 const NAMES: [&str; 2] = ["name", "type"];
 
-/// An upload by the client that owns it.
-struct Uploader {
-    objects: ObjectClient,
-    client: runtime::client::Client,
-    user: UserId,
-}
-
-async fn serve(request: AdapterRequest, body: Body) -> Response {
+pub(crate) async fn serve(
+    files: Arc<Files>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
     let method = request.head.method.clone();
-    let mut response = match attempt(&request, body).await {
+    let mut response = match attempt(&files, &request, body).await {
         Ok(response) => response,
         Err(problem) => {
             let mut response = respond(&problem, request.arrival.trace);
@@ -74,28 +63,24 @@ async fn serve(request: AdapterRequest, body: Body) -> Response {
     let headers = response.headers_mut();
     headers.insert(RESUMABLE, VERSION);
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    response
+    Ok(response)
 }
 
-async fn attempt(request: &AdapterRequest, body: Body) -> Result<Response, Problem> {
-    let AdapterRequest { gateway, arrival, head, .. } = request;
+async fn attempt(files: &Files, request: &AdapterRequest, body: Body) -> Result<Response, Problem> {
+    let head = &request.head;
     if head.method == Method::OPTIONS {
         return Ok(offer());
     }
-    let caller = gateway.authenticator.admit(&head.headers, Access::Account, arrival.trace).await?;
-    let (Caller::Account(account), Some(objects)) = (caller, gateway.objects.clone()) else {
-        return Err(NOT_FOUND.because("There is no storage for files."));
-    };
-    let uploader = Uploader { objects, client: gateway.client.clone(), user: UserId(account) };
+    let uploader = files.enter(request).await?;
     if head.method == Method::POST {
         return uploader.create(&head.headers, body).await;
     }
     let id = head.uri.path().rsplit('/').next().and_then(|it| it.parse::<Id>().ok());
     let upload = UploadId(id.ok_or_else(|| NOT_FOUND.because("There is no such upload."))?);
     match head.method {
-        Method::HEAD => uploader.tell(upload).await,
+        Method::HEAD => uploader.report_offset(upload).await,
         Method::DELETE => uploader.terminate(upload).await,
-        _ => uploader.go_on(upload, &head.headers, body).await,
+        _ => uploader.resume(upload, &head.headers, body).await,
     }
 }
 
@@ -132,16 +117,14 @@ impl Uploader {
         &self,
         command: &C,
     ) -> Result<C::Reply, Problem> {
-        let called = calls::call(&self.client, &LibraryId(self.user), command).await;
-        called.map_err(|it| it.problem())?.map_err(|it| entity::Refusal::problem(&it))
+        self.pass.run_anew(|cx| Ok(cx.call(&LibraryId(self.user), command)??)).await
     }
 
     async fn ask_library<Q: Query<Kind = files::media::api::Libraries>>(
         &self,
         query: &Q,
     ) -> Result<Q::Reply, Problem> {
-        let asked = calls::ask(&self.client, &LibraryId(self.user), query).await;
-        asked.map_err(|it| it.problem())?.map_err(|it| entity::Refusal::problem(&it))
+        self.pass.run_anew(|cx| Ok(cx.ask(&LibraryId(self.user), query)??)).await
     }
 
     async fn create(&self, headers: &HeaderMap, body: Body) -> Result<Response, Problem> {
@@ -213,7 +196,7 @@ impl Uploader {
         Ok(answer(StatusCode::CREATED, [(header::LOCATION, format!("{PATH}/{upload}"))]))
     }
 
-    async fn tell(&self, upload: UploadId) -> Result<Response, Problem> {
+    async fn report_offset(&self, upload: UploadId) -> Result<Response, Problem> {
         // A request that still waits for the same client gives way: this one may be on another node.
         let view = match self.objects.call(self.storage(), &TakeOver { upload }).await {
             Ok(view) => view,
@@ -255,7 +238,7 @@ impl Uploader {
         }
     }
 
-    async fn go_on(
+    async fn resume(
         &self,
         upload: UploadId,
         headers: &HeaderMap,

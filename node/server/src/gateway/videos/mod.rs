@@ -19,4 +19,4 @@ mod previews;
 mod samples;
 mod show;
 
-pub(crate) use show::SHOW;
+pub use show::Streaming;

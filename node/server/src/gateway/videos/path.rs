@@ -7,7 +7,7 @@ use entity::Time;
 use files::videos::address::signed_text;
 use files::videos::api::{Part, VideoId};
 
-use super::super::signer::Signer;
+use crate::gateway::signer::Signer;
 
 /// A path as players ask for it: `/video/{video}/{until}-{signature}/{rest}`.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]

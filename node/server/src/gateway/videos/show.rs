@@ -9,31 +9,30 @@ use axum::http::{HeaderMap, HeaderValue, Uri, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
 use entity::reply::Content;
-use entity::{Caller, Operating, Problem, ProblemClass, Stop};
+use entity::{Problem, ProblemClass};
 use files::media::api::cache_tag;
 use files::videos::api::{
     LocatePart, Part, ReadTracks, ReadVideo, TrackList, VideoId, VideoState, VideoView,
 };
-use futures::FutureExt;
 
-use super::super::Gateway;
-use super::super::adapter::{Adapter, AdapterRequest};
-use super::super::answer::content;
-use super::super::authentication::NOTHING;
-use super::super::driver::Drive;
-use super::super::envelope::Arrival;
-use super::super::media::{CACHE_TAG, FOR_EVER, ObjectBytes, ascii, storage};
-use super::super::problem::{INTERNAL, NOT_FOUND, respond};
 use super::path::{Resource, SignedPath};
 use super::{dash, master, playlist, previews};
+use crate::gateway::Gateway;
+use crate::gateway::adapter::{Adapter, AdapterRequest};
+use crate::gateway::answer::content;
+use crate::gateway::authentication::NOTHING;
+use crate::gateway::door::{Credentials, Pass};
+use crate::gateway::edge::EdgeCache;
+use crate::gateway::media::{CACHE_TAG, FOR_EVER, ObjectBytes, ascii};
+use crate::gateway::part::{self, Mount, OpenError};
+use crate::gateway::problem::{INTERNAL, NOT_FOUND, respond};
+use blobs::{FileStorage, ObjectClient};
+use config::{Config, SettingError};
+use entity::route::Access;
 
 /// Shows videos.
-pub(crate) const SHOW: Adapter = Adapter {
-    name: "ShowVideo",
-    method: MethodFilter::GET,
-    path: "/video/{video}/{key}/{*part}",
-    serve: |request, _| serve(request).boxed(),
-};
+const SHOW: Adapter =
+    Adapter { name: "ShowVideo", method: MethodFilter::GET, path: "/video/{video}/{key}/{*part}" };
 
 /// The address of a video was altered, or has ended.
 const ADDRESS_INVALID: ProblemClass = ProblemClass { status: 403, code: "video_address_invalid" };
@@ -41,7 +40,7 @@ const ADDRESS_INVALID: ProblemClass = ProblemClass { status: 403, code: "video_a
 /// No rendition is whole yet, or none will ever be.
 const NOT_PLAYABLE: ProblemClass = ProblemClass { status: 404, code: "video_not_playable" };
 
-/// What lists tracks while more of them are made. Whoever begins to watch a little later gets more.
+/// What lists tracks while more of them are made. A viewer who begins a little later gets more.
 const FOR_SECONDS: HeaderValue = HeaderValue::from_static("public, max-age=5");
 
 /// What a request is for.
@@ -51,24 +50,42 @@ struct Wanted {
     resource: Resource,
 }
 
-async fn serve(request: AdapterRequest) -> Response {
-    let AdapterRequest { gateway, arrival, head, .. } = request;
-    let (wanted, request) = match admit(&gateway, &head) {
-        Ok(admitted) => admitted,
-        Err(problem) => return respond(&problem, arrival.trace),
-    };
-    let origin = Arc::clone(&gateway);
+/// HLS and DASH. It needs the [`ObjectClient`] and the [`EdgeCache`].
+#[derive(Debug)]
+pub struct Streaming;
+
+/// What its requests share.
+struct Videos {
+    storage: FileStorage,
+    cache: Arc<EdgeCache>,
+}
+
+impl part::Part for Streaming {
+    fn read(_: &Config) -> Result<Self, SettingError> {
+        Ok(Self)
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let storage = FileStorage::new(node.need::<ObjectClient>());
+        node.adapter(SHOW, &Arc::new(Videos { storage, cache: node.need() }), serve);
+        Ok(())
+    }
+}
+
+async fn serve(videos: Arc<Videos>, request: AdapterRequest, _: Body) -> Result<Response, Problem> {
+    let pass = request.enter(Access::Anyone, Credentials::Public(&request.head.headers)).await?;
+    let (wanted, cached) = admit(&request.gateway, &request.head)?;
+    let origin = Arc::new((Arc::clone(&videos), pass));
     let fetch = move |request: Request| {
-        let gateway = Arc::clone(&origin);
+        let origin = Arc::clone(&origin);
         async move {
-            let shown = attempt(&gateway, arrival, wanted, request.headers()).await;
-            shown.unwrap_or_else(|problem| respond(&problem, arrival.trace))
+            let ((videos, pass), (head, _)) = (&*origin, request.into_parts());
+            let shown = attempt(&videos.storage, pass, wanted, &head.headers).await;
+            shown.unwrap_or_else(|problem| respond(&problem, pass.trace()))
         }
     };
-    let served = gateway.edge.serve(request, fetch).await;
-    served.unwrap_or_else(|error| {
-        respond(&INTERNAL.because(format!("The video was not read: {error}")), arrival.trace)
-    })
+    let served = videos.cache.serve(cached, fetch).await;
+    served.map_err(|error| INTERNAL.because(format!("The video was not read: {error}")))
 }
 
 /// Checks the address, and yields the request as the cache sees it: without what differs between viewers.
@@ -91,8 +108,8 @@ fn admit(gateway: &Gateway, head: &Parts) -> Result<(Wanted, Request), Problem> 
 }
 
 async fn attempt(
-    gateway: &Gateway,
-    arrival: Arrival,
+    storage: &FileStorage,
+    pass: &Pass,
     Wanted { video, resource }: Wanted,
     asked: &HeaderMap,
 ) -> Result<Response, Problem> {
@@ -102,16 +119,16 @@ async fn attempt(
     described.insert(header::CONTENT_TYPE, HeaderValue::from_static(resource.media_type()));
     if let Resource::Stored(part) = resource {
         described.insert(header::CACHE_CONTROL, FOR_EVER);
-        return stored(gateway, arrival, (video, part), asked, described).await;
+        return stored(storage, pass, (video, part), asked, described).await;
     }
-    let known = run(gateway, arrival, |cx| {
+    let known = pass.run(|cx| {
         // In this order: the tracks are complete if the video was ready before.
         let view = cx.ask(&video, &ReadVideo {})??;
         Ok((view, cx.ask(&video, &ReadTracks {})??))
     });
     let (view, tracks) = known.await?;
     let text = text(resource, &view, &tracks)?;
-    let lasting = match view.state {
+    let cache_control = match view.state {
         VideoState::Ready => FOR_EVER,
         // What is missing may still be made.
         VideoState::Waiting
@@ -119,19 +136,10 @@ async fn attempt(
         | VideoState::Failed
         | VideoState::Cancelled => FOR_SECONDS,
     };
-    described.insert(header::CACHE_CONTROL, lasting);
+    described.insert(header::CACHE_CONTROL, cache_control);
     let mut response = content(asked, Content { bytes: text.into() }, resource.media_type())?;
     response.headers_mut().extend(described);
     Ok(response)
-}
-
-async fn run<T>(
-    gateway: &Gateway,
-    Arrival { deadline, trace, .. }: Arrival,
-    operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
-) -> Result<T, Problem> {
-    let drive = Drive { caller: Caller::Anyone, key: None, deadline, trace, is_counted: true };
-    gateway.driver.run(&drive, operation).await
 }
 
 /// What is computed from the tracks of a video.
@@ -167,18 +175,17 @@ fn text(resource: Resource, view: &VideoView, tracks: &TrackList) -> Result<Stri
 
 /// A range of an object.
 async fn stored(
-    gateway: &Gateway,
-    arrival: Arrival,
+    storage: &FileStorage,
+    pass: &Pass,
     (video, part): (VideoId, Part),
     asked: &HeaderMap,
     described: HeaderMap,
 ) -> Result<Response, Problem> {
-    let located = run(gateway, arrival, |cx| Ok(cx.ask(&video, &LocatePart { part })??)).await?;
-    let storage = storage(gateway)?;
+    let located = pass.run(|cx| Ok(cx.ask(&video, &LocatePart { part })??)).await?;
     let found =
         storage.find(located.owner, located.task.object_key(video, located.attempt)).await?;
     let range = located.from..located.from + located.bytes;
     let found = found.filter(|it| range.end <= it.size());
     let found = found.ok_or_else(|| NOT_FOUND.because("This part of the video was deleted."))?;
-    Ok(ObjectBytes::of(storage, found, range, described).respond(asked, arrival.trace))
+    Ok(ObjectBytes::of(storage.clone(), found, range, described).respond(asked, pass.trace()))
 }

@@ -1,17 +1,19 @@
 //! Settings of the channels, as operators write them.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
+use config::Config;
 use rcgen::KeyPair;
+use senders::settings::SECTION;
 use senders::{Senders, Settings};
 use social::notifications::api::Address;
 
 use crate::rig::{file, message, outcome, ports};
 
 fn open(told: &[(&str, String)]) -> Result<Senders, String> {
-    let told = told.iter().map(|(name, text)| ((*name).to_owned(), text.clone()));
-    let settings = Settings::read(&told.collect::<BTreeMap<_, _>>());
+    let set =
+        |config: Config, (name, text): &(&str, String)| config.with(SECTION.name, name, &**text);
+    let settings = SECTION.read::<Settings>(&told.iter().fold(Config::default(), set));
     let settings = settings.map_err(|error| error.to_string())?;
     Senders::open(&settings, b"a secret", &ports()).map_err(|error| error.to_string())
 }
@@ -58,7 +60,10 @@ async fn wrong_settings_are_refused_with_reasons() {
     ];
     for (told, expected) in cases {
         let error = open(told).map(|_| ()).unwrap_err();
-        assert!(error.starts_with("notifications: ") && error.contains(expected), "{error}");
+        assert!(
+            error.starts_with("setting_invalid: [notifications] ") && error.contains(expected),
+            "{error}"
+        );
         assert!(!error.contains("hidden"), "{error}");
     }
 }
@@ -66,7 +71,7 @@ async fn wrong_settings_are_refused_with_reasons() {
 #[test]
 fn sample_file_has_every_setting_with_its_default() {
     let file = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../config/roost.toml"));
-    let told = config::load(Some(file)).unwrap().notifications;
+    let told = &config::load_common(Some(file)).unwrap().tables[SECTION.name];
     assert_eq!(serde_json::json!(told), serde_json::to_value(Settings::default()).unwrap());
 }
 

@@ -6,21 +6,17 @@ use rustls::crypto::ring::default_provider;
 use rustls::pki_types::CertificateDer;
 use rustls::{ClientConfig, RootCertStore};
 
-use crate::settings::SettingError;
-
 /// Trusts these authorities besides the public ones.
 ///
 /// # Errors
 ///
 /// When one of them is no certificate.
-pub fn trusting(roots: &[CertificateDer<'static>]) -> Result<ClientConfig, SettingError> {
-    let wrong = |error| SettingError::new("root_cert_file", error);
+pub fn trusting(roots: &[CertificateDer<'static>]) -> Result<ClientConfig, rustls::Error> {
     let mut trusted = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
     for root in roots {
-        trusted.add(root.clone()).map_err(wrong)?;
+        trusted.add(root.clone())?;
     }
     let config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
-        .with_safe_default_protocol_versions()
-        .map_err(wrong)?;
+        .with_safe_default_protocol_versions()?;
     Ok(config.with_root_certificates(trusted).with_no_client_auth())
 }

@@ -1,0 +1,25 @@
+//! The protocols and workers of a node: the one entry of each is here.
+
+use config::Section;
+use gateway::part::PartType;
+
+/// In the order in which they are opened: each may use what those above it provide.
+pub const PARTS: &[PartType] = &[
+    PartType::of::<storage::Storage>(),
+    PartType::of::<senders::Notifications>(),
+    PartType::of::<video::Video>(),
+    PartType::of::<pictures::Pictures>(),
+    PartType::of::<proxy::Proxy>(),
+    PartType::of::<s3::S3>(),
+    PartType::of::<sqs::Sqs>(),
+    PartType::of::<uploads::Uploads>(),
+    PartType::of::<streaming::Streaming>(),
+    // These stay last: the console shows the figures of all others, over a channel of Centrifugo's.
+    PartType::of::<operator::Operator>(),
+    PartType::of::<centrifugo::Centrifugo>(),
+];
+
+/// All sections of the configuration.
+pub fn sections() -> Vec<Section> {
+    PARTS.iter().flat_map(|it| it.sections).copied().chain([gateway::LIMITS]).collect()
+}

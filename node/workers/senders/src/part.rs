@@ -1,0 +1,40 @@
+//! The part: opens the channels, and brings their workers.
+
+use axum::response::Response;
+use boot::world;
+use config::{Config, Section, SettingError};
+use futures::future::ok;
+use gateway::page::Page;
+use gateway::part::{Mount, OpenError, Part};
+use serde_json::json;
+
+use crate::settings::SECTION;
+use crate::workers::workers;
+use crate::{Ports, Senders, Settings};
+
+/// The notification channels of a node.
+#[derive(Debug)]
+pub struct Notifications(Settings);
+
+impl Part for Notifications {
+    const SECTIONS: &[Section] = &[SECTION];
+
+    fn read(config: &Config) -> Result<Self, SettingError> {
+        SECTION.read(config).map(Self)
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let context = node.gateway.client.router().peers().context().clone();
+        let secret = node.secret.derive("web push");
+        let senders = Senders::open(&self.0, &secret, &Ports::machine(context, world::now))?;
+        node.workers.extend(workers(&senders));
+
+        let summary = "Yields the public key of this site for Web Push: the `applicationServerKey` of a subscription.";
+        let properties = json!({ "key": { "type": "string" } });
+        let schema = json!({ "type": "object", "required": ["key"], "properties": properties });
+        let page = Page::json("WebPushKey", "/v1/notifications/web-push-key", summary);
+        let body = json!({ "key": senders.web_push_key() }).to_string();
+        node.page(&Page { schema, ..page }, move |_| ok(Response::new(body.clone().into())));
+        Ok(())
+    }
+}

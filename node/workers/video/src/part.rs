@@ -1,0 +1,133 @@
+//! The part: a node serves the queue of videos if `media-worker` works there.
+
+use std::num::NonZero;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::sync::Arc;
+use std::thread::available_parallelism;
+use std::time::Duration;
+
+use blobs::FileStorage;
+use config::{Config, Section, SettingError, find_program};
+use gateway::part::{Mount, OpenError, Part};
+use serde::Deserialize;
+use sizes::AvifEncoder;
+use tokio::process::Command;
+use tokio::runtime::Handle;
+use tokio::time::timeout;
+use transcode::{CHECK, Checked, PROGRAM};
+
+use crate::avif;
+use crate::copies::Copies;
+use crate::worker::{VideoWorker, worker};
+
+/// How long `media-worker` may take to say whether it works.
+const CHECKED_MAX: Duration = Duration::from_secs(30);
+
+const SECTION: Section = Section::table("video");
+
+/// The worker of videos, with the section `[video]`. It needs the [`ObjectClient`](blobs::ObjectClient), and provides an
+/// [`AvifEncoder`] if there is a `media-worker`.
+#[derive(Debug, Default, Deserialize, Eq, PartialEq)]
+#[serde(default, deny_unknown_fields)]
+pub struct Video {
+    /// The program `media-worker`. None: it is looked for.
+    worker: Option<PathBuf>,
+    /// How many of its processes run at once. 0: as many as the machine has processors.
+    processes: u32,
+}
+
+impl Part for Video {
+    const SECTIONS: &[Section] = &[SECTION];
+
+    fn read(config: &Config) -> Result<Self, SettingError> {
+        SECTION.read(config)
+    }
+
+    /// Without a `media-worker` that works it only logs that: other nodes serve the queue.
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let folder = node.config.data.join("videos");
+        let copies = Copies::open(folder.clone(), node.config.disk_free_min_mib << 20);
+        let copies = copies.map_err(|error| OpenError::Io(folder.display().to_string(), error))?;
+        let Some(program) = self.worker.or_else(|| find_program(PROGRAM)) else {
+            tracing::info!(
+                "no media-worker beside roost or in the PATH; this node processes no videos"
+            );
+            return Ok(());
+        };
+        node.provide(avif_encoder(program.clone()));
+        if Handle::current().block_on(works(&program)) {
+            let processors = available_parallelism().map_or(1, NonZero::get);
+            let processors = u32::try_from(processors).unwrap_or(u32::MAX);
+            let at_once = if self.processes == 0 { processors } else { self.processes };
+            let storage = FileStorage::new(node.need());
+            node.workers.push(worker(VideoWorker { program, copies, storage }, at_once));
+        }
+        Ok(())
+    }
+}
+
+fn avif_encoder(program: PathBuf) -> AvifEncoder {
+    AvifEncoder(Arc::new(move |pixels, timeout| {
+        let program = program.clone();
+        Box::pin(async move { avif::encode(&program, &pixels, timeout).await })
+    }))
+}
+
+/// Checks a program, and logs the result.
+async fn works(program: &Path) -> bool {
+    match check(program).await {
+        Ok(Checked { version, unconfined, .. }) => {
+            tracing::info!(version, ?unconfined, "media-worker found; this node processes videos");
+            true
+        }
+        Err(why) => {
+            let program = program.display();
+            tracing::warn!(%program, why, "media-worker does not work; this node processes no videos");
+            false
+        }
+    }
+}
+
+/// Asks a program whether it can work here. An error says why not.
+async fn check(program: &Path) -> Result<Checked, String> {
+    let mut command = Command::new(program);
+    command.arg(CHECK).env_clear().stdin(Stdio::null()).kill_on_drop(true);
+    let output = timeout(CHECKED_MAX, command.output()).await;
+    let output = output.map_err(|_late| format!("no answer within {CHECKED_MAX:?}"))?;
+    let output = output.map_err(|error| error.to_string())?;
+    let checked = serde_json::from_slice::<Checked>(&output.stdout);
+    let checked = checked.map_err(|_other| format!("no media-worker: {}", output.status))?;
+    match checked.missing {
+        Some(missing) => Err(missing),
+        None => Ok(checked),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn settings_are_checked() {
+        let read =
+            |name: &str, text: &str| Video::read(&Config::default().with("video", name, text));
+        assert_eq!(read("worker", ""), Ok(Video::default()));
+        assert_eq!(read("processes", "3").map(|it| it.processes), Ok(3));
+        assert_eq!(read("worker", "/opt/a").map(|it| it.worker), Ok(Some("/opt/a".into())));
+        assert!(read("processes", "-1").is_err() && read("ffmpeg", "").is_err());
+    }
+
+    #[tokio::test]
+    async fn programs_are_asked_whether_they_work() {
+        let fake = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/media-worker.sh");
+        for (program, expected) in [
+            (fake, "none"),
+            ("/bin/true", "no media-worker: exit status: 0"),
+            ("/no/such/program", "No such file or directory (os error 2)"),
+        ] {
+            let checked = check(Path::new(program)).await.map(|it| it.version);
+            assert_eq!(checked.unwrap_or_else(|why| why), expected, "{program}");
+        }
+    }
+}
