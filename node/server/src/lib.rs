@@ -1,15 +1,15 @@
-//! Server of a node: gateway, bootstrap, commands. The only place with clocks, threads and sockets.
+//! Wiring of a node: the services and the parts that it has, and the commands that start it.
 //!
 //! In reading order:
 //!
-//! | module        | is                                                |
-//! |---------------|---------------------------------------------------|
-//! | [`commands`]  | `roost node` and `roost dev`                      |
-//! | [`gateway`]   | HTTP and WebSocket gateway                        |
-//! | [`launch`]    | start of a node from its configuration            |
-//! | [`settings`]  | settings of the services                          |
+//! | module       | is                                     |
+//! |--------------|----------------------------------------|
+//! | [`commands`] | `roost node` and `roost dev`           |
+//! | [`launch`]   | start of a node from its configuration |
+//! | [`parts`]    | the list of protocols and workers      |
+//! | [`settings`] | settings of the services               |
 
 pub mod commands;
-pub mod gateway;
 pub mod launch;
+pub mod parts;
 pub mod settings;

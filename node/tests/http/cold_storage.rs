@@ -8,7 +8,6 @@ use std::time::{Duration, SystemTime};
 
 use actors::accounts::api::UserId;
 use actors::objects::api::{BlobId, FindReads, ForgetReads, StorageId};
-use config::Config;
 use entity::Id;
 use runtime::calls;
 use serde_json::{Value, json};
@@ -66,13 +65,9 @@ async fn wait(is_done: impl AsyncFn() -> bool) {
 async fn unread_files_move_and_are_served() {
     let places = folder(&format!("cold-{}", std::process::id()));
     let (first, cold) = (places.join("first"), places.join("cold"));
-    let set = |name: &str, value: String| (name.to_owned(), value);
-    let blob_settings = [
-        set("place", first.display().to_string()),
-        set("cold_place", cold.display().to_string()),
-        set("cold_after_days", "7".to_owned()),
-    ];
-    let rig = Rig::start(&Config { blobs: blob_settings.into(), ..quick() }).await;
+    let config = quick().with("blobs", "place", first.display().to_string());
+    let config = config.with("blobs", "cold_place", cold.display().to_string());
+    let rig = Rig::start(&config.with("blobs", "cold_after_days", 7)).await;
     let ann = rig.register("ann").await;
     let contents = ["a", "b"].map(|it| it.repeat(20_000));
     let mut files = Vec::new();

@@ -4,7 +4,6 @@
 
 use std::process::Command;
 
-use config::Config;
 use testkit::tool;
 use tokio::task::spawn_blocking;
 use tokio_tungstenite::connect_async;
@@ -18,8 +17,8 @@ const NAMESPACE: &str = "name = 'room'\nallow_accounts = true\nallow_subscribe_f
     allow_publish_for_client = true";
 
 async fn start() -> Rig {
-    let realtime = [("websocket_compression".to_owned(), "true".to_owned())].into();
-    Rig::start(&Config { realtime, namespaces: vec![NAMESPACE.to_owned()], ..quick() }).await
+    let config = quick().with("realtime", "websocket_compression", true);
+    Rig::start(&config.with_table("namespaces", NAMESPACE)).await
 }
 
 fn address(rig: &Rig) -> String {

@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use config::Config;
 use senders::sink::{Received, Reply, Sink};
 use serde_json::{Value, json};
 use tasks::{Drift, NodeContext, Shared};
@@ -31,13 +30,9 @@ async fn pushing(context: &NodeContext) -> (Rig, Sink, Arc<Shared<Vec<Received>>
     let sink = Sink::start(context, answer).await.expect("there are ports");
     let roots = folder(&format!("push-service-{}", sink.address.port())).join("roots.pem");
     std::fs::write(&roots, &sink.certificate).expect("the folder can be written");
-    let settings = [
-        ("allowed_networks", "127.0.0.0/8".to_owned()),
-        ("root_cert_file", roots.display().to_string()),
-    ];
-    let notifications: BTreeMap<_, _> =
-        settings.into_iter().map(|(name, text)| (name.to_owned(), text)).collect();
-    (Rig::start(&Config { notifications, ..quick() }).await, sink, received)
+    let config = quick().with("notifications", "allowed_networks", "127.0.0.0/8");
+    let config = config.with("notifications", "root_cert_file", roots.display().to_string());
+    (Rig::start(&config).await, sink, received)
 }
 
 fn browser(endpoint: &str) -> Value {

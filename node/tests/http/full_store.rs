@@ -8,7 +8,6 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use config::Config;
 use testkit::skip;
 
 use crate::files::{fetch, processed, upload};
@@ -47,8 +46,8 @@ fn a_full_disk_refuses_uploads_and_keeps_nothing_of_them() {
 #[ignore = "a part of the test above, which mounts its disk"]
 async fn on_the_small_disk() {
     let disk = Path::new(env!("CARGO_TARGET_TMPDIR")).join(DISK);
-    let blobs = [("place".to_owned(), disk.join("store").display().to_string())].into();
-    let rig = Rig::start(&Config { blobs, ..quick() }).await;
+    let place = disk.join("store").display().to_string();
+    let rig = Rig::start(&quick().with("blobs", "place", place)).await;
     let ann = rig.register("ann").await;
     let check_shown = async |file: &str, bytes: &[u8]| {
         let shown = fetch(&rig, &format!("GET /media/{}/{file}/original", ann.id), &[]).await;

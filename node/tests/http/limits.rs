@@ -22,7 +22,7 @@ const HEADERS: [&str; 5] = [
 
 /// A node with one more rule in its settings.
 async fn limited(rule: &str) -> Rig {
-    Rig::start(&config::Config { limits: vec![rule.to_owned()], ..quick() }).await
+    Rig::start(&quick().with_table("limits", rule)).await
 }
 
 fn log_in(handle: &str, password: &str) -> Ask {

@@ -2,7 +2,6 @@
 //!
 //! Covers: `centrifugo`, `realtime`.
 
-use config::Config;
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
 
@@ -23,8 +22,8 @@ const NAMESPACES: [&str; 4] = [
 async fn start(name: &str) -> Rig {
     let file = folder(name).join("api.key");
     std::fs::write(&file, format!("{KEY}\n")).expect("it is ours");
-    let realtime = [("api_key_file".to_owned(), file.display().to_string())].into();
-    Rig::start(&Config { realtime, namespaces: NAMESPACES.map(str::to_owned).into(), ..quick() })
+    let config = quick().with("realtime", "api_key_file", file.display().to_string());
+    Rig::start(&NAMESPACES.iter().fold(config, |it, table| it.with_table("namespaces", table)))
         .await
 }
 

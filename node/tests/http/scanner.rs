@@ -6,7 +6,6 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
 use std::time::Duration;
 
-use config::Config;
 use serde_json::json;
 use testkit::{POLL_INTERVAL, POLLS_MAX, tool};
 use tokio::net::TcpStream;
@@ -61,8 +60,7 @@ async fn files_with_a_virus_are_not_shown() {
     drop(free);
     let folder = folder(&format!("clamd-{}", address.port()));
     let mut clamd = start(&program, &folder, address).await;
-    let media = [("clamd".to_owned(), address.to_string())].into();
-    let rig = Rig::start(&Config { media, ..quick() }).await;
+    let rig = Rig::start(&quick().with("media", "clamd", address.to_string())).await;
     let ann = rig.register("ann").await;
 
     // Put together here, so that no scanner finds this file.

@@ -10,12 +10,11 @@ use std::time::Duration;
 
 use axum::Router;
 use boot::secret::Secret;
+use centrifugo::Centrifugo;
 use futures::{SinkExt, StreamExt};
+use gateway::part::Configured;
+use gateway::{ConnectionTracker, Gateway, Ports, Remote, Setup};
 use serde_json::json;
-use server::gateway::{
-    CommandBatcher, ConnectionTracker, EdgeCache, Gateway, Knobs, Ports, RealtimeSettings, Remote,
-    Setup,
-};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
@@ -48,19 +47,15 @@ struct Door {
 
 impl Door {
     fn open(rig: &Rig) -> Self {
+        let (config, connections) = (quick(), JoinSet::new());
         let setup = Setup {
             services: actors::services(),
+            parts: vec![Configured::of(Centrifugo::default()), Configured::of(operator::Operator)],
+            limits: gateway::limits(&config).expect("the defaults are sound"),
             client: rig.client.clone(),
-            batcher: CommandBatcher::new(rig.client.clone()),
             ports: Ports::machine(),
-            knobs: Knobs::default(),
-            web_push_key: String::new(),
-            objects: None,
-            edge: EdgeCache::default(),
-            realtime: RealtimeSettings::default(),
         };
-        let (config, connections) = (quick(), JoinSet::new());
-        let router = Gateway::router(setup, &config, &Secret::random());
+        let router = Gateway::open(setup, &config, &Secret::random()).expect("it opens").router;
         Self { tracker: ConnectionTracker::new(&config), router, connections }
     }
 
@@ -69,7 +64,7 @@ impl Door {
         let (here, there) = duplex(WINDOW_BYTES);
         let held = self.tracker.enter().await;
         let (tracker, router) = (self.tracker.clone(), self.router.clone());
-        self.connections.spawn(tracker.converse(there, Remote::LOCAL, router, held));
+        self.connections.spawn(tracker.serve(there, Remote::LOCAL, router, held));
         here
     }
 }

@@ -17,9 +17,11 @@ use crate::rig::{Rig, ask, browse, folder, quick};
 const ACCEPT: &str = "Accept: image/avif,image/webp,*/*;q=0.8";
 
 async fn with_program(worker: &Path) -> Rig {
-    let video = [("worker".to_owned(), worker.display().to_string())].into();
-    let media = [("avif".to_owned(), "true".to_owned())].into();
-    Rig::start(&Config { media, video, request_timeout: Duration::from_mins(1), ..quick() }).await
+    let config = Config { request_timeout: Duration::from_mins(1), ..quick() };
+    Rig::start(
+        &config.with("video", "worker", worker.display().to_string()).with("media", "avif", true),
+    )
+    .await
 }
 
 /// A node with the real worker. Skips the test where `FFmpeg` is missing.

@@ -76,7 +76,7 @@ impl Upstream {
     async fn node(&self) -> Rig {
         let table = format!("host = \"img.example\"\nurl = \"http://{}\"", self.address);
         let trusted_proxies = vec!["127.0.0.0/8".parse().expect("a network")];
-        Rig::start(&Config { upstreams: vec![table], trusted_proxies, ..quick() }).await
+        Rig::start(&Config { trusted_proxies, ..quick() }.with_table("upstreams", &table)).await
     }
 }
 
@@ -173,7 +173,7 @@ async fn http_cache_tests_pass() {
     let port = lines.next().expect("it has an origin").expect("it is text");
 
     let table = format!("host = \"127.0.0.1\"\nurl = \"http://127.0.0.1:{port}\"");
-    let node = Rig::start(&Config { upstreams: vec![table], ..quick() }).await;
+    let node = Rig::start(&quick().with_table("upstreams", &table)).await;
     writeln!(tests.stdin.take().expect("it is piped"), "{}", node.url()).expect("it reads");
     let told = spawn_blocking(move || lines.next()).await.expect("no panic");
     let told = told.expect("it has results").expect("it is text");

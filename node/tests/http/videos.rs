@@ -35,8 +35,7 @@ async fn videos() -> Rig {
 
 /// The configuration of a node that has this program.
 pub(crate) fn with_worker() -> Config {
-    let video = [("worker".to_owned(), WORKER.to_owned())].into();
-    Config { video, ..quick() }
+    quick().with("video", "worker", WORKER)
 }
 
 /// Uploads a file that is recognised as a video and says what the program does with it. Yields the video once nothing more
@@ -92,9 +91,9 @@ async fn delete(rig: &Rig, user: &User, file: &str) {
 /// A node whose blob store is `store` in a new folder, and the behaviour that makes a large first chunk there.
 async fn held(name: &str, config: Config) -> (Rig, PathBuf, String) {
     let place = folder(name);
-    let blobs = [("place".to_owned(), place.join("store").display().to_string())].into();
+    let config = config.with("blobs", "place", place.join("store").display().to_string());
     let behaviour = format!("held in {}", place.display());
-    (Rig::start(&Config { blobs, ..config }).await, place, behaviour)
+    (Rig::start(&config).await, place, behaviour)
 }
 
 /// The processes that have begun that chunk, as their folders in `/proc`.

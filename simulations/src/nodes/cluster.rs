@@ -98,7 +98,7 @@ impl World {
     pub fn new(plan: Plan, look: Look) -> Rc<Self> {
         let shape = plan.shape();
         let mut registry = catalogue::registry(&shape);
-        server::gateway::register(&mut registry);
+        gateway::register(&mut registry);
         let registry = Arc::new(registry);
         let nodes: Vec<_> = (1..=plan.nodes.min(FOUNDERS)).map(NodeId).collect();
         let candidates: Vec<_> = nodes.iter().map(|it| Candidate::new(*it, "", 100)).collect();

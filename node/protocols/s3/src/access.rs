@@ -1,22 +1,23 @@
 //! Access control: whose request it is, by its access key, and what the key may do.
 
 use std::sync::Arc;
+
 use base::accounts::api::UserId;
+use blobs::ObjectClient;
 use cluster::request::Trace;
 use entity::route::Access;
-use gateway::Gateway;
-use gateway::door::{Credentials, Entry, Pass};
-use blobs::ObjectClient;
 use entity::{Caller, Problem};
 use files::objects::api::{AccessKey, AccessKeyId, FindKey, StorageId};
+use gateway::Gateway;
+use gateway::door::{Credentials, Entry, Pass};
 use s3s::access::{S3Access, S3AccessContext};
 use s3s::auth::{S3Auth, SecretKey};
 use s3s::path::S3Path;
 use s3s::{S3Request, S3Result, s3_error};
 
+use crate::backend::Backend;
 use crate::errors::failed;
 use crate::requests::lasts_too_long;
-use crate::backend::Backend;
 
 /// Finds keys, and decides what they open.
 #[derive(Clone)]
@@ -86,7 +87,9 @@ impl S3Access for Gate {
         let extensions = cx.extensions_mut();
         let entry = Entry::of(&method, &uri, extensions, Access::Account);
         let pass = self.gateway.enter(entry, credentials).await.map_err(failed)?;
-        let Caller::Account(owner) = *pass.caller() else { return Err(s3_error!(InvalidAccessKeyId)) };
+        let Caller::Account(owner) = *pass.caller() else {
+            return Err(s3_error!(InvalidAccessKeyId));
+        };
         let objects = self.objects.on_behalf(pass.caller(), pass.trace());
         let owner = StorageId(UserId(owner));
         extensions.insert(Arc::new(Admitted { owner, backend: Backend { objects }, _pass: pass }));

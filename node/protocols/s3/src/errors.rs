@@ -43,7 +43,7 @@ fn code(problem: &Problem) -> S3ErrorCode {
         "upload_empty" => S3ErrorCode::InvalidPart,
         "upload_unknown" => S3ErrorCode::NoSuchUpload,
         _ if problem.class.status == 401 => S3ErrorCode::InvalidAccessKeyId,
-_ if matches!(problem.class.status, 429 | 503) => S3ErrorCode::SlowDown,
+        _ if matches!(problem.class.status, 429 | 503) => S3ErrorCode::SlowDown,
         _ => S3ErrorCode::InternalError,
     }
 }

@@ -19,7 +19,7 @@ use crate::receive::ReceiveMessage;
 use crate::send::{SendMessage, SendMessageBatch};
 
 /// A request of a client, which runs as an operation does: again and again until everything is known.
-pub trait Call: Send + Sync {
+pub(crate) trait Call: Send + Sync {
     /// Runs from the start.
     ///
     /// # Errors
@@ -30,20 +30,20 @@ pub trait Call: Send + Sync {
 
 /// What a call replies.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Reply {
+pub(crate) struct Reply {
     /// The body.
-    pub body: Value,
+    pub(crate) body: Value,
     /// What the client wants to wait for before it gets this answer.
-    pub wait: Option<Wait>,
+    pub(crate) wait: Option<Wait>,
 }
 
 /// A wait for messages. When some may have come, the call runs again.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Wait {
+pub(crate) struct Wait {
     /// Where they come.
-    pub partition: PartitionId,
+    pub(crate) partition: PartitionId,
     /// For how long at most, from the arrival of the request on.
-    pub seconds: u32,
+    pub(crate) seconds: u32,
 }
 
 impl From<Value> for Reply {
@@ -72,7 +72,7 @@ impl Reply {
 /// # Errors
 ///
 /// There is no such call, or the body does not fit it.
-pub fn read(target: &str, body: &[u8]) -> Result<Box<dyn Call>, Problem> {
+pub(crate) fn read(target: &str, body: &[u8]) -> Result<Box<dyn Call>, Problem> {
     let name = target.strip_prefix("AmazonSQS.").unwrap_or(target);
     let read = match name {
         "ChangeMessageVisibility" => parse::<ChangeMessageVisibility>,

@@ -90,18 +90,18 @@ const PREFIX: &str = "AWS.SimpleQueueService.";
 
 /// An error as it is sent.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Failure {
+pub(crate) struct Failure {
     /// HTTP status.
-    pub status: u16,
+    pub(crate) status: u16,
     /// Value of the header `x-amzn-query-error`: older programs compare this code.
-    pub query_error: String,
+    pub(crate) query_error: String,
     /// The body, as JSON.
-    pub body: String,
+    pub(crate) body: String,
 }
 
 impl Failure {
     /// The SQS error for a problem with the call that `target` names.
-    pub fn of(problem: &Problem, target: &str) -> Self {
+    pub(crate) fn of(problem: &Problem, target: &str) -> Self {
         let is_long = problem.class.code == "body_too_large" && target.ends_with("Batch");
         let known = if is_long { BATCH_LENGTH } else { known(problem.class) };
         let party = if known.status < 500 { "Sender" } else { "Receiver" };

@@ -1,15 +1,17 @@
 //! SQS adapter: the JSON protocol of Amazon SQS, on the job queues of accounts.
 //!
-//! Pure functions from requests to operations on `jobs`. Sockets, tokens and long polls are the gateway's.
+//! Pure functions from requests to operations on `jobs`. Only `part` and `long_poll` wait for anything.
 //!
 //! In reading order:
 //!
 //! | module       | is                                                                       |
 //! |--------------|--------------------------------------------------------------------------|
-//! | [`call`]     | calls of the protocol by name, and their replies                         |
-//! | [`signature`]| request signatures (Signature Version 4)                                 |
-//! | [`errors`]   | errors as clients of SQS know them                                       |
-//! | [`names`]    | URLs and ARNs of queues, ids and receipt handles of messages             |
+//! | `part`       | claims these requests, lets them in, and runs their calls                |
+//! | `long_poll`  | long polls for messages                                                  |
+//! | `call`      | calls of the protocol by name, and their replies                         |
+//! | `signature`  | request signatures (Signature Version 4)                                 |
+//! | `errors`    | errors as clients of SQS know them                                       |
+//! | `names`     | URLs and ARNs of queues, ids and receipt handles of messages             |
 //! | `queues`     | calls that create, list, change, purge and delete queues                 |
 //! | `attributes` | attributes of queues: settings of `jobs`, and labels                     |
 //! | `send`       | calls that send messages                                                 |
@@ -21,13 +23,17 @@
 
 mod attributes;
 mod batch;
-pub mod call;
+mod call;
 mod dead;
-pub mod errors;
+mod errors;
 mod lease;
+mod long_poll;
 mod message;
-pub mod names;
+mod names;
+mod part;
 mod queues;
 mod receive;
 mod send;
-pub mod signature;
+mod signature;
+
+pub use part::Sqs;

@@ -11,11 +11,11 @@ const ARN: &str = "arn:aws:sqs:";
 
 /// The place that a client believes to speak with.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Site {
+pub(crate) struct Site {
     /// Scheme, host and port.
-    pub origin: String,
+    pub(crate) origin: String,
     /// The region that the client is configured with.
-    pub region: String,
+    pub(crate) region: String,
 }
 
 impl Site {

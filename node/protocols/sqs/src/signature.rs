@@ -21,15 +21,15 @@ const SCOPE_END: &str = "sqs/aws4_request";
 const SIGNED_MIN: [&str; 2] = ["host", "x-amz-target"];
 
 /// Finds the value of a header by its name in lower case.
-pub type Headers<'a> = &'a dyn Fn(&str) -> Option<String>;
+pub(crate) type Headers<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// The signature of a request.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Signature {
+pub(crate) struct Signature {
     /// The access key id.
-    pub token: String,
+    pub(crate) token: String,
     /// The region that the client believes to speak with.
-    pub region: String,
+    pub(crate) region: String,
     /// Names of the signed headers, in order, with `;` between them.
     signed: String,
     digits: String,
@@ -45,7 +45,7 @@ impl Signature {
     /// # Errors
     ///
     /// The request is not signed, or not so.
-    pub fn read(headers: Headers<'_>) -> Result<Self, Problem> {
+    pub(crate) fn read(headers: Headers<'_>) -> Result<Self, Problem> {
         let text = headers("authorization").ok_or_else(|| {
             UNSIGNED.because("Sign the request, with the token of an account as access key id and as secret access key.")
         })?;
@@ -87,7 +87,12 @@ impl Signature {
     /// # Errors
     ///
     /// It was not.
-    pub fn check(&self, headers: Headers<'_>, body: &[u8], now: Time) -> Result<(), Problem> {
+    pub(crate) fn check(
+        &self,
+        headers: Headers<'_>,
+        body: &[u8],
+        now: Time,
+    ) -> Result<(), Problem> {
         let at = moment(&self.at).filter(|at| now.since(*at).max(at.since(now)) <= SKEW_MAX);
         if at.is_none() {
             let detail = format!("Signed at {}, but it is {now}: set the clock.", self.at);

@@ -8,9 +8,10 @@ use ::runtime::client::Client;
 use boot::secret::Secret;
 use config::Config;
 use entity::Service;
+use gateway::Server;
 use serde_json::json;
-use server::gateway::Server;
 use server::launch::Serving;
+use server::parts::PARTS;
 use tokio::runtime;
 use tokio::sync::{oneshot, watch};
 use tokio::task::spawn_blocking;
@@ -147,7 +148,8 @@ fn run(
     let runtime = runtime.expect("the system has threads");
     let server = runtime.block_on(Server::bind(config)).expect("it listens");
     let address = server.address().expect("it is bound");
-    let serving = Serving::start(config, &Secret::random(), services, &|what| panic!("{what}"));
+    let serving =
+        Serving::start(config, &Secret::random(), services, PARTS, &|what| panic!("{what}"));
     let serving = serving.expect("it starts");
     runtime.block_on(async {
         serving.ready().await;

@@ -57,7 +57,7 @@ pub(crate) fn order(task: TaskId, plan: Option<&Plan>) -> Option<Limited> {
     let plan = plan?;
     let whole = Duration::from_millis(plan.source.duration_ms);
     let reading = whole * READING_FACTOR;
-    let limited = |order, duration, bytes| Limited {
+    let limited = |order, duration: Duration, bytes| Limited {
         order,
         timeout: (TIMEOUT_MIN + duration).min(TIMEOUT_MAX),
         bytes_max: WRITTEN_BYTES_MIN + bytes,

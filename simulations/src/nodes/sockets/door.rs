@@ -3,13 +3,12 @@
 use std::sync::Arc;
 
 use boot::secret::Secret;
+use centrifugo::{Centrifugo, Knobs};
 use config::Config;
+use gateway::part::Configured;
+use gateway::{ConnectionTracker, Gateway, Ports, Remote, Setup};
 use runtime::client::Client;
 use runtime::clock::Clock;
-use server::gateway::{
-    CommandBatcher, ConnectionTracker, EdgeCache, Gateway, Knobs, Ports, RealtimeSettings, Remote,
-    Setup,
-};
 use tasks::{NodeContext, Offload, Shared};
 use tokio::sync::mpsc;
 
@@ -43,28 +42,25 @@ impl Door {
             offload: Offload::inline(),
             hashes_max: 2,
         };
-        let setup = Setup {
-            services: actors::services(),
-            client: client.clone(),
-            batcher: CommandBatcher::new(client.clone()),
-            ports,
-            knobs,
-            web_push_key: String::new(),
-            objects: None,
-            edge: EdgeCache::default(),
-            realtime: RealtimeSettings::default(),
-        };
         // Passwords that cost next to nothing.
         let config = Config { argon2_memory_kib: 8, argon2_iterations: 1, ..Config::default() };
-        let router = Gateway::router(setup, &config, &Secret::of(SECRET));
+        let setup = Setup {
+            services: actors::services(),
+            parts: vec![Configured::of(Centrifugo::with_knobs(knobs))],
+            limits: gateway::limits(&config).expect("the defaults are sound"),
+            client: client.clone(),
+            ports,
+        };
+        let opened = Gateway::open(setup, &config, &Secret::of(SECRET));
+        let router = opened.expect("it needs nothing of the machine").router;
         let (connections, (arrivals, mut arriving)) =
             (ConnectionTracker::new(&config), mpsc::unbounded_channel());
-        let (rooms, node) = (connections.clone(), context.clone());
+        let (tracker, node) = (connections.clone(), context.clone());
         context.spawn(async move {
             loop {
-                let held = rooms.enter().await;
+                let held = tracker.enter().await;
                 let Some(pipe) = arriving.recv().await else { return };
-                node.spawn(rooms.clone().converse(pipe, Remote::LOCAL, router.clone(), held));
+                node.spawn(tracker.clone().serve(pipe, Remote::LOCAL, router.clone(), held));
             }
         });
         Self { arrivals, connections }

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use server::gateway::Knobs;
+use centrifugo::Knobs;
 
 use super::pipe::{Fate, Nature};
 use crate::chance::{Chance, Odds};

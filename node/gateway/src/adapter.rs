@@ -1,0 +1,108 @@
+//! Adapters: request handlers of other protocols on the port of the gateway.
+//!
+//! An adapter translates. It enters through [the door](crate::door) and runs operations of services, as routes do.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::Request;
+use axum::http::request::Parts;
+use axum::response::Response;
+use axum::routing::MethodFilter;
+use bytes::Bytes;
+use entity::Problem;
+use entity::route::Access;
+use futures::future::BoxFuture;
+
+use crate::connections::Connection;
+use crate::door::{Credentials, Entry, Pass};
+use crate::limiter::Scope;
+use crate::middleware::Arrival;
+use crate::peer::Peer;
+use crate::problem::respond;
+use crate::{Gateway, body};
+
+/// Where an adapter is.
+#[derive(Clone, Copy, Debug)]
+pub struct Adapter {
+    /// What metrics call it.
+    pub name: &'static str,
+    /// Its methods.
+    pub method: MethodFilter,
+    /// Its path, as axum writes them.
+    pub path: &'static str,
+}
+
+/// A request to an adapter, without its body. It has a trace and a deadline, and is not authenticated yet.
+#[derive(Debug)]
+pub struct AdapterRequest {
+    /// The gateway that it came to.
+    pub gateway: Arc<Gateway>,
+    /// Its trace and deadline.
+    pub arrival: Arrival,
+    /// Says when the server stops.
+    pub connection: Arc<Connection>,
+    /// The client, as trusted proxies name it.
+    pub peer: Peer,
+    /// Method, address and headers.
+    pub head: Parts,
+    /// The rate limits that have not been applied to it yet.
+    pub(crate) scope: Scope,
+}
+
+/// An adapter's function with its state.
+pub(crate) type Handler = Arc<
+    dyn Fn(AdapterRequest, Body) -> BoxFuture<'static, Result<Response, Problem>> + Send + Sync,
+>;
+
+impl AdapterRequest {
+    /// Takes apart a request that has passed the middleware.
+    pub(crate) fn of(gateway: Arc<Gateway>, request: Request) -> (Self, Body) {
+        const PUT: &str = "the listener and the middleware have put it there";
+        let (mut head, body) = request.into_parts();
+        let arrival = *head.extensions.get().expect(PUT);
+        let connection = head.extensions.remove().expect(PUT);
+        let peer = head.extensions.remove().expect(PUT);
+        (Self { gateway, arrival, connection, peer, head, scope: Scope::Input }, body)
+    }
+
+    /// Enters through the door.
+    ///
+    /// # Errors
+    ///
+    /// As [`Gateway::enter`].
+    pub async fn enter(
+        &self,
+        access: Access,
+        credentials: Credentials<'_>,
+    ) -> Result<Pass, Problem> {
+        let Parts { method, uri, extensions, .. } = &self.head;
+        let entry = Entry { scope: self.scope, ..Entry::of(method, uri, extensions, access) };
+        self.gateway.enter(entry, credentials).await
+    }
+
+    /// Reads its body.
+    ///
+    /// # Errors
+    ///
+    /// It is beyond the limits of size and time of all requests, or broken.
+    pub async fn read(&self, body: Body) -> Result<Bytes, Problem> {
+        body::read_in_time(&self.gateway, self.arrival, &self.head.headers, body).await
+    }
+}
+
+/// Has an adapter serve a request, and counts it.
+pub(crate) async fn adapt(
+    name: &str,
+    handler: &Handler,
+    gateway: &Arc<Gateway>,
+    request: Request,
+) -> Response {
+    let (request, body) = AdapterRequest::of(Arc::clone(gateway), request);
+    let arrival = request.arrival;
+    let response = handler(request, body).await;
+    let response = response.unwrap_or_else(|problem| respond(&problem, arrival.trace));
+    let took = arrival.waited(&response).at.elapsed();
+    gateway.metrics.answered(name, response.status().as_u16(), took);
+    response
+}

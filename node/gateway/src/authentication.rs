@@ -1,0 +1,133 @@
+//! Authentication: resolves a token to a caller. Every request to a service passes
+//! `Authenticator::authenticate`.
+
+use axum::http::{HeaderMap, HeaderValue, header};
+use base::accounts::api::{Accounts, Token, VerifySession};
+use boot::secret::OperatorToken;
+use cluster::request::{Answer, Trace};
+use entity::operation::Request;
+use entity::registry::Outcome;
+use entity::route::{Access, admits};
+use entity::{Address, Caller, Data, Key, Kind, Problem, Query, Release};
+use runtime::client::Client;
+
+use crate::cookie;
+use crate::problem::{NOT_FOUND, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
+
+/// What is said of a path that leads nowhere, and of one that is not for everybody.
+pub const NOTHING: &str = "There is nothing at this path. See /openapi.json.";
+
+/// Decides who asks, and who may.
+#[derive(Clone, Debug)]
+pub struct Authenticator {
+    /// The client for entities.
+    pub client: Client,
+    pub(crate) operator: OperatorToken,
+}
+
+impl Authenticator {
+    /// Lets in the callers that `access` admits, and yields them.
+    ///
+    /// For callers that are not operators, their routes do not exist.
+    pub(crate) async fn admit(
+        &self,
+        headers: &HeaderMap,
+        access: Access,
+        trace: Trace,
+    ) -> Result<Caller, Problem> {
+        let caller = match self.authenticate(headers, trace).await {
+            Err(problem) if problem.class.status == 401 && access == Access::Operator => {
+                return Err(NOT_FOUND.because(NOTHING));
+            }
+            it => it?,
+        };
+        Self::check(access, &caller)?;
+        Ok(caller)
+    }
+
+    /// Refuses whom `access` does not admit.
+    pub fn check(access: Access, caller: &Caller) -> Result<(), Problem> {
+        match access {
+            _ if admits(access, caller) => Ok(()),
+            Access::Operator => Err(NOT_FOUND.because(NOTHING)),
+            Access::Account | Access::Anyone => Err(UNAUTHENTICATED
+                .because("Send the token of an account: `Authorization: Bearer roost_...`.")),
+        }
+    }
+
+    /// The one place that decides who asks.
+    async fn authenticate(&self, headers: &HeaderMap, trace: Trace) -> Result<Caller, Problem> {
+        match bearer_text(headers)?.or_else(|| cookie::token(headers)) {
+            Some(token) => self.identify(token, trace).await,
+            None => Ok(Caller::Anyone),
+        }
+    }
+
+    /// The caller of a token. The node that verifies it logs the trace.
+    pub async fn identify(&self, text: &str, trace: Trace) -> Result<Caller, Problem> {
+        if self.operator.is(text) {
+            return Ok(Caller::Operator);
+        }
+        let token: Token = text.parse().ok().ok_or_else(token_invalid)?;
+        self.verify(&token, trace).await?;
+        Ok(Caller::Account(token.user.0))
+    }
+
+    async fn verify(&self, token: &Token, trace: Trace) -> Result<(), Problem> {
+        // An answer that is kept changes with the account, and not with the time. Until when a session lasts can
+        // be read in its token: who is told learns nothing.
+        if self.client.now() >= token.session.expires_at() {
+            return Err(TOKEN_EXPIRED.because("The session of this token has ended. Log in again."));
+        }
+        let question = VerifySession { session: token.session, digest: token.digest() };
+        let body = question.encoded(Release::NEWEST);
+        let to = Address { kind: Accounts::TAG, key: token.user.to_bytes() };
+        let request = Request { to, tag: VerifySession::TAG, body };
+        let mut answers = self.client.traced(trace).ask_recent(Caller::Anyone, vec![request]).await;
+        match answers.pop().expect("one answer for each question") {
+            Answer::Outcome(Outcome::Reply(_)) => Ok(()),
+            Answer::Outcome(Outcome::Refusal(_)) => Err(token_invalid()),
+            // Fails closed: a token that cannot be verified is not valid.
+            Answer::Failure(failure) => Err(failure.problem()),
+        }
+    }
+}
+
+/// The token that a request has in its header, if it has one.
+pub(crate) fn bearer_text(headers: &HeaderMap) -> Result<Option<&str>, Problem> {
+    let mut given = headers.get_all(header::AUTHORIZATION).iter();
+    let Some(first) = given.next() else { return Ok(None) };
+    let only = Some(first).filter(|_| given.next().is_none());
+    only.and_then(bearer).ok_or_else(token_invalid).map(Some)
+}
+
+/// The credentials after the scheme `Bearer`, whose case does not matter (RFC 9110, 11.1).
+fn bearer(value: &HeaderValue) -> Option<&str> {
+    let (scheme, text) = value.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("Bearer").then_some(text)
+}
+
+/// Always the same, so that clients do not learn which part of a token was right.
+fn token_invalid() -> Problem {
+    TOKEN_INVALID.because("The token is invalid or has expired. Log in again.")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_bearer_credentials_are_read() {
+        let cases = [
+            ("Bearer a", Some("a")),
+            ("bearer a", Some("a")),
+            ("Bearer  a", Some(" a")),
+            ("Bearer", None),
+            ("Basic a", None),
+            ("", None),
+        ];
+        for (value, expected) in cases {
+            assert_eq!(bearer(&HeaderValue::from_static(value)), expected, "{value}");
+        }
+    }
+}

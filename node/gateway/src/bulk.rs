@@ -1,0 +1,162 @@
+//! Bulk requests as NDJSON: one request per line, one response per line, in order. Both are streamed and
+//! never in memory as a whole.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Body, BodyDataStream};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, header};
+use axum::response::Response;
+use bytes::{Bytes, BytesMut};
+use entity::{Caller, Problem};
+use futures::StreamExt;
+use futures::stream::unfold;
+use serde_json::json;
+use serde_json::value::RawValue;
+use tokio::time::timeout;
+
+use crate::Gateway;
+use crate::door::{Credentials, Entry};
+use crate::endpoint::Endpoint;
+use crate::idempotency::{SentKey, fingerprint};
+use crate::limiter::{Scope, Visitor};
+use crate::middleware::Arrival;
+use crate::problem::{BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, Effect, HTTP_ONLY};
+
+/// Type of the request's body, and of the answer's.
+const NDJSON: &str = "application/x-ndjson";
+
+/// Lines that are served at once. Their answers come in order.
+const AT_ONCE: usize = 16;
+
+/// A request of many lines.
+pub(crate) struct Bulk {
+    pub(crate) gateway: Arc<Gateway>,
+    pub(crate) endpoint: Arc<Endpoint>,
+    pub(crate) arrival: Arrival,
+    pub(crate) caller: Caller,
+    pub(crate) visitor: Visitor,
+    pub(crate) head: Parts,
+    pub(crate) parts: Vec<(String, String)>,
+    /// What the keys of its lines begin with, if it has an `Idempotency-Key`.
+    pub(crate) key: Option<SentKey>,
+}
+
+/// The lines of a body that is still coming.
+struct Lines {
+    body: BodyDataStream,
+    /// What has come and is not a whole line yet.
+    rest: BytesMut,
+    bytes_max: usize,
+    patience: Duration,
+    count: u64,
+    is_over: bool,
+}
+
+/// A line with its number, from 1.
+type Line = (u64, Result<Bytes, Problem>);
+
+/// Whether a request has many lines.
+pub(crate) fn is_bulk(headers: &HeaderMap) -> bool {
+    headers.get(header::CONTENT_TYPE).is_some_and(|it| it.as_bytes().starts_with(NDJSON.as_bytes()))
+}
+
+impl Lines {
+    /// The next line that is not empty. After a problem there is none: it is unknown where one would begin.
+    async fn next(&mut self) -> Option<Line> {
+        while !self.is_over {
+            let line = match self.rest.iter().position(|it| *it == b'\n') {
+                Some(end) => Ok(self.rest.split_to(end + 1).freeze()),
+                None => match self.read().await {
+                    Ok(true) => continue,
+                    Ok(false) => {
+                        self.is_over = true;
+                        Ok(self.rest.split().freeze())
+                    }
+                    Err(problem) => {
+                        self.is_over = true;
+                        Err(problem)
+                    }
+                },
+            };
+            if line.as_ref().is_ok_and(|it| it.trim_ascii().is_empty()) {
+                continue;
+            }
+            self.count += 1;
+            return Some((self.count, line));
+        }
+        None
+    }
+
+    /// Reads on. Yields whether there was more.
+    async fn read(&mut self) -> Result<bool, Problem> {
+        if self.rest.len() > self.bytes_max {
+            let detail = format!("The line is longer than {} bytes.", self.bytes_max);
+            return Err(BODY_TOO_LARGE.because(detail));
+        }
+        let late = || BODY_TIMEOUT.because("The next line did not arrive in time.");
+        let more = timeout(self.patience, self.body.next()).await.map_err(|_late| late())?;
+        let broken =
+            |_| BODY_INCOMPLETE.because("The body is truncated, or its framing is malformed.");
+        let more = more.transpose().map_err(broken)?;
+        self.rest.extend_from_slice(more.as_deref().unwrap_or_default());
+        Ok(more.is_some())
+    }
+}
+
+impl Bulk {
+    /// Answers each line of a body as if it had come alone.
+    pub(crate) fn respond(self, body: Body) -> Response {
+        let lines = Lines {
+            body: body.into_data_stream(),
+            rest: BytesMut::new(),
+            bytes_max: self.gateway.body_bytes_max,
+            patience: self.gateway.request_timeout,
+            count: 0,
+            is_over: false,
+        };
+        let bulk = Arc::new(self);
+        let lines = unfold(lines, |mut lines| async { Some((lines.next().await?, lines)) });
+        let answers = lines.map(move |line| Arc::clone(&bulk).answer(line)).buffered(AT_ONCE);
+        let mut response = Response::new(Body::from_stream(answers.map(Ok::<_, std::io::Error>)));
+        response.headers_mut().insert(header::CONTENT_TYPE, HeaderValue::from_static(NDJSON));
+        response
+    }
+
+    async fn answer(self: Arc<Self>, (number, line): Line) -> Bytes {
+        let served = match line {
+            Ok(line) => self.serve(number, &line).await,
+            Err(problem) => Err(problem),
+        };
+        let answer = match served {
+            Ok(reply) => return format!("{{\"line\":{number},\"reply\":{reply}}}\n").into(),
+            Err(Problem { class, detail }) => json!({
+                "line": number,
+                "problem": {
+                    "status": class.status,
+                    "code": class.code,
+                    "detail": detail,
+                    "effect": Effect::of(class),
+                },
+            }),
+        };
+        format!("{answer}\n").into()
+    }
+
+    async fn serve(&self, number: u64, line: &Bytes) -> Result<Box<RawValue>, Problem> {
+        let Self { gateway, endpoint, arrival, caller, visitor, head, parts, key } = self;
+        let input = endpoint.input(parts.iter().cloned(), "", line)?;
+        // The request has counted as one already.
+        let scope = if number == 1 { Scope::Input } else { Scope::All };
+        let (target, access) = (endpoint.target(&input), endpoint.route.access);
+        let entry = Entry { arrival: *arrival, visitor, target, access, scope };
+        let mut pass = gateway.enter(entry, Credentials::Authenticated(caller.clone())).await?;
+        if let Some(key) = key {
+            let fingerprint = fingerprint(&head.method, &head.uri, line);
+            pass.set_key(Some(key.line(number)?.of(&gateway.driver, caller, fingerprint).await?));
+        }
+        let reply = pass.run_anew(|cx| endpoint.route.run(&input, cx)).await?;
+        reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are no line of JSON."))
+    }
+}

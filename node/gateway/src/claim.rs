@@ -1,0 +1,96 @@
+//! Claims: adapters that are chosen by something other than the path, such as a signature or the host.
+
+use std::sync::Arc;
+
+use axum::Router;
+use axum::extract::{Extension, Request, State};
+use axum::http::HeaderValue;
+use axum::http::header::CACHE_CONTROL;
+use axum::http::request::Parts;
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::Response;
+use entity::Problem;
+
+use crate::Gateway;
+use crate::adapter::{AdapterRequest, Handler, adapt};
+use crate::limiter::{Scope, Visitor};
+use crate::middleware::{Arrival, Panicked, REQUEST_ID, caught};
+use crate::peer::{Peer, Remote};
+use crate::problem::{INTERNAL, respond};
+
+/// An adapter for the requests in which `recognises` finds its protocol.
+pub(crate) struct Claim {
+    pub(crate) name: &'static str,
+    pub(crate) recognises: fn(&Parts) -> bool,
+    pub(crate) handler: Handler,
+}
+
+/// An adapter for all requests to other hosts than this site.
+pub(crate) struct HostClaim {
+    pub(crate) name: &'static str,
+    pub(crate) is_claimed: Box<dyn Fn(&str) -> bool + Send + Sync>,
+    pub(crate) handler: Handler,
+}
+
+/// Middleware that gives a request to the first claim that recognises it, and others to the routes.
+pub(crate) async fn divert(
+    State(state): State<Arc<(Arc<Gateway>, Vec<Claim>)>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let (gateway, claims) = &*state;
+    let (head, body) = request.into_parts();
+    let claim = claims.iter().find(|it| (it.recognises)(&head));
+    let request = Request::from_parts(head, body);
+    match claim {
+        Some(claim) => adapt(claim.name, &claim.handler, gateway, request).await,
+        None => next.run(request).await,
+    }
+}
+
+impl HostClaim {
+    /// Puts it in front of all middleware: the cookies and headers of another site are not ours to change.
+    pub(crate) fn in_front_of(self, router: Router, gateway: &Arc<Gateway>) -> Router {
+        let state = Arc::new((Arc::clone(gateway), self));
+        Router::new().fallback_service(router).layer(from_fn_with_state(state, divert_host))
+    }
+}
+
+async fn divert_host(
+    State(state): State<Arc<(Arc<Gateway>, HostClaim)>>,
+    Extension(remote): Extension<Remote>,
+    mut request: Request,
+    next: Next,
+) -> Response {
+    let (gateway, claim) = &*state;
+    let peer = Peer::of(remote, &gateway.trusted_proxies, &request);
+    let Some(host) = peer.host.clone().filter(|it| (claim.is_claimed)(it)) else {
+        return next.run(request).await;
+    };
+    let arrival = Arrival::new(gateway, Some(request.headers()));
+    let (method, uri) = (request.method().clone(), request.uri().clone());
+    let visitor = Visitor::new(peer.address, request.headers());
+    request.extensions_mut().insert(arrival);
+    request.extensions_mut().insert(peer);
+    request.extensions_mut().insert(visitor);
+
+    let (request, body) = AdapterRequest::of(Arc::clone(gateway), request);
+    let response = caught((claim.handler)(AdapterRequest { scope: Scope::All, ..request }, body));
+    let response = response.await.unwrap_or_else(|Panicked| {
+        Err(INTERNAL.because("Internal error: the request handler panicked. Report its id."))
+    });
+    let response = response.unwrap_or_else(|problem| refuse(&problem, arrival));
+    let status = response.status().as_u16();
+    arrival.log(format_args!("{method} {host}{}", uri.path()), status);
+    gateway.metrics.answered(claim.name, status, arrival.at.elapsed());
+    response
+}
+
+/// What the node itself responds, as it does for routes of the API.
+fn refuse(problem: &Problem, arrival: Arrival) -> Response {
+    let mut response = respond(problem, arrival.trace);
+    let trace = HeaderValue::from_str(&arrival.trace.to_string()).expect("digits are ASCII");
+    response.headers_mut().insert(REQUEST_ID, trace);
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    response
+}

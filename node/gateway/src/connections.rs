@@ -1,0 +1,131 @@
+//! Connection tracking: limits the number of client connections, and drains them at shutdown.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::{Extension, Router};
+use config::Config;
+use hyper::server::conn::http1;
+use hyper_util::rt::TokioIo;
+use hyper_util::service::TowerToHyperService;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
+use tokio::time::{sleep, timeout};
+use tower_layer::Layer;
+
+use crate::keep_alive::KeepAlive;
+use crate::peer::Remote;
+
+/// Longest time that requests in flight get to end when the server stops.
+pub const DRAIN_MAX: Duration = Duration::from_secs(5);
+
+/// How long a client may take to read the rest of a last response.
+const FINISH_MAX: Duration = Duration::from_secs(10);
+
+/// Most bytes of the head of a request. Longer ones are answered 431 without being read.
+const HEAD_BYTES_MAX: usize = 64 * 1024;
+
+/// Connections under way, up to a bound. Clones are the same.
+#[derive(Clone)]
+pub struct ConnectionTracker {
+    http: http1::Builder,
+    keep_alive: KeepAlive,
+    permits: Arc<Semaphore>,
+    connections_max: usize,
+    end: watch::Sender<bool>,
+}
+
+/// A connection, as long as it is held: a socket is held by its session.
+#[derive(Debug)]
+pub struct Connection {
+    ended: watch::Receiver<bool>,
+    finishing: Notify,
+    _permit: OwnedSemaphorePermit,
+}
+
+impl Connection {
+    /// Waits until the server stops.
+    pub async fn ended(&self) {
+        // A sender that is gone says as much.
+        self.ended.clone().wait_for(|it| *it).await.map(drop).ok();
+    }
+
+    /// Says that the last response has been written. The connection ends when it has been sent, or [`FINISH_MAX`] later:
+    /// its client may never read it.
+    pub fn finish(&self) {
+        self.finishing.notify_one();
+    }
+
+    async fn finished(&self) {
+        self.finishing.notified().await;
+        sleep(FINISH_MAX).await;
+    }
+}
+
+impl ConnectionTracker {
+    /// There are no connections yet.
+    pub fn new(config: &Config) -> Self {
+        let mut http = http1::Builder::new();
+        http.max_header_size(HEAD_BYTES_MAX);
+        let keep_alive = KeepAlive::new(config);
+        let connections_max = config.connections_max;
+        let permits = Arc::new(Semaphore::new(connections_max));
+        Self { http, keep_alive, permits, connections_max, end: watch::Sender::new(false) }
+    }
+
+    /// Waits until there is room for one more connection.
+    ///
+    /// # Panics
+    ///
+    /// Never: permits are not closed.
+    pub async fn enter(&self) -> Arc<Connection> {
+        let permit = Arc::clone(&self.permits).acquire_owned().await.expect("it is never closed");
+        Arc::new(Connection {
+            ended: self.end.subscribe(),
+            finishing: Notify::new(),
+            _permit: permit,
+        })
+    }
+
+    /// Speaks HTTP, and what that is upgraded to, until one side has had enough or the server stops.
+    pub async fn serve<S>(self, stream: S, remote: Remote, router: Router, held: Arc<Connection>)
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let service = Extension(Arc::clone(&held)).layer(Extension(remote).layer(router));
+        let service = TowerToHyperService::new(service);
+        let mut http = self.http;
+        let stream = self.keep_alive.guard(&mut http, stream);
+        let connection = http.serve_connection(TokioIo::new(stream), service);
+        let mut connection = pin!(connection.with_upgrades());
+        // A connection that breaks is the client's business.
+        tokio::select! {
+            biased;
+            broken = connection.as_mut() => broken.unwrap_or_default(),
+            () = held.ended() => {
+                connection.as_mut().graceful_shutdown();
+                connection.await.ok();
+            }
+            () = held.finished() => {}
+        }
+    }
+
+    /// Tells everybody that it ends, and waits until they have gone, for at most [`DRAIN_MAX`].
+    ///
+    /// # Panics
+    ///
+    /// Never: `config` bounds how many there are.
+    pub async fn close(&self) {
+        self.end.send_replace(true);
+        let all = u32::try_from(self.connections_max).expect("at most a million");
+        // Sockets have left their connections, and hold their permits.
+        if timeout(DRAIN_MAX, self.permits.acquire_many(all)).await.is_err() {
+            let connections = self.connections_max - self.permits.available_permits();
+            tracing::warn!(
+                connections,
+                "connections closed after a drain timeout of {DRAIN_MAX:?}"
+            );
+        }
+    }
+}

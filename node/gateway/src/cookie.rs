@@ -1,0 +1,95 @@
+//! The session of a browser: a token in a cookie that no script can read.
+//!
+//! `PUT /session` takes the token of its header `Authorization` into the cookie, and `DELETE /session` forgets it. The
+//! cookie counts for requests of our own pages only, and not where a request has a token of its own.
+
+use std::sync::Arc;
+
+use axum::extract::{Extension, State};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use base::accounts::api::SESSION_LASTING;
+use entity::Problem;
+use entity::route::Access;
+
+use crate::Gateway;
+use crate::authentication::bearer_text;
+use crate::cors::is_own;
+use crate::middleware::Arrival;
+use crate::peer::Peer;
+use crate::problem::{ORIGIN_FORBIDDEN, UNAUTHENTICATED, respond};
+
+/// Where browsers have their cookie set.
+pub(crate) const PATH: &str = "/session";
+
+const NAME: &str = "roost_session";
+
+/// The token in the cookie of a request. Cookies that pages of other sites send do not come here.
+pub fn token(headers: &HeaderMap) -> Option<&str> {
+    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|it| it.to_str().ok());
+    let mut pairs = cookies.flat_map(|it| it.split(';')).filter_map(|it| it.trim().split_once('='));
+    pairs.find(|(name, value)| *name == NAME && !value.is_empty()).map(|it| it.1)
+}
+
+/// Takes a token into the cookie.
+pub(crate) async fn keep(
+    State(gateway): State<Arc<Gateway>>,
+    Extension(arrival): Extension<Arrival>,
+    Extension(peer): Extension<Peer>,
+    headers: HeaderMap,
+) -> Response {
+    let kept = try_keep(&gateway, arrival, peer, &headers).await;
+    kept.unwrap_or_else(|problem| respond(&problem, arrival.trace))
+}
+
+async fn try_keep(
+    gateway: &Gateway,
+    arrival: Arrival,
+    peer: Peer,
+    headers: &HeaderMap,
+) -> Result<Response, Problem> {
+    if !is_own(headers, &peer) {
+        return Err(ORIGIN_FORBIDDEN
+            .because("Cross-site request refused: only pages of this site may do this."));
+    }
+    let token = bearer_text(headers)?;
+    let token = token.ok_or_else(|| UNAUTHENTICATED.because("Send the token of an account."))?;
+    gateway.authenticate(headers, Access::Account, arrival).await?;
+    Ok(set(token, SESSION_LASTING.as_secs(), headers))
+}
+
+/// Forgets the token.
+pub(crate) async fn forget(headers: HeaderMap) -> Response {
+    set("", 0, &headers)
+}
+
+fn set(token: &str, seconds: u64, headers: &HeaderMap) -> Response {
+    let is_secure =
+        headers.get(header::ORIGIN).is_some_and(|it| it.as_bytes().starts_with(b"https"));
+    let secure = if is_secure { "; Secure" } else { "" };
+    let cookie =
+        format!("{NAME}={token}; Path=/; HttpOnly; SameSite=Strict; Max-Age={seconds}{secure}");
+    let mut response = StatusCode::NO_CONTENT.into_response();
+    let cookie = HeaderValue::from_str(&cookie).expect("tokens are plain ASCII");
+    response.headers_mut().insert(header::SET_COOKIE, cookie);
+    response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_token_is_found_among_other_cookies() {
+        let cases = [
+            ("a=b; roost_session=roost_a", Some("roost_a")),
+            ("roost_session=", None),
+            ("xroost_session=a", None),
+        ];
+        for (cookies, expected) in cases {
+            let headers =
+                HeaderMap::from_iter([(header::COOKIE, HeaderValue::from_static(cookies))]);
+            assert_eq!(token(&headers), expected, "{cookies}");
+        }
+    }
+}

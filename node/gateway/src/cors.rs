@@ -1,0 +1,255 @@
+//! Cross-origin requests: which pages may open a WebSocket, read answers (CORS), and use the session cookie.
+//!
+//! | page                           | WebSocket | reads answers | session cookie |
+//! |--------------------------------|-----------|---------------|----------------|
+//! | of this site                   | yes       | yes           | yes            |
+//! | of an origin in `origins`      | yes       | yes           | no             |
+//! | of another site                | no        | no            | no             |
+//!
+//! A request without `Origin` is from no page, or from one that changes nothing and cannot read the answer.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::http::uri::Authority;
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+
+use crate::Gateway;
+use crate::peer::Peer;
+
+/// How a browser says whether a page and what it asks for have the same origin. Pages cannot set it.
+const FETCH_SITE: &str = "sec-fetch-site";
+
+/// Methods of routes, beside those that need no preflight.
+const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, DELETE");
+
+/// Headers of requests that need a preflight.
+const HEADERS: HeaderValue =
+    HeaderValue::from_static("authorization, content-type, idempotency-key");
+
+/// How long a browser may keep the answer to a preflight, in seconds: two hours, the longest that Chromium does.
+const KEPT_SECONDS: HeaderValue = HeaderValue::from_static("7200");
+
+/// Headers of answers that browsers would hide from pages of other origins.
+const EXPOSED: HeaderValue = HeaderValue::from_static(
+    "accept-ranges, content-range, etag, link, location, ratelimit, ratelimit-policy, retry-after, \
+     x-ratelimit-limit, x-ratelimit-remaining, x-ratelimit-reset, x-request-id",
+);
+
+/// Web origin (RFC 6454): scheme, host and effective port.
+#[derive(Clone, Debug, Eq, PartialEq)]
+struct WebOrigin {
+    scheme: String,
+    host: String,
+    port: Option<u16>,
+}
+
+/// Origins of other sites whose pages are allowed.
+#[derive(Debug)]
+pub struct Origins {
+    /// Whether every page is.
+    is_any: bool,
+    listed: Vec<WebOrigin>,
+}
+
+impl WebOrigin {
+    fn read(text: &str) -> Option<Self> {
+        let (scheme, place) = text.split_once("://")?;
+        Self::at(scheme, place)
+    }
+
+    /// Of a host, which may have a port, as a header names it.
+    fn at(scheme: &str, place: &str) -> Option<Self> {
+        let place: Authority = place.parse().ok()?;
+        let scheme = scheme.to_ascii_lowercase();
+        let usual = match &*scheme {
+            "https" => Some(443),
+            "http" => Some(80),
+            _ => None,
+        };
+        let (host, port) = (place.host().to_ascii_lowercase(), place.port_u16().or(usual));
+        Some(Self { scheme, host, port })
+    }
+
+    /// Whether it is that of this site. A proxy may end TLS and not be trusted to say so: without TLS, as far as is
+    /// known, a page may have it all the same.
+    fn is_own(&self, peer: &Peer) -> bool {
+        let is_as_secure = self.scheme == "https" || (self.scheme == "http" && !peer.is_secure);
+        let own = peer.host.as_ref().and_then(|host| Self::at(&self.scheme, host));
+        is_as_secure && own.as_ref() == Some(self)
+    }
+}
+
+impl Origins {
+    /// Those that the setting `origins` names.
+    pub(crate) fn new(named: &[String]) -> Self {
+        let is_any = named.iter().any(|it| it == "*");
+        Self { is_any, listed: named.iter().filter_map(|it| WebOrigin::read(it)).collect() }
+    }
+
+    fn is_empty(&self) -> bool {
+        !self.is_any && self.listed.is_empty()
+    }
+
+    /// What an answer to this origin allows. `*` alone would allow no credentials, and others never do.
+    fn allowed(&self, origin: &HeaderValue) -> Option<HeaderValue> {
+        if self.is_any {
+            return Some(HeaderValue::from_static("*"));
+        }
+        let page = WebOrigin::read(origin.to_str().ok()?)?;
+        self.listed.contains(&page).then(|| origin.clone())
+    }
+
+    /// Whether a request may open a WebSocket.
+    pub fn admit(&self, headers: &HeaderMap, peer: &Peer) -> bool {
+        let origin = headers.get(header::ORIGIN);
+        is_own(headers, peer) || origin.is_some_and(|it| self.allowed(it).is_some())
+    }
+}
+
+/// Whether a request is from a page of this site, or from none.
+pub(crate) fn is_own(headers: &HeaderMap, peer: &Peer) -> bool {
+    if headers.get(FETCH_SITE).is_some_and(|it| it == "same-origin") {
+        return true;
+    }
+    let Some(origin) = headers.get(header::ORIGIN) else { return true };
+    let page = origin.to_str().ok().and_then(WebOrigin::read);
+    page.is_some_and(|it| it.is_own(peer))
+}
+
+/// Whether the cookies of a request count: only for pages of this site, whatever others are allowed.
+pub(crate) fn is_cookie_valid(headers: &HeaderMap, peer: &Peer) -> bool {
+    headers.get(FETCH_SITE).is_none_or(|it| it == "same-origin") && is_own(headers, peer)
+}
+
+/// Middleware that answers preflights, and lets pages of allowed origins read answers. Tokens come in headers:
+/// no answer allows credentials, which are cookies.
+pub(crate) async fn cors(
+    State(gateway): State<Arc<Gateway>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let origins = &gateway.origins;
+    if origins.is_empty() {
+        return next.run(request).await;
+    }
+    let headers = request.headers();
+    let allowed = headers.get(header::ORIGIN).and_then(|it| origins.allowed(it));
+    let is_preflight = request.method() == Method::OPTIONS
+        && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
+    let mut response =
+        if allowed.is_some() && is_preflight { preflight() } else { next.run(request).await };
+    let headers = response.headers_mut();
+    headers.append(header::VARY, HeaderValue::from_static("Origin"));
+    if let Some(allowed) = allowed {
+        headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, allowed);
+        headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, EXPOSED);
+    }
+    response
+}
+
+fn preflight() -> Response {
+    let headers = [
+        (header::ACCESS_CONTROL_ALLOW_METHODS, METHODS),
+        (header::ACCESS_CONTROL_ALLOW_HEADERS, HEADERS),
+        (header::ACCESS_CONTROL_MAX_AGE, KEPT_SECONDS),
+    ];
+    (StatusCode::NO_CONTENT, headers).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::{IpAddr, Ipv4Addr};
+
+    use super::*;
+
+    fn headers(pairs: &[(&'static str, &str)]) -> HeaderMap {
+        let pair = |(name, value): &(&'static str, &str)| {
+            (name.parse().expect("a name"), HeaderValue::from_str(value).expect("ASCII"))
+        };
+        pairs.iter().map(pair).collect()
+    }
+
+    fn peer(host: &str, is_secure: bool) -> Peer {
+        let address = IpAddr::V4(Ipv4Addr::LOCALHOST);
+        Peer { address, is_secure, host: Some(host.to_owned()) }
+    }
+
+    #[test]
+    fn pages_of_this_site_have_its_scheme_host_and_effective_port() {
+        let cases = [
+            ("http://a.example", "a.example", false, true),
+            ("http://a.example", "a.example:80", false, true),
+            ("http://a.example:8080", "A.example:8080", false, true),
+            ("http://a.example:8080", "a.example", false, false),
+            ("http://a.example", "a.example:8080", false, false),
+            ("http://b.example", "a.example", false, false),
+            ("http://a.example.evil", "a.example", false, false),
+            ("http://[::1]:8080", "[::1]:8080", false, true),
+            ("https://a.example", "a.example", true, true),
+            ("https://a.example", "a.example:443", true, true),
+            ("https://a.example:443", "a.example", true, true),
+            ("http://a.example", "a.example", true, false),
+            ("http://a.example:443", "a.example:443", true, false),
+            // Behind a proxy that ends TLS.
+            ("https://a.example", "a.example", false, true),
+            ("https://a.example", "a.example:443", false, true),
+            ("https://a.example", "a.example:80", false, false),
+            ("app://a.example", "a.example", false, false),
+            ("null", "a.example", false, false),
+            ("", "a.example", false, false),
+        ];
+        for (origin, host, is_secure, expected) in cases {
+            let found = is_own(&headers(&[("origin", origin)]), &peer(host, is_secure));
+            assert_eq!(found, expected, "{origin} at {host}, {is_secure}");
+        }
+        assert!(is_own(&HeaderMap::new(), &peer("a.example", false)), "programs name no origin");
+        let told = headers(&[("origin", "https://a.example"), (FETCH_SITE, "same-origin")]);
+        assert!(is_own(&told, &peer("upstream", false)), "the browser knows better than a proxy");
+    }
+
+    #[test]
+    fn listed_origins_are_allowed() {
+        let named = ["https://friend.example:443".to_owned(), "app://localhost".to_owned()];
+        let listed = Origins::new(&named);
+        let any = Origins::new(&["*".to_owned()]);
+        let cases = [
+            ("https://friend.example", true),
+            ("https://FRIEND.example", true),
+            ("app://localhost", true),
+            ("http://friend.example", false),
+            ("https://friend.example:8443", false),
+            ("https://friend.example.evil", false),
+            ("null", false),
+        ];
+        for (origin, expected) in cases {
+            let value = HeaderValue::from_static(origin);
+            assert_eq!(listed.allowed(&value), expected.then(|| value.clone()), "{origin}");
+            assert_eq!(any.allowed(&value), Some(HeaderValue::from_static("*")), "{origin}");
+            let admitted = listed.admit(&headers(&[("origin", origin)]), &peer("a.example", true));
+            assert_eq!(admitted, expected, "{origin}");
+        }
+    }
+
+    #[test]
+    fn cookies_count_for_pages_of_this_site_only() {
+        let cases = [
+            (Some("same-origin"), None, true),
+            (Some("same-site"), None, false),
+            (Some("cross-site"), None, false),
+            (Some("same-site"), Some("http://a.example"), false),
+            (None, Some("http://a.example"), true),
+            (None, Some("http://b.example"), false),
+            (None, None, true),
+        ];
+        for (site, origin, expected) in cases {
+            let pairs = [(FETCH_SITE, site), ("origin", origin)];
+            let pairs = pairs.into_iter().filter_map(|(name, value)| Some((name, value?)));
+            let said = headers(&pairs.collect::<Vec<_>>());
+            let found = is_cookie_valid(&said, &peer("a.example", false));
+            assert_eq!(found, expected, "{site:?} {origin:?}");
+        }
+    }
+}

@@ -1,0 +1,219 @@
+//! The door: the one function by which a request of any protocol reaches the services.
+//!
+//! [`Gateway::enter`] authenticates it and applies the rate limits. The [`Pass`] that it yields runs operations as the
+//! caller, under the trace and the deadline of the request.
+
+use std::sync::Arc;
+
+use axum::extract::MatchedPath;
+use axum::http::{Extensions, HeaderMap, Method, Uri};
+use cluster::request::Trace;
+use entity::route::Access;
+use entity::{Caller, Operating, Problem, Stop};
+use tokio::time::{Instant, timeout_at};
+
+use crate::Gateway;
+use crate::authentication::Authenticator;
+use crate::driver::Drive;
+use crate::idempotency::IdempotencyKey;
+use crate::limiter::{Permit, Scope, Visitor};
+use crate::middleware::Arrival;
+use crate::problem::late;
+
+/// A request at the door.
+#[derive(Clone, Copy, Debug)]
+pub struct Entry<'a> {
+    /// Its trace and deadline.
+    pub arrival: Arrival,
+    /// Its client.
+    pub visitor: &'a Visitor,
+    /// What the `routes` of rate limits are compared with.
+    pub target: Target<'a>,
+    /// Who may make it.
+    pub access: Access,
+    /// The rate limits that have not been applied to it yet.
+    pub scope: Scope,
+}
+
+/// What a request is for, as rate limits see it.
+#[derive(Clone, Copy, Debug)]
+pub struct Target<'a> {
+    /// The HTTP method.
+    pub method: &'a str,
+    /// The path of the route, or else of the request.
+    pub path: &'a str,
+    /// The field `handle` of the input.
+    pub handle: Option<&'a str>,
+}
+
+/// How a request says whose it is.
+#[derive(Clone, Debug)]
+pub enum Credentials<'a> {
+    /// A bearer token or the session cookie in these headers, or neither.
+    Headers(&'a HeaderMap),
+    /// A token that the protocol carries in its own way.
+    Token(&'a str),
+    /// A key of the protocol's own, which it has verified. Rules by `token` count by the key.
+    Key(&'a str, Caller),
+    /// The caller that the authenticator has found for the connection, or for the head of the request.
+    Authenticated(Caller),
+    /// The response is the same for everyone. A valid token in these headers only says whose rate limits count.
+    Public(&'a HeaderMap),
+}
+
+/// A request that was let in. Limits on parallel requests count it until this is dropped.
+#[derive(Debug)]
+pub struct Pass {
+    gateway: Arc<Gateway>,
+    drive: Drive,
+    _permit: Permit,
+}
+
+impl Gateway {
+    /// Authenticates a request, checks its access, and applies the rate limits.
+    ///
+    /// # Errors
+    ///
+    /// 401 or 404 for a caller without access, 429 for a rate limit, 503 or 504 if a token cannot be verified now.
+    /// Nothing has happened.
+    pub async fn enter(
+        self: &Arc<Self>,
+        entry: Entry<'_>,
+        credentials: Credentials<'_>,
+    ) -> Result<Pass, Problem> {
+        let Entry { arrival, visitor, target, access, scope } = entry;
+        let keyed = credentials.key().map(|it| visitor.with_token(it));
+        let is_public = matches!(credentials, Credentials::Public(_));
+        let caller = match credentials {
+            Credentials::Key(_, caller) | Credentials::Authenticated(caller) => caller,
+            // Boxed: the requests of a socket are authenticated already, and need no room for this.
+            credentials => Box::pin(self.caller(entry, credentials)).await?,
+        };
+        Authenticator::check(access, &caller)?;
+        let visitor = keyed.as_ref().unwrap_or(visitor);
+        let permit = self.limiter.admit(visitor, target, &caller, scope).await?;
+
+        let caller = if is_public { Caller::Anyone } else { caller };
+        let Arrival { deadline, trace, .. } = arrival;
+        let drive = Drive { caller, key: None, deadline, trace, is_counted: true };
+        Ok(Pass { gateway: Arc::clone(self), drive, _permit: permit })
+    }
+
+    /// Finds the caller of the head of a request, before its body is read.
+    pub(crate) async fn authenticate(
+        &self,
+        headers: &HeaderMap,
+        access: Access,
+        arrival: Arrival,
+    ) -> Result<Caller, Problem> {
+        let admitting = self.authenticator.admit(headers, access, arrival.trace);
+        timeout_at(arrival.deadline, admitting).await.unwrap_or_else(|_| Err(late()))
+    }
+
+    async fn caller(
+        &self,
+        entry: Entry<'_>,
+        credentials: Credentials<'_>,
+    ) -> Result<Caller, Problem> {
+        let Entry { arrival, target, access, .. } = entry;
+        match credentials {
+            Credentials::Headers(headers) => self.authenticate(headers, access, arrival).await,
+            Credentials::Token(token) => {
+                let identifying = self.authenticator.identify(token, arrival.trace);
+                timeout_at(arrival.deadline, identifying).await.unwrap_or_else(|_| Err(late()))
+            }
+            Credentials::Key(_, caller) | Credentials::Authenticated(caller) => Ok(caller),
+            // The token may be none of ours: that of an upstream, or one that has expired.
+            Credentials::Public(headers) if self.limiter.counts_accounts(target) => {
+                Ok(self.authenticate(headers, access, arrival).await.unwrap_or(Caller::Anyone))
+            }
+            Credentials::Public(_) => Ok(Caller::Anyone),
+        }
+    }
+}
+
+impl<'a> Entry<'a> {
+    /// An HTTP request that has passed the middleware, with the extensions that it got there.
+    pub fn of(
+        method: &'a Method,
+        uri: &'a Uri,
+        extensions: &'a Extensions,
+        access: Access,
+    ) -> Self {
+        const PUT: &str = "the middleware has put it there";
+        let (arrival, visitor) = (*extensions.get().expect(PUT), extensions.get().expect(PUT));
+        let target = Target::of(method, uri, extensions);
+        Self { arrival, visitor, target, access, scope: Scope::Input }
+    }
+}
+
+impl<'a> Target<'a> {
+    /// The target of an HTTP request. Routes that can be read answer to `HEAD` as well.
+    pub(crate) fn of(method: &'a Method, uri: &'a Uri, extensions: &'a Extensions) -> Self {
+        let route = extensions.get::<MatchedPath>().map(MatchedPath::as_str);
+        let method = if method == Method::HEAD { "GET" } else { method.as_str() };
+        Self { method, path: route.unwrap_or_else(|| uri.path()), handle: None }
+    }
+}
+
+impl Credentials<'_> {
+    /// What rules by `token` count, if it is not in the usual headers.
+    fn key(&self) -> Option<&str> {
+        match self {
+            Self::Token(key) | Self::Key(key, _) => Some(key),
+            Self::Headers(_) | Self::Authenticated(_) | Self::Public(_) => None,
+        }
+    }
+}
+
+impl Pass {
+    /// Whose request it is.
+    pub fn caller(&self) -> &Caller {
+        &self.drive.caller
+    }
+
+    /// Names the request in the logs of all nodes.
+    pub fn trace(&self) -> Trace {
+        self.drive.trace
+    }
+
+    /// When its operations have to end.
+    pub fn deadline(&self) -> Instant {
+        self.drive.deadline
+    }
+
+    /// Names the commands of its operations, so that a repeat of the request has no second effect.
+    pub fn set_key(&mut self, key: Option<IdempotencyKey>) {
+        self.drive.key = key;
+    }
+
+    /// Has its operations count nothing, such as the visit of a link.
+    pub(crate) fn skip_counting(&mut self) {
+        self.drive.is_counted = false;
+    }
+
+    /// Runs an operation as the caller.
+    ///
+    /// # Errors
+    ///
+    /// The operation refuses, or a step of it fails.
+    pub fn run<T>(
+        &self,
+        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+    ) -> impl Future<Output = Result<T, Problem>> {
+        self.gateway.driver.run(&self.drive, operation)
+    }
+
+    /// Runs an operation as the caller, with a deadline of its own: after a body that streams, or a long poll.
+    ///
+    /// # Errors
+    ///
+    /// As [`Pass::run`].
+    pub async fn run_anew<T>(
+        &self,
+        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+    ) -> Result<T, Problem> {
+        let deadline = Instant::now() + self.gateway.request_timeout;
+        self.gateway.driver.run(&Drive { deadline, ..self.drive.clone() }, operation).await
+    }
+}

@@ -1,0 +1,243 @@
+//! Operation driver: performs each step that an operation asks for, and runs the operation again with
+//! the result.
+
+use std::time::Duration;
+
+use boot::world::SECRET_BYTES;
+use cluster::request::{Answer, Failure, RequestId, Trace};
+use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop};
+use entity::registry::Outcome;
+use entity::{Caller, Data, Id, Problem};
+use runtime::client::Client;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use crate::batcher::CommandBatcher;
+use crate::idempotency::IdempotencyKey;
+use crate::idempotency_entity;
+use crate::passwords::Passwords;
+use crate::ports::Ports;
+use crate::problem::{INTERNAL, OUTCOME_UNKNOWN, is_repeated, late};
+use crate::signer::Signer;
+
+/// How long [`Step::AskReachable`] waits: longer than a shard usually has no leader.
+const REACHABLE_MAX: Duration = Duration::from_secs(2);
+
+/// What operations are driven with.
+#[derive(Clone, Debug)]
+pub struct Driver {
+    /// The client for entities.
+    pub client: Client,
+    pub(crate) passwords: Passwords,
+    /// What the secrets of repeatable requests are made of: the same on all nodes, for ever.
+    pub(crate) secret: [u8; SECRET_BYTES],
+    /// Signs addresses.
+    pub signer: Signer,
+    /// Clock, random numbers and threads.
+    pub ports: Ports,
+    /// Takes commands that only count.
+    pub(crate) batcher: CommandBatcher,
+}
+
+/// For whom an operation is driven. A request gets one from the door; only a node's own work makes its own.
+#[derive(Clone, Debug)]
+pub struct Drive {
+    /// Who the entities see as its caller.
+    pub caller: Caller,
+    /// Names its commands, so that a repeat has no second effect.
+    pub key: Option<IdempotencyKey>,
+    /// When it has to end.
+    pub deadline: Instant,
+    /// Names it in the logs of all nodes.
+    pub trace: Trace,
+    /// Whether what it only counts counts.
+    pub is_counted: bool,
+}
+
+impl Driver {
+    /// Runs the operation again and again until it replies or refuses.
+    pub async fn run<T>(
+        &self,
+        drive: &Drive,
+        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+    ) -> Result<T, Problem> {
+        let mut taken = Taken::default();
+        let mut done = Vec::new();
+        for _ in 0..=STEPS_MAX {
+            let mut cx = Operating::new(&drive.caller, &done);
+            let step = match operation(&mut cx) {
+                Ok(reply) => {
+                    if drive.is_counted {
+                        self.batcher.take(cx.into_gathered());
+                    }
+                    return Ok(reply);
+                }
+                Err(Stop::Refused(problem)) => return Err(problem),
+                Err(Stop::Suspended) => cx.into_step().expect("suspended for a step"),
+            };
+            let may_have_happened = taken.calls > 0 || matches!(step, Step::Call(_));
+            let performed = timeout_at(drive.deadline, self.perform(drive, step, &mut taken)).await;
+            let performed = performed.unwrap_or_else(|_late| Err(too_late(may_have_happened)));
+            done.push(performed.map_err(|problem| after(problem, taken.calls))?);
+        }
+        Err(INTERNAL
+            .because(format!("The operation takes more than {STEPS_MAX} steps. Report it.")))
+    }
+
+    /// Whether a request has come under this key before.
+    pub async fn knows(&self, caller: &Caller, key: &IdempotencyKey) -> Result<bool, Problem> {
+        let (name, recall) = (Some(key.command(1)), idempotency_entity::recall(key.scope));
+        match self.client.command(caller.clone(), name, recall).await {
+            Answer::Outcome(_) | Answer::Failure(Failure::KeyReused) => Ok(true),
+            // These meet only what is new.
+            Answer::Failure(Failure::Malformed | Failure::StorageFull | Failure::TooManyKeys) => {
+                Ok(false)
+            }
+            Answer::Failure(_) => Err(Failure::Moved.problem()),
+        }
+    }
+
+    async fn perform(&self, drive: &Drive, step: Step, taken: &mut Taken) -> Result<Done, Problem> {
+        Ok(match step {
+            Step::Ask(requests) => {
+                let client = self.client.traced(drive.trace);
+                told(client.ask(drive.caller.clone(), requests).await)?
+            }
+            Step::AskRecent(requests) => {
+                let client = self.client.traced(drive.trace);
+                told(client.ask_recent(drive.caller.clone(), requests).await)?
+            }
+            Step::AskReachable(requests) => {
+                let (client, caller) = (self.client.traced(drive.trace), drive.caller.clone());
+                let answers = client.ask_within(caller, requests, REACHABLE_MAX).await;
+                Done::Reached(answers.into_iter().map(|it| outcome(it).ok()).collect())
+            }
+            Step::Call(request) => Done::Outcome(self.call(drive, request, taken).await?),
+            Step::HashPassword(password) => Done::Hash(self.passwords.hash(password).await?),
+            Step::VerifyPassword { password, hash } => {
+                Done::Verified(self.passwords.verify(password, hash).await?)
+            }
+            Step::Secret => Done::Secret(match &drive.key {
+                None => self.ports.secret(),
+                Some(key) => {
+                    taken.secrets += 1;
+                    key.secret(&self.secret, taken.secrets)
+                }
+            }),
+            Step::Request => Done::Request(match &drive.key {
+                None => self.ports.id(),
+                Some(key) => self.begin(drive, key, taken).await?,
+            }),
+            Step::Sign(text) => Done::Signature(self.signer.sign(&text)),
+            Step::Pause(lasting) => {
+                sleep(lasting).await;
+                Done::Paused
+            }
+        })
+    }
+
+    async fn call(
+        &self,
+        drive: &Drive,
+        request: Request,
+        taken: &mut Taken,
+    ) -> Result<Outcome, Problem> {
+        if let Some(key) = &drive.key
+            && taken.names == 0
+            && !key.is_home_of(&request.to)
+        {
+            self.begin(drive, key, taken).await?;
+        }
+        let name = drive.key.as_ref().map(|key| taken.name(key));
+        let answer =
+            self.client.traced(drive.trace).command(drive.caller.clone(), name, request).await;
+        let outcome = outcome(answer)?;
+        taken.calls += 1;
+        Ok(outcome)
+    }
+
+    /// Names a request that may be repeated: each repeat gets the same id.
+    async fn begin(
+        &self,
+        drive: &Drive,
+        key: &IdempotencyKey,
+        taken: &mut Taken,
+    ) -> Result<Id, Problem> {
+        let name = Some(taken.name(key));
+        let command = idempotency_entity::begin(key.scope);
+        let answer =
+            self.client.traced(drive.trace).command(drive.caller.clone(), name, command).await;
+        match outcome(answer)? {
+            Outcome::Reply(bytes) => {
+                Ok(<Id as Data>::decode(&bytes).expect("encoded by an origin"))
+            }
+            Outcome::Refusal(_) => unreachable!("an origin refuses nothing"),
+        }
+    }
+}
+
+/// How far an operation has come.
+#[derive(Debug, Default)]
+struct Taken {
+    /// Commands named by the key of the request.
+    names: usize,
+    /// Commands that had an outcome.
+    calls: usize,
+    /// Secrets drawn.
+    secrets: u64,
+}
+
+impl Taken {
+    /// The next command's name. A repeat names its commands alike.
+    fn name(&mut self, key: &IdempotencyKey) -> RequestId {
+        self.names += 1;
+        key.command(self.names)
+    }
+}
+
+/// What takes too long ends. The outcome of a command is unknown to its client then.
+fn too_late(may_have_happened: bool) -> Problem {
+    if !may_have_happened {
+        return late();
+    }
+    OUTCOME_UNKNOWN.because(
+        "Request timeout: the request may have been committed. Repeat it with the same Idempotency-Key.",
+    )
+}
+
+/// What entities answered.
+fn told(answers: Vec<Answer>) -> Result<Done, Problem> {
+    Ok(Done::Answers(answers.into_iter().map(outcome).collect::<Result<_, _>>()?))
+}
+
+/// What an entity answered; if none did, that is the end.
+fn outcome(answer: Answer) -> Result<Outcome, Problem> {
+    match answer {
+        Answer::Outcome(outcome) => Ok(outcome),
+        Answer::Failure(failure) => Err(failure.problem()),
+    }
+}
+
+/// What the caller is told of a problem behind so many commands. It is not true any more that nothing happened, so a
+/// request that would be repeated because of it has an unknown outcome.
+fn after(problem: Problem, calls: usize) -> Problem {
+    if calls > 0 && is_repeated(problem.class) { Failure::Unknown.problem() } else { problem }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::problem::OVERLOADED;
+    use super::*;
+
+    #[test]
+    fn what_happened_in_part_is_not_to_be_repeated_without_a_key() {
+        let cases = [
+            (OVERLOADED, 0, "overloaded"),
+            (OVERLOADED, 1, "outcome_unknown"),
+            (Failure::Quarantined.class(), 1, "outcome_unknown"),
+            (Failure::KeyReused.class(), 1, "idempotency_key_reused"),
+        ];
+        for (class, calls, expected) in cases {
+            assert_eq!(after(class.because("Because."), calls).class.code, expected, "{class:?}");
+        }
+    }
+}

@@ -1,0 +1,250 @@
+//! `Idempotency-Key` header: derives command ids, so that a repeated request has no second effect.
+
+use axum::http::{HeaderMap, Method, Uri};
+use boot::world::SECRET_BYTES;
+use cluster::operator::Shards;
+use cluster::request::RequestId;
+use cluster::slots::Slot;
+use entity::digest::{DIGEST_BYTES, hex, sha256};
+use entity::{Address, Caller, Id, Key, Kind, Problem};
+
+use crate::driver::Driver;
+use crate::problem::IDEMPOTENCY_KEY_INVALID;
+
+/// Name of the header.
+pub(crate) const HEADER: &str = "idempotency-key";
+
+/// Longest key, in characters: what others who have this header allow.
+pub(crate) const KEY_CHARS_MAX: usize = 255;
+
+/// An `Idempotency-Key` as a client has sent it.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct SentKey {
+    /// Without quotes.
+    plain: String,
+    /// As it came, if it had quotes.
+    quoted: Option<String>,
+}
+
+/// The key of a request, with what it is compared with.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct IdempotencyKey {
+    /// Whose key it is: an account; for everybody else the key itself.
+    pub scope: Id,
+    /// What the caller chose.
+    pub text: String,
+    /// Digest of everything that the request says.
+    pub fingerprint: [u8; DIGEST_BYTES],
+}
+
+impl IdempotencyKey {
+    /// Names the `n`th command of the request, from 1.
+    ///
+    /// The name holds a digest of the key, since key and number together could be too long.
+    pub(crate) fn command(&self, n: usize) -> RequestId {
+        let key = format!("{}#{n}", hex(&sha256(self.text.as_bytes())));
+        RequestId::Outside { account: self.scope, key, fingerprint: self.fingerprint }
+    }
+
+    /// Whether an entity lives where the keys of this scope are known. The first command under a key
+    /// has to go there, or else it would go unnoticed that another request has the same key.
+    pub(crate) fn is_home_of(&self, entity: &Address) -> bool {
+        entity.kind != Shards::TAG && Slot::of(&entity.key) == Slot::of(&self.scope.to_bytes())
+    }
+
+    /// The `n`th secret of the request, the same for a repeat: commands of the first attempt, which
+    /// are not executed again, were told its digest. `seed` never leaves the cluster.
+    pub(crate) fn secret(&self, seed: &[u8; SECRET_BYTES], n: u64) -> [u8; SECRET_BYTES] {
+        let scope = self.scope.to_bytes();
+        let parts = [&seed[..], &scope, &self.fingerprint, &n.to_be_bytes(), self.text.as_bytes()];
+        sha256(&parts.concat())
+    }
+}
+
+/// The key that the headers hold, if any.
+pub fn sent_key(headers: &HeaderMap) -> Result<Option<SentKey>, Problem> {
+    let mut given = headers.get_all(HEADER).iter();
+    let Some(first) = given.next() else { return Ok(None) };
+    let text = first.to_str().ok().filter(|_| given.next().is_none()).unwrap_or_default();
+    let plain = unquoted(text);
+    let quoted = plain.is_some().then(|| text.to_owned());
+    Ok(Some(SentKey { plain: checked_key(plain.as_deref().unwrap_or(text))?, quoted }))
+}
+
+/// The key in quotes, as a string of structured fields has them (RFC 9651, 4.2.5): this is how the draft of the header
+/// writes keys. None for a text that is no such string, which is a key as it is.
+fn unquoted(text: &str) -> Option<String> {
+    let mut rest = text.strip_prefix('"')?.strip_suffix('"')?.chars();
+    let mut plain = String::new();
+    while let Some(character) = rest.next() {
+        plain.push(match character {
+            '"' => return None,
+            '\\' => rest.next().filter(|it| matches!(it, '"' | '\\'))?,
+            _ => character,
+        });
+    }
+    Some(plain).filter(|it| !it.is_empty())
+}
+
+impl SentKey {
+    /// The key of a line of a bulk request.
+    pub(crate) fn line(&self, number: u64) -> Result<Self, Problem> {
+        let quoted = self.quoted.as_ref().map(|it| format!("{it}/{number}"));
+        Ok(Self { plain: checked_key(&format!("{}/{number}", self.plain))?, quoted })
+    }
+
+    /// The key of a request. Earlier releases took quotes for a part of it: a request that came to one of them has the
+    /// key that it had there.
+    pub async fn of(
+        &self,
+        driver: &Driver,
+        caller: &Caller,
+        fingerprint: [u8; DIGEST_BYTES],
+    ) -> Result<IdempotencyKey, Problem> {
+        let key = |text: &str| {
+            let (scope, text) = (scope(caller, text), text.to_owned());
+            IdempotencyKey { scope, text, fingerprint }
+        };
+        if let Some(before) = self.quoted.as_deref().map(key)
+            && driver.knows(caller, &before).await?
+        {
+            return Ok(before);
+        }
+        Ok(key(&self.plain))
+    }
+}
+
+/// A key, if it may be one.
+pub fn checked_key(text: &str) -> Result<String, Problem> {
+    let is_short = (1..=KEY_CHARS_MAX).contains(&text.len());
+    if is_short && text.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Ok(text.to_owned());
+    }
+    let detail =
+        format!("Send one Idempotency-Key of 1 to {KEY_CHARS_MAX} visible ASCII characters.");
+    Err(IDEMPOTENCY_KEY_INVALID.because(detail))
+}
+
+/// Whose key `text` is when `caller` sends it.
+pub fn scope(caller: &Caller, text: &str) -> Id {
+    let own = |whose: &[u8]| {
+        let digest = sha256(&[whose, text.as_bytes()].concat());
+        Id(u128::from_be_bytes(*digest.first_chunk().expect("a digest has 32 bytes")))
+    };
+    match caller {
+        Caller::Account(account) => *account,
+        // Each key has a scope of its own, and no shard is the home of all.
+        Caller::Operator => own(b"operator "),
+        // Strangers share nothing.
+        Caller::Anyone | Caller::Entity(_) | Caller::Itself => own(b"anyone "),
+    }
+}
+
+/// Digest of everything that a request says; a slash behind its path says nothing. Lengths stand before the parts, so that no two
+/// requests run together into one.
+pub fn fingerprint(method: &Method, uri: &Uri, body: &[u8]) -> [u8; DIGEST_BYTES] {
+    let path = uri.path().strip_suffix('/').unwrap_or(uri.path());
+    let parts = [method.as_str(), path, uri.query().unwrap_or_default()].map(str::as_bytes);
+    let mut bytes = Vec::with_capacity(body.len() + 256);
+    for part in parts.into_iter().chain([body]) {
+        bytes.extend_from_slice(&(part.len() as u64).to_be_bytes());
+        bytes.extend_from_slice(part);
+    }
+    sha256(&bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::HeaderValue;
+
+    use super::*;
+
+    #[test]
+    fn keys_are_visible_ascii() {
+        let longest = "k".repeat(KEY_CHARS_MAX);
+        let too_long = "k".repeat(KEY_CHARS_MAX + 1);
+        let cases = [
+            ("a", true),
+            ("~!\"#", true),
+            (&*longest, true),
+            (&*too_long, false),
+            ("", false),
+            ("a b", false),
+            ("키", false),
+        ];
+        for (text, expected) in cases {
+            let value = HeaderValue::from_bytes(text.as_bytes()).expect("a header may hold it");
+            let headers = HeaderMap::from_iter([(HEADER.parse().expect("a name"), value)]);
+            assert_eq!(sent_key(&headers).is_ok(), expected, "{text}");
+        }
+        assert_eq!(sent_key(&HeaderMap::new()), Ok(None));
+    }
+
+    #[test]
+    fn quotes_are_no_part_of_a_key() {
+        let cases = [
+            (r#""a""#, Some("a")),
+            (r#""a\"\\b""#, Some(r#"a"\b"#)),
+            ("a", None),
+            ("\"\"", None),
+            ("\"", None),
+            ("\"a", None),
+            (r#""a"b""#, None),
+            (r#""a\b""#, None),
+            (r#""a\""#, None),
+        ];
+        for (text, expected) in cases {
+            assert_eq!(unquoted(text).as_deref(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn arbitrary_input_is_a_key_or_refused() {
+        fuzz::target("idempotency-key").seeds(["a", "~!\"#", "a b", "키"]).run(|bytes| {
+            let Ok(value) = HeaderValue::from_bytes(bytes) else { return };
+            let headers = HeaderMap::from_iter([(HEADER.parse().expect("a name"), value)]);
+            if let Ok(key) = sent_key(&headers) {
+                let SentKey { plain, quoted } = key.expect("there is a header");
+                assert_eq!(quoted.as_ref().unwrap_or(&plain).as_bytes(), bytes);
+                assert!((1..=KEY_CHARS_MAX).contains(&plain.len()));
+            }
+        });
+    }
+
+    #[test]
+    fn two_keys_are_refused() {
+        let mut headers = HeaderMap::new();
+        headers.append(HEADER, HeaderValue::from_static("a"));
+        headers.append(HEADER, HeaderValue::from_static("a"));
+        assert!(sent_key(&headers).is_err());
+    }
+
+    #[test]
+    fn names_of_commands_fit() {
+        let text = "k".repeat(KEY_CHARS_MAX);
+        let key = IdempotencyKey { scope: Id::MIN, text, fingerprint: [0; DIGEST_BYTES] };
+        let RequestId::Outside { key, .. } = key.command(entity::operation::STEPS_MAX) else {
+            unreachable!("an outside name was made")
+        };
+        assert!(key.len() <= cluster::limits::KEY_BYTES_MAX, "{key}");
+    }
+
+    #[test]
+    fn fingerprints_tell_requests_apart() {
+        let print = |method: Method, uri: &'static str, body: &str| {
+            fingerprint(&method, &Uri::from_static(uri), body.as_bytes())
+        };
+        let all = [
+            print(Method::POST, "/a", "b"),
+            print(Method::PUT, "/a", "b"),
+            print(Method::POST, "/ab", ""),
+            print(Method::POST, "/a", ""),
+            print(Method::POST, "/a?b", ""),
+            print(Method::POST, "/a?b", "b"),
+        ];
+        for (i, one) in all.iter().enumerate() {
+            assert!(all[i + 1..].iter().all(|other| one != other), "{i}");
+        }
+        assert_eq!(print(Method::POST, "/a/?b", "b"), all[5]);
+    }
+}

@@ -1,0 +1,91 @@
+//! HTTP gateway: serves the routes that services declare, and is the one door for all other protocols.
+//!
+//! In reading order, which is the way of a request:
+//!
+//! | module | is |
+//! |---|---|
+//! | [`server`] | HTTP server: the listening socket |
+//! | [`connections`] | connection limit, and draining at shutdown |
+//! | `keep_alive` | idle and header timeouts of connections |
+//! | `tls` | TLS for clients |
+//! | `router` | opens the parts; maps path and method to a handler |
+//! | [`middleware`] | trace id, deadline, panic handler, response headers |
+//! | `trace` | trace ids (`traceparent`) |
+//! | [`cors`] | cross-origin requests: pages of other sites |
+//! | [`peer`] | client of a request behind trusted proxies |
+//! | `serve` | request handler for the routes of all services |
+//! | [`door`] | the one way in: authentication, rate limits, caller |
+//! | [`authentication`] | token to caller |
+//! | [`cookie`] | the session cookie of a browser |
+//! | [`limiter`] | rate limiter |
+//! | [`body`] | request bodies, within their limits |
+//! | [`endpoint`] | route with its schema: HTTP request to input |
+//! | `fields`, [`json`], [`query`] | strict parsers of schema fields, body and query string |
+//! | [`idempotency`], [`idempotency_entity`] | `Idempotency-Key`: repeats have no second effect |
+//! | [`driver`] | operation driver, step by step |
+//! | [`batcher`] | batching of mergeable commands, such as counted visits |
+//! | [`passwords`], [`signer`] | password hashing; signatures of addresses |
+//! | `bulk` | bulk requests as NDJSON |
+//! | [`answer`], [`problem`] | responses: JSON, redirects, ranges; problem details |
+//! | [`metrics`] | Prometheus metrics |
+//! | [`ports`] | clock, random numbers and threads |
+//! | [`openapi`], [`responses`], [`open_schemas`] | `OpenAPI` document |
+//!
+//! The seam for other crates:
+//!
+//! | module | is |
+//! |---|---|
+//! | [`part`] | protocols and workers, and what they may add to a node |
+//! | [`adapter`], `claim` | their request handlers: by path, signature or host |
+//! | [`page`] | their `GET` routes that no service answers |
+//! | `own_port` | a TCP port of their own |
+//! | [`status`] | their figures for the console |
+
+pub mod adapter;
+pub mod answer;
+pub mod authentication;
+pub mod batcher;
+pub mod body;
+mod bulk;
+mod claim;
+pub mod connections;
+pub mod cookie;
+pub mod cors;
+pub mod door;
+pub mod driver;
+pub mod endpoint;
+mod fields;
+pub mod idempotency;
+pub mod idempotency_entity;
+pub mod json;
+mod keep_alive;
+pub mod limiter;
+pub mod metrics;
+pub mod middleware;
+pub mod open_schemas;
+pub mod openapi;
+mod own_port;
+pub mod page;
+pub mod part;
+pub mod passwords;
+pub mod peer;
+pub mod ports;
+pub mod problem;
+pub mod query;
+pub mod responses;
+mod router;
+mod serve;
+pub mod server;
+pub mod signer;
+pub mod status;
+mod tls;
+mod trace;
+
+pub use batcher::CommandBatcher;
+pub use connections::ConnectionTracker;
+pub use idempotency_entity::register;
+pub use limiter::{LIMITS, limits};
+pub use peer::Remote;
+pub use ports::{Entropy, Ports};
+pub use router::{Gateway, Opened, Setup};
+pub use server::Server;

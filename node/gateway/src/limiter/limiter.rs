@@ -1,0 +1,224 @@
+//! Decisions about requests: whether they are within the limits of all rules that concern them.
+
+use std::fmt;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+
+use axum::extract::Request;
+use axum::http::HeaderMap;
+use base::limits::api::{CounterId, Mode, Part, SetLimit};
+use entity::{Caller, Problem, Time};
+use prometheus::IntCounterVec;
+use runtime::client::Client;
+use tasks::{Moment, Shared};
+use tokio::time::sleep;
+
+use super::rules::{Enforced, Rules, counters};
+use super::standing::{Standing, seconds};
+use super::table::Table;
+use super::upkeep::{TASKS, keep};
+use super::visitor::{Asked, Visitor};
+use crate::door::Target;
+use crate::ports::Ports;
+use crate::problem::TOO_MANY_REQUESTS;
+
+/// Clients that are refused at the same time are told to come back at different times: up to this part of the wait
+/// later.
+const SPREAD_PART: u64 = 4;
+
+/// What is never counted: health checks, and the way to correct a wrong rule.
+const FREE: [&str; 5] =
+    ["/livez", "/readyz", "/metrics", "/v1/operator/limits", "/v1/operator/limits/{name}"];
+
+/// Decides about requests. Clones are the same.
+#[derive(Clone)]
+pub(crate) struct Limiter(pub(super) Arc<Inner>);
+
+pub(super) struct Inner {
+    pub(super) client: Client,
+    ports: Ports,
+    /// A moment, and the time that it was.
+    born: (Moment, Time),
+    pub(super) settings: Vec<SetLimit>,
+    pub(super) requests: IntCounterVec,
+    pub(super) rules: Shared<Arc<Rules>>,
+    pub(super) table: Shared<Table>,
+    /// Whether the background work runs.
+    pub(super) is_kept: AtomicBool,
+    /// The last request, in microseconds since 1970.
+    pub(super) asked_at: AtomicU64,
+}
+
+/// Which rules are applied.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Scope {
+    /// Those that need to know address and route only.
+    Arrival,
+    /// Those that need to know account, token or input.
+    Input,
+    /// All: for commands and lines that are no HTTP requests of their own.
+    All,
+}
+
+/// A request that is served. It counts as running until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Permit {
+    limiter: Limiter,
+    counters: Vec<CounterId>,
+}
+
+impl Drop for Permit {
+    fn drop(&mut self) {
+        if !self.counters.is_empty() {
+            let now = self.limiter.now();
+            self.limiter.0.table.with(|table| {
+                self.counters.iter().for_each(|id| table.end(*id, now));
+            });
+        }
+    }
+}
+
+impl Limiter {
+    /// Applies the rules of the settings, until those of operators are known.
+    pub(crate) fn new(client: Client, ports: Ports, settings: Vec<SetLimit>) -> Self {
+        let born = (client.router().peers().context().now(), ports.clock.now());
+        let requests = counters();
+        let rules = Shared::new(Arc::new(Rules::new(&settings, Vec::new(), &requests)));
+        let (table, is_kept, asked_at) = Default::default();
+        let inner =
+            Inner { client, ports, born, settings, requests, rules, table, is_kept, asked_at };
+        Self(Arc::new(inner))
+    }
+
+    /// How often rules were applied.
+    pub(crate) fn metric(&self) -> IntCounterVec {
+        self.0.requests.clone()
+    }
+
+    /// Decides about a request whose route is known, and nothing else.
+    pub(crate) fn arrive(
+        &self,
+        visitor: &Visitor,
+        request: &Request,
+    ) -> impl Future<Output = Result<Permit, Problem>> + use<> {
+        let target = Target::of(request.method(), request.uri(), request.extensions());
+        held_back(self.decide(visitor, &Asked { target, account: None }, Scope::Arrival))
+    }
+
+    /// Decides about a request whose caller is known.
+    pub(crate) fn admit(
+        &self,
+        visitor: &Visitor,
+        target: Target<'_>,
+        caller: &Caller,
+        scope: Scope,
+    ) -> impl Future<Output = Result<Permit, Problem>> + use<> {
+        held_back(self.decide(visitor, &Asked { target, account: account(caller) }, scope))
+    }
+
+    /// Whether a rule counts the requests to a target by account.
+    pub(crate) fn counts_accounts(&self, Target { method, path, .. }: Target<'_>) -> bool {
+        let is_counting = |it: &SetLimit| {
+            it.mode != Mode::Off && it.by.contains(&Part::Account) && it.concerns(method, path)
+        };
+        self.0.rules.with(|rules| rules.iter().any(|it| is_counting(&it.rule)))
+    }
+
+    /// Writes into a response how the client stands.
+    pub(crate) fn tell(&self, visitor: &Visitor, headers: &mut HeaderMap) {
+        visitor.standings.write(headers, self.0.ports.clock.now());
+    }
+
+    /// Applies all rules, the first one first. One that refuses ends it: those before it have counted the request.
+    pub(super) fn decide(
+        &self,
+        visitor: &Visitor,
+        asked: &Asked<'_>,
+        scope: Scope,
+    ) -> Result<(Permit, Duration), Problem> {
+        let (rules, now) = (self.0.rules.with(|it| Arc::clone(it)), self.now());
+        self.wake(now);
+        let Target { method, path, .. } = asked.target;
+        let is_free = FREE.contains(&path);
+        let mut permit = Permit { limiter: self.clone(), counters: Vec::new() };
+        let mut delay = Duration::ZERO;
+        for rule in rules.iter().filter(|it| it.is_due(scope)) {
+            if !rule.rule.concerns(method, path) {
+                continue;
+            }
+            if is_free || rule.exempts(visitor.address) {
+                if rule.rule.mode == Mode::Enforce {
+                    visitor.standings.note(|| Standing::untouched(rule));
+                }
+                continue;
+            }
+            let Some(id) = asked.counter(visitor, &rule.rule) else { continue };
+            let units = rule.rule.units(method, path).into();
+            let verdict = self.0.table.with(|it| it.take(id, &rule.quota, now, units));
+            rule.count(verdict.is_allowed);
+            if verdict.is_allowed && rule.is_parallel() {
+                permit.counters.push(id);
+            }
+            // Clients do not notice what operators only try out.
+            if rule.rule.mode == Mode::DryRun {
+                continue;
+            }
+            if !verdict.is_allowed {
+                return Err(self.refuse(visitor, rule, verdict.retry_after));
+            }
+            delay = delay.max(verdict.delay);
+            visitor.standings.note(|| Standing::of(rule, &verdict));
+        }
+        Ok((permit, delay))
+    }
+
+    fn refuse(&self, visitor: &Visitor, rule: &Arc<Enforced>, wait: Duration) -> Problem {
+        let wait = seconds(wait);
+        let drawn = u64::from_le_bytes(self.0.ports.bytes());
+        let wait = wait + drawn % (wait / SPREAD_PART + 2);
+        visitor.standings.note(|| Standing::refused(rule, wait));
+        let name = &rule.rule.name;
+        TOO_MANY_REQUESTS.because(format!(
+            "The rate limit `{name}` is reached. Nothing happened; try again in {wait} seconds."
+        ))
+    }
+
+    /// The time of this node, which never jumps.
+    pub(super) fn now(&self) -> Time {
+        let (moment, time) = self.0.born;
+        time + (self.0.client.router().peers().context().now() - moment)
+    }
+
+    /// Sees to it that the background work runs while requests come.
+    fn wake(&self, now: Time) {
+        self.0.asked_at.store(now.micros(), Ordering::Relaxed);
+        let is_kept = &self.0.is_kept;
+        if !is_kept.load(Ordering::Relaxed) && !is_kept.swap(true, Ordering::Relaxed) {
+            let limiter = self.clone();
+            self.0.client.supervisor().keep(TASKS, move || keep(limiter.clone()));
+        }
+    }
+}
+
+/// Waits until it is the request's turn.
+async fn held_back(decided: Result<(Permit, Duration), Problem>) -> Result<Permit, Problem> {
+    let (permit, delay) = decided?;
+    if !delay.is_zero() {
+        sleep(delay).await;
+    }
+    Ok(permit)
+}
+
+fn account(caller: &Caller) -> Option<entity::Id> {
+    match caller {
+        Caller::Account(account) => Some(*account),
+        Caller::Anyone | Caller::Operator | Caller::Entity(_) | Caller::Itself => None,
+    }
+}
+
+impl fmt::Debug for Limiter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Limiter(..)")
+    }
+}

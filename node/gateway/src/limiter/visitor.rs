@@ -1,0 +1,146 @@
+//! Client of a request, as rules tell clients apart.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::http::HeaderMap;
+use axum::http::request::Parts;
+use base::limits::api::{CounterId, Part, SetLimit};
+use base::limits::network::Network;
+use entity::Id;
+use entity::digest::sha256;
+
+use super::standing::Standings;
+use crate::authentication::bearer_text;
+use crate::cookie;
+use crate::door::Target;
+
+/// Client of a request or of a WebSocket connection.
+#[derive(Clone, Debug)]
+pub struct Visitor {
+    pub(super) address: IpAddr,
+    token: Option<Arc<str>>,
+    pub(super) standings: Standings,
+}
+
+/// A request, as far as it is known.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Asked<'a> {
+    pub(super) target: Target<'a>,
+    pub(super) account: Option<Id>,
+}
+
+impl Visitor {
+    /// The client that has sent these headers from an address.
+    pub(crate) fn new(address: IpAddr, headers: &HeaderMap) -> Self {
+        let token = bearer_text(headers).ok().flatten().or_else(|| cookie::token(headers));
+        Self { address, token: token.map(Into::into), standings: Standings::told() }
+    }
+
+    /// The client of a connection that is no HTTP request, which has not said any token yet. No response tells it how it stands.
+    pub fn of_socket(address: IpAddr) -> Self {
+        Self { address, token: None, standings: Standings::default() }
+    }
+
+    /// The client of a request that has passed the middleware.
+    pub(crate) fn of(head: &Parts) -> &Self {
+        head.extensions.get().expect("the middleware has put it there")
+    }
+
+    /// The client of a line of a bulk request: no response tells how it stands.
+    pub(crate) fn without_headers(&self) -> Self {
+        Self { standings: Standings::default(), ..self.clone() }
+    }
+
+    /// The client with a token that is not in the usual headers.
+    pub(crate) fn with_token(&self, token: &str) -> Self {
+        Self { token: Some(token.into()), ..self.clone() }
+    }
+
+    /// The client has said another token. An empty one is none.
+    pub fn identify(&mut self, token: &str) {
+        self.token = Some(token).filter(|it| !it.is_empty()).map(Into::into);
+    }
+}
+
+impl Asked<'_> {
+    /// The counter that a rule has for it; none if it lacks what the rule tells subjects apart by.
+    pub(super) fn counter(&self, visitor: &Visitor, rule: &SetLimit) -> Option<CounterId> {
+        let mut subject = Vec::with_capacity(192);
+        add(&mut subject, rule.name.as_str().as_bytes());
+        for part in &rule.by {
+            match part {
+                Part::Address => {
+                    add(&mut subject, &Network::of_client(visitor.address).bytes());
+                }
+                Part::Account => add(&mut subject, &self.account?.0.to_be_bytes()),
+                Part::Token => add(&mut subject, visitor.token.as_ref()?.as_bytes()),
+                Part::Route => {
+                    add(&mut subject, self.target.method.as_bytes());
+                    add(&mut subject, self.target.path.as_bytes());
+                }
+                // Handles with capital letters are the same.
+                Part::Handle => {
+                    add(&mut subject, self.target.handle?.to_ascii_lowercase().as_bytes())
+                }
+            }
+        }
+        let digest = sha256(&subject);
+        let id = digest.first_chunk().expect("a digest has 32 bytes");
+        Some(CounterId(Id(u128::from_be_bytes(*id))))
+    }
+}
+
+/// Adds a part behind its length, so that no two subjects run together into one.
+fn add(subject: &mut Vec<u8>, part: &[u8]) {
+    subject.extend_from_slice(&(part.len() as u64).to_be_bytes());
+    subject.extend_from_slice(part);
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn subjects_are_told_apart_by_what_the_rule_names() {
+        let rule = |by: &str| {
+            let text = format!(r#"{{"name": "a", "limit": 1, "by": [{by}]}}"#);
+            serde_json::from_str::<SetLimit>(&text).expect("a rule")
+        };
+        let visitor = |address: &str, token: &str| {
+            let mut visitor = Visitor::of_socket(address.parse().expect("an address"));
+            visitor.identify(token);
+            visitor
+        };
+        let asked = |path, account: u128, handle| Asked {
+            target: Target { method: "GET", path, handle },
+            account: Some(Id(account)).filter(|it| it.0 > 0),
+        };
+        let all = [
+            (visitor("1.1.1.1", "s"), asked("/a", 1, Some("ann"))),
+            (visitor("1.1.1.2", "s"), asked("/a", 1, Some("Ann"))),
+            (visitor("1.1.1.1", "t"), asked("/a", 2, Some("ben"))),
+            (visitor("1.1.1.1", "t"), asked("/b", 2, Some("ben"))),
+            (visitor("1.1.1.1", ""), asked("/b", 0, None)),
+        ];
+        // How many counters there are, and how many requests have none.
+        let cases = [
+            ("", 1, 0),
+            ("\"address\"", 2, 0),
+            ("\"account\"", 2, 1),
+            ("\"token\"", 2, 1),
+            ("\"route\"", 2, 0),
+            ("\"handle\"", 2, 1),
+            ("\"handle\", \"address\"", 3, 1),
+            ("\"address\", \"route\"", 3, 0),
+        ];
+        for (by, counters, without) in cases {
+            let found: Vec<_> = all.iter().map(|(who, it)| it.counter(who, &rule(by))).collect();
+            let different: BTreeSet<_> = found.iter().flatten().collect();
+            let missing = found.iter().filter(|it| it.is_none()).count();
+            assert_eq!((different.len(), missing), (counters, without), "{by}");
+        }
+    }
+}

@@ -1,0 +1,244 @@
+//! `OpenAPI` 3.1 document, generated from the routes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use cluster::limits::{OUTSIDE_KEYS_MAX, OUTSIDE_LASTING};
+use entity::route::Access;
+use entity::{Method, Route};
+use schemars::generate::SchemaSettings;
+use schemars::{JsonSchema, SchemaGenerator};
+use serde_json::{Map, Value, json};
+
+use crate::endpoint::{CURSOR, Endpoint};
+use crate::idempotency::KEY_CHARS_MAX;
+use crate::open_schemas::open_definitions;
+use crate::responses::{of_route, problem_schema};
+
+/// Where schemas that others refer to are.
+const DEFINITIONS: &str = "/components/schemas";
+
+/// What parts add to the document.
+#[derive(Debug)]
+pub struct Description {
+    /// Keeps what schemas refer to.
+    pub generator: SchemaGenerator,
+    /// Fields at the top of the document, whose names begin with `x-`.
+    pub extensions: Map<String, Value>,
+    paths: BTreeMap<&'static str, Map<String, Value>>,
+}
+
+impl Description {
+    pub(crate) fn new() -> Self {
+        let settings =
+            SchemaSettings::draft2020_12().with(|it| it.definitions_path = DEFINITIONS.into());
+        Self {
+            generator: settings.into_generator(),
+            extensions: Map::new(),
+            paths: BTreeMap::new(),
+        }
+    }
+
+    /// Describes an operation. `method` is in small letters.
+    pub fn add(&mut self, path: &'static str, method: &str, operation: Value) {
+        self.paths.entry(path).or_default().insert(method.to_owned(), operation);
+    }
+
+    /// The schema of a type, as a reference to its definition in the document.
+    pub fn schema<T: JsonSchema>(&mut self) -> Value {
+        self.generator.subschema_for::<T>().to_value()
+    }
+}
+
+/// Describes the endpoints, and what parts have added.
+pub(crate) fn document(endpoints: &[Arc<Endpoint>], mut description: Description) -> Value {
+    for endpoint in endpoints {
+        let method = endpoint.route.method.name().to_lowercase();
+        description.add(endpoint.route.path, &method, operation(endpoint, endpoints));
+    }
+    let Description { mut generator, extensions, paths } = description;
+    let mut definitions = generator.take_definitions(true);
+    let fields = endpoints.iter().flat_map(|it| it.fields.properties.values());
+    open_definitions(&mut definitions, fields);
+    definitions.insert("Problem".into(), problem_schema());
+    let mut document = json!({
+        "openapi": "3.1.0",
+        "info": {
+            "title": "roost",
+            "version": env!("CARGO_PKG_VERSION"),
+            "description": "The back end of a social platform in one program. Every answer carries \
+                the trace of its request in `X-Request-Id`. A route with a JSON body also takes many of them at \
+                once, as `application/x-ndjson`: a line each, answered by a line each, in order.",
+        },
+        "paths": paths,
+        "components": {
+            "schemas": definitions,
+            "securitySchemes": {
+                "account": { "type": "http", "scheme": "bearer", "description":
+                    "The token of an account's session: register or log in to get one." },
+                "operator": { "type": "http", "scheme": "bearer", "description":
+                    "The operator's token, which `roost token` prints." },
+            },
+        },
+    });
+    for (name, extension) in extensions {
+        document[name] = extension;
+    }
+    document
+}
+
+fn operation(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> Value {
+    let route = &endpoint.route;
+    let (summary, _) =
+        endpoint.description.split_once("\n\n").unwrap_or((&endpoint.description, ""));
+    let mut operation = json!({
+        "operationId": operation_id(endpoint, all),
+        "summary": summary.replace('\n', " "),
+        "description": endpoint.description,
+        "tags": [tag(route)],
+        "security": security(route.access),
+        "parameters": parameters(endpoint),
+        "responses": of_route(endpoint),
+    });
+    if route.method.has_body() && endpoint.fields.properties.keys().any(|it| !endpoint.is_part(it))
+    {
+        operation["requestBody"] = body(endpoint);
+    }
+    operation
+}
+
+/// The route's name, or with its method and path where several have that name.
+pub(crate) fn operation_id(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> String {
+    let route = &endpoint.route;
+    if all.iter().filter(|it| it.route.name == route.name).count() == 1 {
+        return route.name.to_owned();
+    }
+    let path = route.path.replace(['{', '}'], "").replace('/', "_");
+    format!("{}_{}{path}", route.name, route.method.name().to_lowercase())
+}
+
+/// Where people look for a route: among those of its service, or of operators.
+fn tag(route: &Route) -> &'static str {
+    match route.access {
+        Access::Operator => "operator",
+        Access::Anyone | Access::Account => route.service,
+    }
+}
+
+/// The `security` of an operation.
+pub fn security(access: Access) -> Value {
+    match access {
+        Access::Anyone => json!([]),
+        Access::Account => json!([{ "account": [] }]),
+        Access::Operator => json!([{ "operator": [] }]),
+    }
+}
+
+fn parameters(endpoint: &Endpoint) -> Vec<Value> {
+    let route = &endpoint.route;
+    let properties = &endpoint.fields.properties;
+    let mut parameters: Vec<Value> = Vec::new();
+    for name in route.parts() {
+        let schema = properties.get(name).cloned().unwrap_or_else(|| json!({ "type": "string" }));
+        parameters.push(json!({ "name": name, "in": "path", "required": true, "schema": schema }));
+    }
+    if !route.method.has_body() {
+        for (name, schema) in properties.iter().filter(|it| !endpoint.is_part(it.0)) {
+            let required = endpoint.fields.required.contains(name);
+            let schema = without_null(schema.clone());
+            let mut parameter =
+                json!({ "name": name, "in": "query", "required": required, "schema": schema });
+            if route.cursor == Some(name) {
+                let mut cursor = parameter.clone();
+                cursor["name"] = CURSOR.into();
+                parameters.push(cursor);
+                parameter["deprecated"] = true.into();
+            }
+            parameters.push(parameter);
+        }
+    }
+    for (name, field) in &route.headers {
+        let schema = without_null(properties.get(*field).cloned().unwrap_or_else(|| json!({})));
+        parameters
+            .push(json!({ "name": name, "in": "header", "required": false, "schema": schema }));
+    }
+    if route.method != Method::Get {
+        parameters.push(idempotency_key());
+    }
+    parameters
+}
+
+/// The parameter `Idempotency-Key`.
+pub fn idempotency_key() -> Value {
+    json!({
+        "name": "Idempotency-Key",
+        "in": "header",
+        "required": false,
+        "description": format!("Makes a repeat harmless: it gets the first answer. Kept for {} hours; \
+            an account has at most {OUTSIDE_KEYS_MAX} keys in that time. Quotes around it are no part of it.", OUTSIDE_LASTING.as_secs() / 3_600),
+        "schema": {
+            "type": "string",
+            "minLength": 1,
+            "maxLength": KEY_CHARS_MAX,
+            "pattern": "^[!-~]+$",
+        },
+    })
+}
+
+/// What a query string cannot say: a parameter is there or it is not.
+fn without_null(mut schema: Value) -> Value {
+    let Some(object) = schema.as_object_mut() else { return schema };
+    if object.get("default").is_some_and(Value::is_null) {
+        object.remove("default");
+    }
+    let mut rest = Vec::new();
+    if let Some(Value::Array(types)) = object.get_mut("type") {
+        types.retain(|it| it != "null");
+        rest.clone_from(types);
+    }
+    if let [only] = &rest[..] {
+        object.insert("type".into(), only.clone());
+    }
+    if let Some(Value::Array(branches)) = object.get_mut("anyOf") {
+        branches.retain(|it| it.get("type").is_none_or(|it| it != "null"));
+    }
+    schema
+}
+
+fn body(endpoint: &Endpoint) -> Value {
+    let is_field = |name: &&String| !endpoint.is_part(name);
+    let properties = endpoint.fields.properties.iter().filter(|it| is_field(&it.0));
+    let properties: Map<String, Value> =
+        properties.map(|(name, schema)| (name.clone(), schema.clone())).collect();
+    let required: Vec<&String> = endpoint.fields.required.iter().filter(is_field).collect();
+    let schema = json!({
+        "type": "object",
+        "properties": properties,
+        "required": required,
+        "additionalProperties": false,
+    });
+    let required = !endpoint.may_be_empty();
+    json!({ "required": required, "content": { "application/json": { "schema": schema } } })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parameters_are_not_null() {
+        let reference = json!({ "$ref": "#/components/schemas/A" });
+        let cases = [
+            (json!({ "type": ["string", "null"], "default": null }), json!({ "type": "string" })),
+            (
+                json!({ "type": "integer", "default": 20 }),
+                json!({ "type": "integer", "default": 20 }),
+            ),
+            (json!({ "anyOf": [reference, { "type": "null" }] }), json!({ "anyOf": [reference] })),
+            (json!(true), json!(true)),
+        ];
+        for (schema, expected) in cases {
+            assert_eq!(without_null(schema), expected);
+        }
+    }
+}

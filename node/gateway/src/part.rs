@@ -1,0 +1,190 @@
+//! Parts: protocols and workers, each a crate that plugs into a node.
+
+use std::io;
+use std::sync::Arc;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::Request;
+use axum::http::Extensions;
+use axum::http::request::Parts;
+use axum::response::Response;
+use axum::routing::{MethodRouter, on};
+use boot::secret::Secret;
+use config::{Config, Section, SettingError};
+use entity::{ChannelType, Problem};
+use pool::Worker;
+
+use crate::Gateway;
+use crate::adapter::{Adapter, AdapterRequest, Handler, adapt};
+use crate::claim::{Claim, HostClaim};
+use crate::openapi::Description;
+use crate::status::Figures;
+
+/// A protocol or a worker. It owns its state; the gateway names none.
+pub trait Part: Sized + 'static {
+    /// Its sections of the configuration.
+    const SECTIONS: &[Section] = &[];
+
+    /// Reads its settings, before the node opens its data folder.
+    ///
+    /// # Errors
+    ///
+    /// A setting is refused.
+    fn read(config: &Config) -> Result<Self, SettingError>;
+
+    /// Adds what it brings to a node. It is called within the runtime of the node, and may block.
+    ///
+    /// # Errors
+    ///
+    /// It cannot work as it is set. The node does not start then.
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError>;
+}
+
+/// A part as a value, for lists.
+#[derive(Clone, Copy, Debug)]
+pub struct PartType {
+    /// [`Part::SECTIONS`]
+    pub sections: &'static [Section],
+    /// [`Part::read`]
+    pub read: fn(&Config) -> Result<Configured, SettingError>,
+}
+
+/// A part whose settings have been read.
+pub struct Configured(pub(crate) Box<Open>);
+
+type Open = dyn FnOnce(&mut Mount<'_>) -> Result<(), OpenError>;
+
+/// Why a part does not open.
+#[derive(Debug, thiserror::Error)]
+pub enum OpenError {
+    /// A setting is refused.
+    #[error(transparent)]
+    Setting(#[from] SettingError),
+    /// The system refuses something, and for what.
+    #[error("{0}: {1}")]
+    Io(String, io::Error),
+}
+
+/// A node whose parts are being opened. Each one sees what those before it have added.
+///
+/// Long-lived tasks go to `gateway.client.supervisor()`, metrics to `gateway.metrics`.
+pub struct Mount<'a> {
+    /// The settings that are in no section.
+    pub config: &'a Config,
+    /// The secret of the cluster.
+    pub secret: &'a Secret,
+    /// The door, and what all requests share.
+    pub gateway: Arc<Gateway>,
+    /// The live channels that services declare, for the part that serves them.
+    pub channels: Vec<ChannelType>,
+    /// The `OpenAPI` document.
+    pub description: Description,
+    /// Figures for the console.
+    pub figures: Vec<Figures>,
+    /// Workers of job queues.
+    pub workers: Vec<Worker>,
+    /// Answers a request that has no route, if it can.
+    pub fallback: fn(&Request) -> Option<Response>,
+    pub(crate) routes: Router,
+    pub(crate) claims: Vec<Claim>,
+    pub(crate) host_claims: Vec<HostClaim>,
+    pub(crate) provided: Extensions,
+}
+
+impl PartType {
+    /// The value for a part.
+    pub const fn of<P: Part>() -> Self {
+        Self { sections: P::SECTIONS, read: |config| P::read(config).map(Configured::of) }
+    }
+}
+
+impl Configured {
+    /// A part with these settings.
+    pub fn of(part: impl Part) -> Self {
+        Self(Box::new(|node| part.open(node)))
+    }
+}
+
+impl Mount<'_> {
+    /// Adds an adapter at a path. A problem that `serve` yields is sent as problem details.
+    pub fn adapter<S, F>(&mut self, at: Adapter, state: &Arc<S>, serve: Serve<S, F>)
+    where
+        S: Send + Sync + 'static,
+        F: Future<Output = Result<Response, Problem>> + Send + 'static,
+    {
+        let (gateway, handler) = (Arc::clone(&self.gateway), handler(state, serve));
+        let serve = async move |request: Request| adapt(at.name, &handler, &gateway, request).await;
+        self.routes = std::mem::take(&mut self.routes).route(at.path, on(at.method, serve));
+    }
+
+    /// Adds an adapter for the requests that `recognises` picks, whatever their path.
+    pub fn claim<S, F>(
+        &mut self,
+        name: &'static str,
+        recognises: fn(&Parts) -> bool,
+        state: &Arc<S>,
+        serve: Serve<S, F>,
+    ) where
+        S: Send + Sync + 'static,
+        F: Future<Output = Result<Response, Problem>> + Send + 'static,
+    {
+        self.claims.push(Claim { name, recognises, handler: handler(state, serve) });
+    }
+
+    /// Adds an adapter for all requests to some hosts. Their responses get none of the headers of this site.
+    pub fn claim_hosts<S, F>(
+        &mut self,
+        name: &'static str,
+        is_claimed: fn(&S, &str) -> bool,
+        state: &Arc<S>,
+        serve: Serve<S, F>,
+    ) where
+        S: Send + Sync + 'static,
+        F: Future<Output = Result<Response, Problem>> + Send + 'static,
+    {
+        let (handler, state) = (handler(state, serve), Arc::clone(state));
+        let is_claimed = Box::new(move |host: &str| is_claimed(&state, host));
+        self.host_claims.push(HostClaim { name, is_claimed, handler });
+    }
+
+    /// Adds a handler of axum, whose requests are not counted in the metrics. A slash behind the path leads there too.
+    pub fn route(&mut self, path: &str, served: MethodRouter) {
+        let mut routes = std::mem::take(&mut self.routes);
+        if path != "/" {
+            routes = routes.route(&format!("{path}/"), served.clone());
+        }
+        self.routes = routes.route(path, served);
+    }
+
+    /// Offers a value to later parts, by its type.
+    pub fn provide<T: Clone + Send + Sync + 'static>(&mut self, value: T) {
+        self.provided.insert(value);
+    }
+
+    /// The value of this type that an earlier part has provided, if any has.
+    pub fn find<T: Clone + Send + Sync + 'static>(&self) -> Option<T> {
+        self.provided.get().cloned()
+    }
+
+    /// The value of this type that an earlier part has provided.
+    ///
+    /// # Panics
+    ///
+    /// When none has: an error in the order of the parts, found at every start.
+    pub fn need<T: Clone + Send + Sync + 'static>(&self) -> T {
+        self.find().unwrap_or_else(|| panic!("no earlier part has {}", std::any::type_name::<T>()))
+    }
+}
+
+/// An adapter's function: of its state, a request, and the body.
+pub type Serve<S, F> = fn(Arc<S>, AdapterRequest, Body) -> F;
+
+fn handler<S, F>(state: &Arc<S>, serve: Serve<S, F>) -> Handler
+where
+    S: Send + Sync + 'static,
+    F: Future<Output = Result<Response, Problem>> + Send + 'static,
+{
+    let state = Arc::clone(state);
+    Arc::new(move |request, body| Box::pin(serve(Arc::clone(&state), request, body)))
+}

@@ -1,0 +1,295 @@
+//! Client of a request, as seen behind trusted proxies.
+//!
+//! A proxy names the client in `Forwarded` (RFC 7239), or in `X-Forwarded-For`, `-Proto` and `-Host`. Each
+//! proxy adds its element at the right end, so the elements are read from there, and only as long as trusted
+//! proxies wrote them: what stands further left is a claim of the client.
+
+use std::iter::from_fn;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+
+use axum::extract::Request;
+use axum::http::uri::Authority;
+use axum::http::{HeaderMap, header};
+use config::Network;
+
+const FORWARDED: &str = "forwarded";
+const FORWARDED_FOR: &str = "x-forwarded-for";
+const FORWARDED_PROTO: &str = "x-forwarded-proto";
+const FORWARDED_HOST: &str = "x-forwarded-host";
+
+/// The other end of a connection: a client, or a proxy in front of it.
+#[derive(Clone, Copy, Debug)]
+pub struct Remote {
+    /// Its address.
+    pub address: IpAddr,
+    /// Whether the connection has TLS.
+    pub is_secure: bool,
+}
+
+/// Client of a request, as seen behind trusted proxies.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Peer {
+    /// Never an IPv4 address that is written as IPv6. That of a proxy, if it does not say which client it is.
+    pub address: IpAddr,
+    /// Whether the client speaks TLS, with this node or with a trusted proxy.
+    pub is_secure: bool,
+    /// The host that the client has named, with its port if that was named.
+    pub host: Option<String>,
+}
+
+/// What a proxy says of a request that came to it.
+#[derive(Debug, Default)]
+struct Hop<'a> {
+    address: Option<IpAddr>,
+    is_secure: Option<bool>,
+    host: Option<&'a str>,
+}
+
+impl Remote {
+    /// A program on this machine that speaks without TLS.
+    pub const LOCAL: Self = Self { address: IpAddr::V4(Ipv4Addr::LOCALHOST), is_secure: false };
+}
+
+impl Peer {
+    /// The client of a request that came over a connection.
+    pub(crate) fn of(remote: Remote, trusted: &[Network], request: &Request) -> Self {
+        let headers = request.headers();
+        let authority = request.uri().authority().map(Authority::as_str);
+        let host = authority.or_else(|| headers.get(header::HOST)?.to_str().ok());
+        let Remote { address, is_secure } = remote;
+        let direct =
+            Self { address: address.to_canonical(), is_secure, host: host.map(str::to_owned) };
+        let behind = direct.clone().behind(trusted, hops(headers));
+        if !headers.contains_key(FORWARDED) {
+            return behind;
+        }
+        let standard = direct.clone().behind(trusted, standard_hops(headers));
+        // A proxy that sets one kind of header passes on the other one as the client wrote it. Which of them
+        // that is cannot be seen.
+        let is_doubtful = headers.contains_key(FORWARDED_FOR) && behind.address != standard.address;
+        if is_doubtful { direct } else { standard }
+    }
+
+    /// Goes from one trusted proxy to what it says is behind it.
+    fn behind<'a>(mut self, trusted: &[Network], hops: impl Iterator<Item = Hop<'a>>) -> Self {
+        for hop in hops {
+            if !trusted.iter().any(|it| it.contains(self.address)) {
+                break;
+            }
+            self.is_secure = hop.is_secure.unwrap_or(self.is_secure);
+            self.host = hop.host.map(str::to_owned).or(self.host);
+            let Some(address) = hop.address else { break };
+            self.address = address;
+        }
+        self
+    }
+}
+
+/// What proxies say in `Forwarded`, the nearest one first.
+fn standard_hops(headers: &HeaderMap) -> impl Iterator<Item = Hop<'_>> {
+    elements(headers, FORWARDED).map(|it| standard_hop(it).unwrap_or_default())
+}
+
+/// Reads an element of `Forwarded`: `for=192.0.2.1;proto=https;host=example.com`. None if it is malformed or
+/// says something twice.
+fn standard_hop(element: &str) -> Option<Hop<'_>> {
+    let mut hop = Hop::default();
+    let mut names = Vec::new();
+    for pair in element.split(';') {
+        let (name, value) = pair.split_once('=')?;
+        let name = name.trim().to_ascii_lowercase();
+        let value = value.trim();
+        let value = value.strip_prefix('"').map_or(Some(value), |it| it.strip_suffix('"'))?;
+        if value.contains(['"', '\\']) || names.contains(&name) {
+            return None;
+        }
+        match &*name {
+            "for" => hop.address = address(value),
+            "proto" => hop.is_secure = is_secure(value),
+            "host" => hop.host = Some(value),
+            _ => {}
+        }
+        names.push(name);
+    }
+    Some(hop)
+}
+
+/// What proxies say in `X-Forwarded-For`, `-Proto` and `-Host`, the nearest one first.
+fn hops(headers: &HeaderMap) -> impl Iterator<Item = Hop<'_>> {
+    let mut addresses = elements(headers, FORWARDED_FOR);
+    let mut protocols = elements(headers, FORWARDED_PROTO);
+    let mut hosts = elements(headers, FORWARDED_HOST);
+    from_fn(move || {
+        let (from, protocol, host) = (addresses.next(), protocols.next(), hosts.next());
+        from.or(protocol).or(host)?;
+        let (address, is_secure) = (from.and_then(address), protocol.and_then(is_secure));
+        Some(Hop { address, is_secure, host })
+    })
+}
+
+/// Elements of a list in a header, the last one first. Quotes too are counted from the end: whatever a client
+/// writes hides nothing that a proxy has added.
+fn elements<'a>(headers: &'a HeaderMap, name: &str) -> impl Iterator<Item = &'a str> + use<'a> {
+    let parts = headers.get_all(name).iter().rev().flat_map(|line| {
+        let mut is_quoted = false;
+        line.as_bytes().rsplit(move |it| {
+            is_quoted ^= *it == b'"';
+            *it == b',' && !is_quoted
+        })
+    });
+    let texts = parts.filter_map(|it| str::from_utf8(it).ok());
+    texts.map(str::trim).filter(|it| !it.is_empty())
+}
+
+/// Reads the address of a client, which may have a port. None for names that hide it: `unknown`, `_a7`.
+fn address(text: &str) -> Option<IpAddr> {
+    let bare = text.strip_prefix('[').and_then(|it| it.strip_suffix(']')).unwrap_or(text);
+    let address = bare.parse().or_else(|_port| text.parse().map(|it: SocketAddr| it.ip())).ok()?;
+    Some(address.to_canonical())
+}
+
+fn is_secure(protocol: &str) -> Option<bool> {
+    let is = |name| protocol.eq_ignore_ascii_case(name);
+    (is("https") || is("wss")).then_some(true).or_else(|| (is("http") || is("ws")).then_some(false))
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::body::Body;
+    use axum::http::HeaderValue;
+
+    use super::*;
+
+    /// Who the client is, for a connection from 10.0.0.1 where 10.0.0.0/8 is trusted.
+    #[track_caller]
+    fn check(headers: &[(&str, &str)], expected: (&str, bool, &str)) {
+        check_from("10.0.0.1", headers, expected);
+    }
+
+    #[track_caller]
+    fn check_from(from: &str, headers: &[(&str, &str)], expected: (&str, bool, &str)) {
+        let mut request = Request::builder().uri("/").header("host", "inner");
+        for (name, value) in headers {
+            request = request.header(*name, *value);
+        }
+        let remote = Remote { address: from.parse().unwrap(), is_secure: false };
+        let trusted = ["10.0.0.0/8".parse().unwrap()];
+        let found = Peer::of(remote, &trusted, &request.body(Body::empty()).unwrap());
+        let (address, is_secure, host) = expected;
+        let host = Some(host.to_owned());
+        assert_eq!(
+            found,
+            Peer { address: address.parse().unwrap(), is_secure, host },
+            "{headers:?}"
+        );
+    }
+
+    #[test]
+    fn trusted_proxies_name_the_client() {
+        check(&[], ("10.0.0.1", false, "inner"));
+        check(&[("forwarded", "for=192.0.2.1")], ("192.0.2.1", false, "inner"));
+        check(
+            &[("forwarded", "For=\"192.0.2.1:4711\"; Proto=HTTPS ;host=\"a.example:443\";by=_b")],
+            ("192.0.2.1", true, "a.example:443"),
+        );
+        check(&[("forwarded", "for=\"[2001:db8::1]:80\"")], ("2001:db8::1", false, "inner"));
+        check(&[("forwarded", "for=\"[::ffff:192.0.2.1]\"")], ("192.0.2.1", false, "inner"));
+        check(
+            &[
+                ("x-forwarded-for", "192.0.2.1"),
+                ("x-forwarded-proto", "https"),
+                ("x-forwarded-host", "a.example"),
+            ],
+            ("192.0.2.1", true, "a.example"),
+        );
+        for text in ["2001:db8::1", "[2001:db8::1]", "[2001:db8::1]:80"] {
+            check(&[("x-forwarded-for", text)], ("2001:db8::1", false, "inner"));
+        }
+        check(&[("x-forwarded-proto", "https")], ("10.0.0.1", true, "inner"));
+        check_from(
+            "::ffff:10.0.0.1",
+            &[("x-forwarded-for", "192.0.2.1:1")],
+            ("192.0.2.1", false, "inner"),
+        );
+    }
+
+    #[test]
+    fn elements_count_as_far_as_trusted_proxies_wrote_them() {
+        let cases =
+            ["192.0.2.1", "192.0.2.9, 192.0.2.1", "192.0.2.9, 192.0.2.1, 10.0.0.2,, 10.0.0.3"];
+        for text in cases {
+            check(&[("x-forwarded-for", text)], ("192.0.2.1", false, "inner"));
+            let text = text.split(',').map(|it| format!("for={it}")).collect::<Vec<_>>().join(",");
+            check(&[("forwarded", &text.replace("for=,", ","))], ("192.0.2.1", false, "inner"));
+        }
+        let lines = [("x-forwarded-for", "192.0.2.9"), ("x-forwarded-for", "192.0.2.1,10.0.0.2")];
+        check(&lines, ("192.0.2.1", false, "inner"));
+        // The outer proxy speaks TLS with the client, the inner one does not with the outer one.
+        check(
+            &[(
+                "forwarded",
+                "for=192.0.2.1;proto=https;host=a.example, for=10.0.0.2;proto=http;host=b",
+            )],
+            ("192.0.2.1", true, "a.example"),
+        );
+        check(
+            &[("x-forwarded-for", "192.0.2.9, 192.0.2.1"), ("x-forwarded-proto", "https, http")],
+            ("192.0.2.1", false, "inner"),
+        );
+    }
+
+    #[test]
+    fn headers_of_other_peers_are_ignored() {
+        let headers = [
+            ("forwarded", "for=192.0.2.9;proto=https;host=a.example"),
+            ("x-forwarded-for", "192.0.2.9"),
+            ("x-forwarded-proto", "https"),
+            ("x-forwarded-host", "a.example"),
+        ];
+        check_from("192.0.2.1", &headers, ("192.0.2.1", false, "inner"));
+    }
+
+    #[test]
+    fn proxies_that_name_no_client_stand_for_it() {
+        for text in
+            ["for=unknown", "for=_hidden", "for=192.0.2.1;for=192.0.2.2", "for", "for=\"192.0.2.1"]
+        {
+            let headers = [("forwarded", &*format!("for=192.0.2.9, {text}"))];
+            check(&headers, ("10.0.0.1", false, "inner"));
+        }
+        check(&[("x-forwarded-for", "192.0.2.9, unknown")], ("10.0.0.1", false, "inner"));
+    }
+
+    #[test]
+    fn clients_cannot_choose_their_address() {
+        // The second half is what the proxy has added.
+        check(&[("forwarded", "for=192.0.2.9;a=\", for=192.0.2.1")], ("192.0.2.1", false, "inner"));
+        check(
+            &[("forwarded", "for=192.0.2.9;a=\", for=\"[2001:db8::1]\"")],
+            ("2001:db8::1", false, "inner"),
+        );
+        // The proxy sets one kind of header, and passes on the other one.
+        let both = [("forwarded", "for=192.0.2.9;proto=https"), ("x-forwarded-for", "192.0.2.1")];
+        check(&both, ("10.0.0.1", false, "inner"));
+        let agreed = [("forwarded", "for=192.0.2.1;proto=https"), ("x-forwarded-for", "192.0.2.1")];
+        check(&agreed, ("192.0.2.1", true, "inner"));
+    }
+
+    #[test]
+    fn arbitrary_claims_of_clients_hide_nothing_that_a_proxy_adds() {
+        let remote = Remote { address: "10.0.0.1".parse().unwrap(), is_secure: false };
+        let trusted = ["10.0.0.0/8".parse().unwrap()];
+        let seeds =
+            ["for=192.0.2.9;a=\"", "for=\"[2001:db8::1]:80\";host=a, for=10.0.0.2", "é, \\\""];
+        fuzz::target("forwarded").seeds(seeds).run(|claim| {
+            for (name, added) in [(FORWARDED, "for=192.0.2.1"), (FORWARDED_FOR, "192.0.2.1")] {
+                let value = [claim, b",", added.as_bytes()].concat();
+                let Ok(value) = HeaderValue::from_bytes(&value) else { continue };
+                let mut request = Request::new(Body::empty());
+                request.headers_mut().insert(name, value);
+                let found = Peer::of(remote, &trusted, &request);
+                assert_eq!(found.address.to_string(), "192.0.2.1", "{name}");
+            }
+        });
+    }
+}

@@ -1,0 +1,97 @@
+//! Ports of the gateway to the machine: clock, random numbers, and threads for password hashing.
+
+use std::fmt;
+use std::num::NonZero;
+use std::sync::Arc;
+use std::thread::{Builder, available_parallelism};
+
+use boot::world::{self, SECRET_BYTES, SystemClock};
+use entity::Id;
+use runtime::clock::Clock;
+use rustix::process::nice;
+use tasks::{Offload, Work};
+
+/// How much nicer than others threads are that hash passwords and make pictures, as Linux counts it: each gets a tenth
+/// of what another one gets that wants its core. However many people log in, shards go on.
+const NICER: i32 = 10;
+
+/// Fills a buffer with bytes that cannot be guessed.
+pub type Entropy = Arc<dyn Fn(&mut [u8]) + Send + Sync>;
+
+/// What the gateway takes from the world around it: from the machine, or from a simulation. Clones are
+/// the same.
+#[derive(Clone)]
+pub struct Ports {
+    /// What time it is.
+    pub clock: Arc<dyn Clock>,
+    /// Where ids, secrets and salts come from.
+    pub entropy: Entropy,
+    /// Where passwords are hashed, and pictures made.
+    pub offload: Offload,
+    /// How many passwords at once.
+    pub hashes_max: usize,
+}
+
+impl Ports {
+    /// Those of this machine, on which one password is hashed by each processor.
+    pub fn machine() -> Self {
+        Self {
+            clock: Arc::new(SystemClock),
+            entropy: Arc::new(|bytes| match bytes.as_mut_array() {
+                Some(id) => *id = world::chance().to_le_bytes(),
+                None => world::fill(bytes),
+            }),
+            offload: Offload::to(give_way),
+            hashes_max: available_parallelism().map_or(1, NonZero::get),
+        }
+    }
+
+    /// An id for something that begins now.
+    pub fn id(&self) -> Id {
+        Id::random(self.clock.now(), u64::from_le_bytes(self.bytes()))
+    }
+
+    /// Bytes that cannot be guessed.
+    pub fn secret(&self) -> [u8; SECRET_BYTES] {
+        self.bytes()
+    }
+
+    /// Bytes that cannot be guessed, any number of them.
+    pub(crate) fn bytes<const N: usize>(&self) -> [u8; N] {
+        let mut bytes = [0; N];
+        (self.entropy)(&mut bytes);
+        bytes
+    }
+}
+
+/// Does work on a thread of its own that gives way to others.
+fn give_way(work: Work) {
+    let work = || {
+        // Who must not be nicer works as well.
+        nice(NICER).unwrap_or_default();
+        work();
+    };
+    if let Err(error) = Builder::new().name("offload".to_owned()).spawn(work) {
+        tracing::warn!(%error, "a thread for passwords and pictures did not start");
+    }
+}
+
+impl fmt::Debug for Ports {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Ports").field("hashes_max", &self.hashes_max).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rustix::process::getpriority_process;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn password_hashing_runs_at_low_priority() {
+        let niceness = || getpriority_process(None).expect("this is Linux");
+        let within = Ports::machine().offload.run(niceness).await.expect("there are threads");
+        assert_eq!(within, (niceness() + NICER).min(19));
+    }
+}

@@ -1,0 +1,193 @@
+//! Problem details (RFC 9457), and the problems that the gateway itself reports.
+
+use axum::body::Body;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::Response;
+use cluster::request::Trace;
+use entity::{Problem, ProblemClass};
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::json;
+
+/// Type of a problem's body.
+pub(crate) const PROBLEM_JSON: &str = "application/problem+json";
+
+/// What `Retry-After` says, in seconds: long enough for a shard to find a new leader.
+const RETRY_AFTER_SECONDS: u64 = 1;
+
+const fn class(status: u16, code: &'static str) -> ProblemClass {
+    ProblemClass { status, code }
+}
+
+/// The body ended early, or its framing is damaged.
+pub const BODY_INCOMPLETE: ProblemClass = class(400, "body_incomplete");
+/// The request has a body and should have none.
+pub(crate) const BODY_UNEXPECTED: ProblemClass = class(400, "body_unexpected");
+/// A parameter stands twice in the query string.
+pub(crate) const DUPLICATE_PARAMETER: ProblemClass = class(400, "duplicate_parameter");
+/// The `Idempotency-Key` is too long, or has other than visible ASCII characters.
+pub const IDEMPOTENCY_KEY_INVALID: ProblemClass = class(400, "idempotency_key_invalid");
+/// Objects and arrays of the body are nested too deeply.
+pub(crate) const JSON_TOO_DEEP: ProblemClass = class(400, "json_too_deep");
+/// The body is no JSON object, or names one field twice.
+pub const MALFORMED_JSON: ProblemClass = class(400, "malformed_json");
+/// The body is no message of Protobuf, or none that is expected.
+pub const MALFORMED_PROTOBUF: ProblemClass = class(400, "malformed_protobuf");
+/// The query string is not percent-encoded UTF-8.
+pub(crate) const MALFORMED_QUERY: ProblemClass = class(400, "malformed_query");
+/// The session of the token has lasted as long as it may.
+pub const TOKEN_EXPIRED: ProblemClass = class(401, "token_expired");
+/// The token is none, or no longer valid, or not of this cluster. Which one is not told.
+pub const TOKEN_INVALID: ProblemClass = class(401, "token_invalid");
+/// The route is for accounts and the request has no token.
+pub const UNAUTHENTICATED: ProblemClass = entity::operation::NO_ACCOUNT;
+/// Nothing is there, or nothing that the caller may know of.
+pub const NOT_FOUND: ProblemClass = entity::route::NOT_FOUND;
+/// The page that asks is of another site.
+pub const ORIGIN_FORBIDDEN: ProblemClass = class(403, "origin_forbidden");
+/// The address is not signed by this cluster, or was altered.
+pub const SIGNATURE_INVALID: ProblemClass = class(403, "signature_invalid");
+/// The path has other methods.
+pub(crate) const METHOD_NOT_ALLOWED: ProblemClass = class(405, "method_not_allowed");
+/// The body did not arrive in time.
+pub(crate) const BODY_TIMEOUT: ProblemClass = class(408, "body_timeout");
+/// The body is longer than the gateway allows.
+pub(crate) const BODY_TOO_LARGE: ProblemClass = class(413, "body_too_large");
+/// The body is of another type than JSON.
+pub(crate) const UNSUPPORTED_MEDIA_TYPE: ProblemClass = class(415, "unsupported_media_type");
+/// A field has a value that it cannot have.
+pub const INVALID_INPUT: ProblemClass = entity::route::INVALID_INPUT;
+/// The route has no such field.
+pub(crate) const UNKNOWN_FIELD: ProblemClass = class(422, "unknown_field");
+/// The range is outside of the content.
+pub const RANGE_NOT_SATISFIABLE: ProblemClass = class(416, "range_not_satisfiable");
+/// The route is not there over a socket.
+pub const HTTP_ONLY: ProblemClass = class(421, "http_only");
+/// The path speaks another protocol.
+pub const UPGRADE_REQUIRED: ProblemClass = class(426, "upgrade_required");
+
+/// A rate limit is reached.
+pub(crate) const TOO_MANY_REQUESTS: ProblemClass = class(429, "too_many_requests");
+/// A header is too long.
+pub(crate) const HEADER_TOO_LARGE: ProblemClass = class(431, "header_too_large");
+/// A defect of roost.
+pub const INTERNAL: ProblemClass = class(500, "internal");
+/// Some shards do not serve.
+pub const NOT_READY: ProblemClass = class(503, "not_ready");
+/// The machine is busy with other requests of this kind. Nothing happened.
+pub const OVERLOADED: ProblemClass = class(503, "overloaded");
+/// Time ran out after a command was sent: whether it happened is not known.
+pub const OUTCOME_UNKNOWN: ProblemClass = class(503, "outcome_unknown");
+/// Time ran out before any command was sent. Nothing happened.
+pub const TIMEOUT: ProblemClass = class(504, "timeout");
+
+/// Time ran out before any command was sent.
+pub(crate) fn late() -> Problem {
+    TIMEOUT.because("Request timeout. Nothing happened; try again.")
+}
+
+/// Writes `problem` as the answer to a request of this trace.
+pub fn respond(problem: &Problem, trace: Trace) -> Response {
+    let Problem { class, detail } = problem;
+    let ProblemClass { status, code } = class;
+    let body = json!({
+        "type": type_of(code),
+        "title": title(code),
+        "status": status,
+        "detail": detail,
+        "code": code,
+        "effect": Effect::of(*class),
+        "request_id": trace.to_string(),
+    });
+    let mut response = Response::new(Body::from(body.to_string()));
+    *response.status_mut() = StatusCode::from_u16(*status).expect("classes have HTTP statuses");
+    let headers = response.headers_mut();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM_JSON));
+    if is_repeated(*class) {
+        headers.insert(header::RETRY_AFTER, HeaderValue::from(RETRY_AFTER_SECONDS));
+    }
+    match status {
+        401 => {
+            headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        }
+        // What to speak instead, and that this concerns the connection only. Source: RFC 9110, 7.8 and 15.5.22.
+        426 => {
+            headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
+            headers.insert(header::CONNECTION, HeaderValue::from_static("upgrade"));
+        }
+        _ => {}
+    }
+    response
+}
+
+/// Whether a request that met a problem is to be repeated a little later. Clients do so by themselves, with or without
+/// an `Idempotency-Key`: the request must have changed nothing.
+pub fn is_repeated(class: ProblemClass) -> bool {
+    matches!(class.status, 429 | 503) && Effect::of(class) == Effect::None
+}
+
+/// Whether a request that met a problem may have changed something.
+#[derive(Clone, Copy, Debug, Eq, JsonSchema, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Effect {
+    /// It has changed nothing.
+    None,
+    /// It may have changed something: a repeat under the same `Idempotency-Key` tells.
+    Unknown,
+}
+
+/// After these it is unknown. All others come before anything has happened.
+const OF_UNKNOWN_EFFECT: [&str; 4] =
+    [INTERNAL.code, OUTCOME_UNKNOWN.code, "account_opening", "request_expired"];
+
+impl Effect {
+    /// That of a problem.
+    pub fn of(class: ProblemClass) -> Self {
+        if OF_UNKNOWN_EFFECT.contains(&class.code) { Self::Unknown } else { Self::None }
+    }
+}
+
+/// Names a kind of problem among all on the internet.
+pub(crate) fn type_of(code: &str) -> String {
+    format!("urn:roost:problem:{code}")
+}
+
+/// A code as a title: `not_found` is "Not found".
+fn title(code: &str) -> String {
+    let mut title = code.replace('_', " ");
+    if let Some(first) = title.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    title
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn headers_depend_on_the_status() {
+        let cases = [
+            (TOKEN_INVALID, header::WWW_AUTHENTICATE, Some("Bearer")),
+            (OVERLOADED, header::RETRY_AFTER, Some("1")),
+            (class(429, "too_many"), header::RETRY_AFTER, Some("1")),
+            (OUTCOME_UNKNOWN, header::RETRY_AFTER, None),
+            (class(503, "account_opening"), header::RETRY_AFTER, None),
+            (UPGRADE_REQUIRED, header::UPGRADE, Some("websocket")),
+            (UPGRADE_REQUIRED, header::CONNECTION, Some("upgrade")),
+            (NOT_FOUND, header::RETRY_AFTER, None),
+            (NOT_FOUND, header::WWW_AUTHENTICATE, None),
+        ];
+        for (class, name, expected) in cases {
+            let response = respond(&class.because("Because."), Trace(1));
+            let found = response.headers().get(&name).map(|it| it.to_str().expect("ASCII"));
+            assert_eq!(found, expected, "{} {name}", class.code);
+        }
+    }
+
+    #[test]
+    fn titles_are_sentences() {
+        assert_eq!(title("not_found"), "Not found");
+        assert_eq!(title(""), "");
+    }
+}

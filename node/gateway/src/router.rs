@@ -1,0 +1,207 @@
+//! HTTP router: maps path and method to an endpoint or an adapter. No route of a service has code of its own.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use axum::Router;
+use axum::extract::{Extension, Request};
+use axum::middleware::from_fn_with_state;
+use axum::response::Response;
+use axum::routing::{MethodFilter, MethodRouter, on, put};
+use base::limits::api::SetLimit;
+use boot::secret::{OperatorToken, Secret};
+use bytes::Bytes;
+use config::{Config, Network};
+use entity::{Method, Service};
+use pool::Worker;
+use runtime::client::Client;
+
+use crate::authentication::{Authenticator, NOTHING};
+use crate::batcher::CommandBatcher;
+use crate::claim::divert;
+use crate::cookie;
+use crate::cors::{Origins, cors};
+use crate::driver::Driver;
+use crate::endpoint::Endpoint;
+use crate::limiter::Limiter;
+use crate::metrics::Metrics;
+use crate::middleware::{Arrival, middleware};
+use crate::openapi::{self, Description};
+use crate::part::{Configured, Mount, OpenError};
+use crate::passwords::Passwords;
+use crate::ports::Ports;
+use crate::problem::{METHOD_NOT_ALLOWED, NOT_FOUND, respond};
+use crate::serve::{PathParts, serve};
+use crate::signer::Signer;
+
+/// What all requests share.
+#[derive(Debug)]
+pub struct Gateway {
+    /// The client for entities.
+    pub client: Client,
+    /// Finds the caller of a token.
+    pub authenticator: Authenticator,
+    /// Runs operations.
+    pub driver: Driver,
+    /// Longest body of a request that is read as a whole, in bytes.
+    pub body_bytes_max: usize,
+    /// Longest time from the head of a request to its response.
+    pub request_timeout: Duration,
+    /// Other sites whose pages are allowed.
+    pub origins: Origins,
+    /// Every route by its `operationId`.
+    pub endpoints: BTreeMap<String, Arc<Endpoint>>,
+    /// What is counted while requests are served.
+    pub metrics: Metrics,
+    pub(crate) limiter: Limiter,
+    pub(crate) trusted_proxies: Vec<Network>,
+    /// Set when all parts are open.
+    openapi: OnceLock<Bytes>,
+}
+
+/// What a gateway serves, and with what.
+pub struct Setup {
+    /// The services whose routes it serves.
+    pub services: Vec<Service>,
+    /// Protocols and workers, in the order in which they are opened.
+    pub parts: Vec<Configured>,
+    /// The rules of rate limits, until those of operators are known.
+    pub limits: Vec<SetLimit>,
+    /// The client for entities.
+    pub client: Client,
+    /// Clock, random numbers and threads.
+    pub ports: Ports,
+}
+
+/// A gateway with its parts.
+#[derive(Debug)]
+pub struct Opened {
+    /// Serves all requests.
+    pub router: Router,
+    /// Has commands that only count; flush it at the end.
+    pub batcher: CommandBatcher,
+    /// The workers of the parts, for the pool.
+    pub workers: Vec<Worker>,
+}
+
+impl Gateway {
+    /// Opens the parts, and makes a router that serves them and the routes of the services.
+    ///
+    /// # Errors
+    ///
+    /// A part does not open.
+    ///
+    /// # Panics
+    ///
+    /// When two routes have the same method and path: an error of the programmer, found at every start.
+    pub fn open(mut setup: Setup, config: &Config, secret: &Secret) -> Result<Opened, OpenError> {
+        let (mut description, mut endpoints, mut channels) =
+            (Description::new(), Vec::new(), Vec::new());
+        for service in setup.services.drain(..) {
+            let endpoint = |route| Arc::new(Endpoint::new(route, &mut description.generator));
+            endpoints.extend(service.routes.into_iter().map(endpoint));
+            channels.extend(service.channels);
+        }
+        let gateway = Arc::new(Self::new(&setup, &endpoints, config, secret));
+        let (figures, workers, routes, claims, host_claims, provided) = Default::default();
+        let mut node = Mount {
+            config,
+            secret,
+            gateway: Arc::clone(&gateway),
+            channels,
+            description,
+            figures,
+            workers,
+            fallback: |_| None,
+            routes,
+            claims,
+            host_claims,
+            provided,
+        };
+        for endpoint in &endpoints {
+            node.route(endpoint.route.path, serving(&gateway, endpoint));
+        }
+        let cookie = put(cookie::keep).delete(cookie::forget).with_state(Arc::clone(&gateway));
+        node.route(cookie::PATH, cookie);
+        for Configured(open) in setup.parts {
+            open(&mut node)?;
+        }
+
+        let Mount { description, workers, fallback, routes, claims, host_claims, .. } = node;
+        gateway
+            .openapi
+            .get_or_init(|| openapi::document(&endpoints, description).to_string().into());
+        let router = routes
+            .fallback(async move |Extension(arrival): Extension<Arrival>, request: Request| {
+                fallback(&request)
+                    .unwrap_or_else(|| respond(&NOT_FOUND.because(NOTHING), arrival.trace))
+            })
+            .method_not_allowed_fallback(method_not_allowed)
+            .layer(from_fn_with_state(Arc::new((Arc::clone(&gateway), claims)), divert))
+            .layer(from_fn_with_state(Arc::clone(&gateway), middleware))
+            .layer(from_fn_with_state(Arc::clone(&gateway), cors))
+            .with_state(());
+        let router =
+            host_claims.into_iter().fold(router, |it, claim| claim.in_front_of(it, &gateway));
+        Ok(Opened { router, batcher: gateway.driver.batcher.clone(), workers })
+    }
+
+    /// The `OpenAPI` document, as JSON.
+    pub fn openapi(&self) -> Bytes {
+        self.openapi.get().expect("requests come when all parts are open").clone()
+    }
+
+    fn new(setup: &Setup, endpoints: &[Arc<Endpoint>], config: &Config, secret: &Secret) -> Self {
+        let Setup { limits, client, ports, .. } = setup;
+        let limiter = Limiter::new(client.clone(), ports.clone(), limits.clone());
+        let driver = Driver {
+            client: client.clone(),
+            passwords: Passwords::new(
+                ports.clone(),
+                config.argon2_memory_kib,
+                config.argon2_iterations,
+            ),
+            secret: secret.derive("repeats"),
+            signer: Signer::of(secret),
+            ports: ports.clone(),
+            batcher: CommandBatcher::new(client.clone()),
+        };
+        let metrics = Metrics::new(Arc::clone(client.node().counters()));
+        metrics.add(limiter.metric());
+        let named = |it: &Arc<Endpoint>| (openapi::operation_id(it, endpoints), Arc::clone(it));
+        Self {
+            client: client.clone(),
+            authenticator: Authenticator {
+                client: client.clone(),
+                operator: OperatorToken::of(secret),
+            },
+            driver,
+            body_bytes_max: config.body_bytes_max,
+            request_timeout: config.request_timeout,
+            origins: Origins::new(&config.origins),
+            endpoints: endpoints.iter().map(named).collect(),
+            metrics,
+            limiter,
+            trusted_proxies: config.trusted_proxies.clone(),
+            openapi: OnceLock::new(),
+        }
+    }
+}
+
+fn serving(gateway: &Arc<Gateway>, endpoint: &Arc<Endpoint>) -> MethodRouter {
+    let method = match endpoint.route.method {
+        Method::Get => MethodFilter::GET,
+        Method::Post => MethodFilter::POST,
+        Method::Put => MethodFilter::PUT,
+        Method::Delete => MethodFilter::DELETE,
+    };
+    let (gateway, endpoint) = (Arc::clone(gateway), Arc::clone(endpoint));
+    on(method, move |Extension(arrival): Extension<Arrival>, parts: PathParts, request: Request| {
+        serve(gateway, endpoint, arrival, parts, request)
+    })
+}
+
+async fn method_not_allowed(Extension(arrival): Extension<Arrival>) -> Response {
+    respond(&METHOD_NOT_ALLOWED.because("Method not allowed: see the header Allow."), arrival.trace)
+}

@@ -1,0 +1,117 @@
+//! Request handler for all routes, from the head of a request to its response.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::rejection::RawPathParamsRejection;
+use axum::extract::{RawPathParams, Request};
+use axum::http::request::Parts;
+use axum::response::Response;
+use bytes::Bytes;
+use entity::{Caller, Method, Problem};
+use tokio::time::timeout_at;
+
+use crate::Gateway;
+use crate::authentication::NOTHING;
+use crate::bulk::Bulk;
+use crate::door::{Credentials, Entry};
+use crate::endpoint::Endpoint;
+use crate::idempotency::{IdempotencyKey, fingerprint, sent_key};
+use crate::limiter::{Scope, Visitor};
+use crate::middleware::Arrival;
+use crate::problem::{NOT_FOUND, late, respond};
+use crate::{answer, body, bulk};
+
+/// The parts of a path, or why they are none.
+pub(crate) type PathParts = Result<RawPathParams, RawPathParamsRejection>;
+
+/// Serves a request to any route.
+pub(crate) async fn serve(
+    gateway: Arc<Gateway>,
+    endpoint: Arc<Endpoint>,
+    arrival: Arrival,
+    parts: PathParts,
+    request: Request,
+) -> Response {
+    let response = attempt(&gateway, &endpoint, arrival, parts, request).await;
+    let response = response.unwrap_or_else(|problem| respond(&problem, arrival.trace));
+    let status = response.status().as_u16();
+    gateway.metrics.answered(endpoint.route.name, status, arrival.at.elapsed());
+    response
+}
+
+async fn attempt(
+    gateway: &Arc<Gateway>,
+    endpoint: &Arc<Endpoint>,
+    arrival: Arrival,
+    parts: PathParts,
+    request: Request,
+) -> Result<Response, Problem> {
+    let (head, body) = request.into_parts();
+    let access = endpoint.route.access;
+    let caller = gateway.authenticate(&head.headers, access, arrival).await?;
+    // A part that is no UTF-8 names nothing.
+    let parts = parts.ok().ok_or_else(|| NOT_FOUND.because(NOTHING))?;
+    let parts = parts.iter().map(|(name, text)| (name.to_owned(), text.to_owned()));
+    if endpoint.route.method.has_body() && bulk::is_bulk(&head.headers) {
+        let bulk = Bulk {
+            gateway: Arc::clone(gateway),
+            endpoint: Arc::clone(endpoint),
+            arrival,
+            caller,
+            visitor: Visitor::of(&head).without_headers(),
+            parts: parts.collect(),
+            key: sent_key(&head.headers)?,
+            head,
+        };
+        return Ok(bulk.respond(body));
+    }
+    let body = read_body(gateway, endpoint, arrival, &head, body).await?;
+    let mut input = endpoint.input(parts, head.uri.query().unwrap_or_default(), &body)?;
+    input.fields.extend(endpoint.header_fields(&head.headers));
+    let naming = idempotency_key(gateway, endpoint, &caller, &head, &body);
+    let key = timeout_at(arrival.deadline, naming).await.unwrap_or_else(|_| Err(late()))?;
+    let (visitor, target) = (Visitor::of(&head), endpoint.target(&input));
+    let entry = Entry { arrival, visitor, target, access, scope: Scope::Input };
+    let mut pass = gateway.enter(entry, Credentials::Authenticated(caller)).await?;
+    pass.set_key(key);
+    if head.method == axum::http::Method::HEAD {
+        pass.skip_counting();
+    }
+    let reply = pass.run(|cx| endpoint.route.run(&input, cx)).await?;
+    answer::respond(endpoint, arrival.trace, &head.headers, reply)
+}
+
+async fn read_body(
+    gateway: &Gateway,
+    endpoint: &Endpoint,
+    arrival: Arrival,
+    head: &Parts,
+    body: Body,
+) -> Result<Bytes, Problem> {
+    let body = body::read_in_time(gateway, arrival, &head.headers, body).await?;
+    if endpoint.route.ignores_body {
+        return Ok(Bytes::new());
+    }
+    let is_optional = body.is_empty() && endpoint.may_be_empty();
+    if endpoint.route.method.has_body() && !is_optional {
+        body::check_type(&head.headers)?;
+    }
+    Ok(body)
+}
+
+/// The key of the request, if it has one and could change something.
+async fn idempotency_key(
+    gateway: &Gateway,
+    endpoint: &Endpoint,
+    caller: &Caller,
+    head: &Parts,
+    body: &Bytes,
+) -> Result<Option<IdempotencyKey>, Problem> {
+    if endpoint.route.method == Method::Get {
+        return Ok(None);
+    }
+    let Some(key) = sent_key(&head.headers)? else { return Ok(None) };
+    let fingerprint = fingerprint(&head.method, &head.uri, body);
+    key.of(&gateway.driver, caller, fingerprint).await.map(Some)
+}

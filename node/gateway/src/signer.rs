@@ -1,0 +1,57 @@
+//! Signatures of addresses, which every node of the cluster makes and checks alike.
+
+use std::fmt;
+
+use boot::secret::Secret;
+use entity::digest::{DIGEST_BYTES, hex};
+use ring::hmac;
+
+/// Bytes of a signature: 128 bits cannot be guessed, and addresses stay short.
+const SIGNATURE_BYTES: usize = 16;
+
+/// Signs texts with a key that follows from the secret of the cluster. Clones are the same.
+#[derive(Clone)]
+pub struct Signer(hmac::Key);
+
+impl Signer {
+    /// The signer of a cluster.
+    pub fn of(secret: &Secret) -> Self {
+        let key: [u8; DIGEST_BYTES] = secret.derive("addresses");
+        Self(hmac::Key::new(hmac::HMAC_SHA256, &key))
+    }
+
+    /// The signature of a text, in hexadecimal digits.
+    pub fn sign(&self, text: &str) -> String {
+        hex(&hmac::sign(&self.0, text.as_bytes()).as_ref()[..SIGNATURE_BYTES])
+    }
+
+    /// Whether a text has this signature. Takes as long when it has not.
+    pub fn is_signed(&self, text: &str, signature: &str) -> bool {
+        let expected = self.sign(text);
+        let pairs = expected.bytes().zip(signature.bytes());
+        expected.len() == signature.len()
+            && pairs.fold(0, |differing, (a, b)| differing | (a ^ b)) == 0
+    }
+}
+
+impl fmt::Debug for Signer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Signer(..)")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_signature_belongs_to_one_text_and_one_cluster() {
+        let signer = Signer::of(&Secret::random());
+        let signature = signer.sign("a");
+        assert_eq!(signature.len(), 2 * SIGNATURE_BYTES);
+        let wrong = [("b", &signature[..]), ("a", &signature[1..]), ("a", "")];
+        assert!(signer.is_signed("a", &signature));
+        assert!(wrong.iter().all(|(text, signature)| !signer.is_signed(text, signature)));
+        assert!(!Signer::of(&Secret::random()).is_signed("a", &signature));
+    }
+}

@@ -1,0 +1,56 @@
+//! Live status for the console: figures that parts bring, and the channel that carries them.
+
+use std::fmt;
+use std::sync::Arc;
+
+use futures::stream::BoxStream;
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::Value;
+
+use crate::part::Mount;
+
+/// A field of the console's status, which a part brings. Its page is in the web app.
+#[derive(Clone)]
+pub struct Figures {
+    /// The name of the field.
+    pub name: &'static str,
+    /// Its JSON schema.
+    pub schema: Value,
+    /// Reads it.
+    pub read: Arc<dyn Fn() -> Value + Send + Sync>,
+}
+
+/// A live channel for operators without a stream behind it: each publication replaces the one before.
+#[derive(Clone)]
+pub struct StatusChannel {
+    /// Its name, with a colon as those of others.
+    pub name: &'static str,
+    /// What it says, in a sentence.
+    pub description: &'static str,
+    /// The JSON schema of a publication.
+    pub schema: Value,
+    /// Begins to observe. The stream is dropped when the last subscriber on this node has left.
+    pub observe: Arc<dyn Fn() -> BoxStream<'static, Value> + Send + Sync>,
+}
+
+impl Mount<'_> {
+    /// Adds a field to the status that the console gets every second.
+    pub fn figures<T: JsonSchema + Serialize>(
+        &mut self,
+        name: &'static str,
+        description: &str,
+        read: impl Fn() -> T + Send + Sync + 'static,
+    ) {
+        let mut schema = self.description.schema::<T>();
+        schema["description"] = description.into();
+        let read = Arc::new(move || serde_json::to_value(read()).expect("it is plain data"));
+        self.figures.push(Figures { name, schema, read });
+    }
+}
+
+impl fmt::Debug for StatusChannel {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("StatusChannel").field("name", &self.name).finish_non_exhaustive()
+    }
+}

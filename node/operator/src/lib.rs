@@ -1,0 +1,27 @@
+//! What a node serves to operators and browsers: health checks, metrics, the console, and the web app.
+//!
+//! In reading order:
+//!
+//! | module      | is                                                      |
+//! |-------------|---------------------------------------------------------|
+//! | `part`      | plugs all of this into a node                           |
+//! | `pages`     | health checks, documentation, and lists for operators   |
+//! | `app`       | static files of the web app                             |
+//! | `scrape`    | metrics that are read when Prometheus asks              |
+//! | `overview`  | status of nodes and shards, and readiness               |
+//! | `consumers` | consumers of the event logs, and their lag              |
+//! | `console`   | live status for the console                             |
+//! | `waiting`   | responses of a node that has not joined its cluster yet |
+
+mod app;
+mod console;
+mod consumers;
+mod overview;
+mod pages;
+mod part;
+mod scrape;
+mod waiting;
+
+pub use overview::is_ready;
+pub use part::Operator;
+pub use waiting::waiting;

@@ -1,0 +1,195 @@
+//! Built-in pages: health checks, metrics, documentation, and the lists of operators.
+
+use std::collections::BTreeMap;
+
+use axum::body::Body;
+use axum::response::Response;
+use bytes::Bytes;
+use client::status::{ConsumerStatus, NodeStatus, ShardStatus};
+use entity::route::Access;
+use entity::{Problem, ProblemClass};
+use futures::future::{self, Ready};
+use gateway::adapter::AdapterRequest;
+use gateway::page::Page;
+use gateway::part::Mount;
+use gateway::problem::{NOT_FOUND, NOT_READY, OVERLOADED, TIMEOUT};
+use serde_json::{Value, json};
+
+use crate::consumers::Consumers;
+use crate::overview::{Overview, Readiness, Unready, readiness};
+use crate::{app, scrape};
+
+/// What is said by a process that runs.
+pub(crate) const ALIVE: &str = "{\"status\":\"alive\"}";
+
+/// Problems of the pages for operators.
+const OPERATOR_PROBLEMS: &[ProblemClass] = &[NOT_FOUND, OVERLOADED, TIMEOUT];
+
+const INDEX: &str = "\
+roost: the back end of a social platform in one program.
+
+/docs           every route and channel, to read and to try
+/openapi.json   the same for programs: fields, replies and problems
+/livez          whether the process runs
+/readyz         whether requests can be served
+/console        the cluster as it is now, in a browser, with the operator token
+/metrics        figures of this node for Prometheus, with the operator token
+
+/connection/websocket   channels, and the same routes, over Centrifugo's protocol
+";
+
+/// Adds the pages for everyone.
+pub(crate) fn add_public(node: &mut Mount<'_>) {
+    // The console is empty until an operator logs in.
+    let of_app = [
+        ("Index", "/", "Shows an overview of the server's endpoints."),
+        ("Console", "/console", "Operator console: the status of the cluster, in a browser."),
+        ("Docs", "/docs", "Shows this document to people, who can try its routes there."),
+    ];
+    for (name, path, summary) in of_app {
+        let (content_type, schema) = ("text/plain; charset=utf-8", json!({ "type": "string" }));
+        node.page(&Page { content_type, schema, ..Page::json(name, path, summary) }, index);
+    }
+    let page = Page::json("Alive", "/livez", "Liveness probe: succeeds while the process runs.");
+    node.page(&page, async |_| Ok(body(ALIVE)));
+    let page =
+        Page::json("OpenApi", "/openapi.json", "Describes all routes, as this document does.");
+    node.page(&page, async |request: AdapterRequest| Ok(body(request.gateway.openapi())));
+    let summary = "Readiness probe: succeeds if every shard of this node has a known leader and a reachable quorum, \
+                   its replica applies committed entries, and no task keeps failing.";
+    let page = Page { problems: &[TIMEOUT], ..Page::json("Ready", "/readyz", summary) };
+    node.page(&page, async |request: AdapterRequest| {
+        ready(&readiness(&request.gateway.client).await).map(body)
+    });
+}
+
+/// Adds the pages for operators.
+pub(crate) fn add_private(node: &mut Mount<'_>) {
+    let page = |name, path, summary, schema| Page {
+        access: Access::Operator,
+        schema,
+        problems: OPERATOR_PROBLEMS,
+        ..Page::json(name, path, summary)
+    };
+    let summary = "Metrics of this node in the Prometheus text format.";
+    let metrics = page("Metrics", "/metrics", summary, json!({ "type": "string" }));
+    let metrics = Page { content_type: "text/plain; version=0.0.4; charset=utf-8", ..metrics };
+    node.page(&metrics, async |request: AdapterRequest| {
+        scrape::text(&request.gateway).await.map(body)
+    });
+
+    let mut schema = list("consumers", &node.description.schema::<ConsumerStatus>());
+    schema["properties"]["silent_shards"] = json!({
+        "description": "Shards that have not answered: their consumers are missing.",
+        "type": "array",
+        "items": { "type": "integer" },
+    });
+    schema["required"] = json!(["consumers", "silent_shards"]);
+    let summary =
+        "Lists the consumers of the event logs of all shards, and how far each is behind.";
+    node.page(&page("Consumers", "/v1/operator/consumers", summary, schema), consumers);
+
+    let mut schema = list("nodes", &node.description.schema::<NodeStatus>());
+    schema["properties"]["node"] = json!({ "type": "integer" });
+    let summary = "Lists the status of each node of the cluster, and the node that answers.";
+    node.page(&page("Nodes", "/v1/operator/nodes", summary, schema), nodes);
+
+    let schema = list("shards", &node.description.schema::<ShardStatus>());
+    let summary = "Lists the status of each shard of the cluster and of its replicas.";
+    node.page(&page("Shards", "/v1/operator/shards", summary, schema), shards);
+}
+
+/// The web app for browsers, and a text for programs.
+fn index(request: AdapterRequest) -> Ready<Result<Response, Problem>> {
+    let headers = request.head.headers;
+    future::ok(if app::is_browser(&headers) { app::page(&headers) } else { body(INDEX) })
+}
+
+async fn consumers(request: AdapterRequest) -> Result<Response, Problem> {
+    let Consumers { consumers, silent_shards } =
+        Consumers::of_cluster(&request.gateway.client).await;
+    Ok(body(json!({ "consumers": consumers, "silent_shards": silent_shards }).to_string()))
+}
+
+async fn nodes(request: AdapterRequest) -> Result<Response, Problem> {
+    let client = &request.gateway.client;
+    let (me, overview) = (client.router().peers().me().0, Overview::take(client).await);
+    Ok(body(json!({ "node": me, "nodes": overview.nodes() }).to_string()))
+}
+
+async fn shards(request: AdapterRequest) -> Result<Response, Problem> {
+    let overview = Overview::take(&request.gateway.client).await;
+    Ok(body(json!({ "shards": overview.shards() }).to_string()))
+}
+
+fn body(bytes: impl Into<Body>) -> Response {
+    Response::new(bytes.into())
+}
+
+/// The schema of an object with a list of one kind.
+fn list(name: &str, items: &Value) -> Value {
+    json!({
+        "type": "object",
+        "required": [name],
+        "properties": { (name): { "type": "array", "items": items } },
+    })
+}
+
+/// Whether this node is of use for all of its shards.
+fn ready(Readiness { unready, full_disk, failing }: &Readiness) -> Result<Bytes, Problem> {
+    let unready = match unready {
+        Some(unready) if unready.is_empty() && failing.is_empty() => {
+            return Ok(Bytes::from_static(b"{\"status\":\"ready\"}"));
+        }
+        Some(unready) if unready.is_empty() => {
+            format!("Tasks keep failing: {}; see the log of this node.", failing.join(", "))
+        }
+        Some(unready) => format!("Shards not ready: {}.", listed(unready)),
+        // It may have been in one before: a full disk keeps it from reading which.
+        None if full_disk.is_some() => "No shard is ready.".to_owned(),
+        None => "This node is not part of a cluster yet.".to_owned(),
+    };
+    Err(NOT_READY.because(match full_disk {
+        None => format!("{unready} Try again later."),
+        Some(free) => format!(
+            "The disk of this node is nearly full: {} MiB are free, fewer than `disk_free_min_mib`. Free space \
+             on it, and the node goes on by itself. {unready}",
+            free >> 20
+        ),
+    }))
+}
+
+/// Reasons, each with its shards.
+fn listed(unready: &BTreeMap<Unready, Vec<u32>>) -> String {
+    let listed = unready.iter().map(|(why, shards)| {
+        let shards = shards.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
+        format!("{}: {shards}", why.why())
+    });
+    listed.collect::<Vec<_>>().join("; ")
+}
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_shard_is_enough() {
+        let shards =
+            BTreeMap::from([(Unready::NoLeader, vec![1, 2]), (Unready::ApplyStalled, vec![3])]);
+        let cases = [
+            (Some(BTreeMap::new()), None, None),
+            (Some(BTreeMap::new()), Some(7 << 20), None),
+            (None, None, Some("not part of a cluster yet.")),
+            (None, Some(7 << 20), Some("disk of this node is nearly full: 7 MiB are free")),
+            (Some(shards.clone()), None, Some("no known leader: 1, 2; apply stalled: 3.")),
+            (Some(shards), Some(0), Some("nearly full: 0 MiB are free")),
+        ];
+        for (unready, full_disk, expected) in cases {
+            let readiness = Readiness { unready, full_disk, failing: Vec::new() };
+            let problem = ready(&readiness).err();
+            assert_eq!(problem.is_some(), expected.is_some(), "{readiness:?}");
+            let detail = problem.map(|it| it.detail).unwrap_or_default();
+            assert!(detail.contains(expected.unwrap_or_default()), "{detail}");
+            assert!(full_disk.is_none() || !detail.contains("cluster"), "{detail}");
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! The part for operators and browsers.
+
+use std::sync::Arc;
+
+use config::{Config, SettingError};
+use futures::StreamExt;
+use gateway::part::{Mount, OpenError, Part};
+use gateway::status::StatusChannel;
+
+use crate::console::{CHANNEL, ClusterStatus, Observer};
+use crate::{app, pages};
+
+/// Health checks, metrics, the console and the web app. It shows the figures of the parts before it, and provides the
+/// console's [`StatusChannel`].
+#[derive(Debug)]
+pub struct Operator;
+
+impl Part for Operator {
+    fn read(_: &Config) -> Result<Self, SettingError> {
+        Ok(Self)
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        pages::add_public(node);
+        pages::add_private(node);
+        node.fallback =
+            |request| app::find(request.method(), request.uri().path(), request.headers());
+        node.workers.push(pool::probe::worker());
+
+        let schema = ClusterStatus::schema(&mut node.description.generator, &node.figures);
+        let (client, figures) = (node.gateway.client.clone(), node.figures.clone());
+        node.provide(StatusChannel {
+            name: CHANNEL,
+            description: "How the whole cluster is doing, every second.",
+            schema,
+            observe: Arc::new(move || {
+                Observer::new(client.clone(), figures.clone()).into_stream().boxed()
+            }),
+        });
+        Ok(())
+    }
+}

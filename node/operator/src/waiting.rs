@@ -1,0 +1,37 @@
+//! Responses of a node that has not joined its cluster yet.
+
+use axum::Router;
+use axum::http::{HeaderValue, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use boot::world;
+use cluster::request::Trace;
+use gateway::middleware::REQUEST_ID;
+use gateway::problem::{NOT_READY, respond};
+use tokio::sync::watch;
+
+use crate::pages::ALIVE;
+
+/// Says that the process runs, and otherwise what it waits for, as `why` has it.
+pub fn waiting(why: watch::Receiver<String>) -> Router {
+    let alive = || async { ([(header::CONTENT_TYPE, "application/json")], ALIVE).into_response() };
+    Router::new().route("/livez", get(alive)).route("/livez/", get(alive)).fallback(move || {
+        let why = why.borrow().clone();
+        async move { not_yet(&why) }
+    })
+}
+
+fn not_yet(why: &str) -> Response {
+    let trace = Trace(world::id().0);
+    let detail = format!(
+        "This node has not joined its cluster yet: {why}. Try again later, or ask another node."
+    );
+    let mut response = respond(&NOT_READY.because(detail), trace);
+    let headers = response.headers_mut();
+    headers
+        .insert(REQUEST_ID, HeaderValue::from_str(&trace.to_string()).expect("digits are ASCII"));
+    headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    // A client that asks again gets whatever is served then.
+    headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+    response
+}

@@ -1,0 +1,71 @@
+//! Channel descriptions for clients: the extension `x-channels` of the `OpenAPI` document.
+
+use entity::ChannelType;
+use entity::channel::Audience;
+use gateway::open_schemas::open;
+use gateway::status::StatusChannel;
+use schemars::SchemaGenerator;
+use serde_json::{Map, Value, json};
+
+use crate::knobs::RECOVERED_MAX;
+use crate::socket;
+
+/// Describes the channels of services and the status channel. What their schemas refer to is left
+/// with `generator`.
+pub(crate) fn described(
+    channels: &[ChannelType],
+    status: Option<&StatusChannel>,
+    generator: &mut SchemaGenerator,
+) -> Value {
+    let one = |it: &ChannelType| (it.name.to_owned(), channel(it, generator));
+    let mut described: Map<String, Value> = channels.iter().map(one).collect();
+    if let Some(status) = status {
+        let (name, _) = status.name.split_once(':').expect("it is named as others are");
+        described.insert(name.to_owned(), status_channel(status));
+    }
+    let mut described = Value::Object(described);
+    open(&mut described);
+    json!({
+        "path": socket::PATH,
+        "protocol": "Centrifugo's client protocol, version 2, as JSON or Protobuf, over a WebSocket",
+        "channels": described,
+    })
+}
+
+fn channel(it: &ChannelType, generator: &mut SchemaGenerator) -> Value {
+    json!({
+        "name": format!("{}:{{{}}}", it.name, it.key),
+        "description": it.about,
+        "tags": [it.service],
+        "key": (it.keyed)(generator),
+        "audience": audience(it.audience),
+        "security": [{ "account": [] }, { "operator": [] }],
+        "publication": (it.shown)(generator),
+        "history_items_max": it.items_max,
+        "recovered_items_max": it.items_max.min(RECOVERED_MAX as u64),
+    })
+}
+
+/// The one channel that has no stream behind it, and no past.
+fn status_channel(status: &StatusChannel) -> Value {
+    json!({
+        "name": status.name,
+        "description": status.description,
+        "tags": ["operator"],
+        "audience": "Operators.",
+        "security": [{ "operator": [] }],
+        "publication": status.schema,
+        "history_items_max": 0,
+        "recovered_items_max": 0,
+    })
+}
+
+/// Who may follow a channel, for people.
+fn audience(audience: Audience) -> &'static str {
+    match audience {
+        Audience::Owner => "The account whose id is the key, and operators.",
+        Audience::Accounts => "Every account, and operators.",
+        Audience::Everyone => "Everyone, without an account.",
+        Audience::Authorized => "Accounts that the service authorizes, and operators.",
+    }
+}

@@ -1,0 +1,426 @@
+//! Channel hub: subscribes clients to channels by name, and reads their history.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::realtime::api::{ChannelName, FindHistory, JoinOrLeave};
+use cluster::request::Trace;
+use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
+use entity::channel::{Audience, SHOWN_MAX};
+use entity::{Address, Caller, ChannelType, Data, Offset};
+use futures::StreamExt;
+use gateway::driver::{Drive, Driver};
+use gateway::status::StatusChannel;
+use runtime::client::Client;
+use runtime::follow::Event;
+use tasks::Shared;
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::authorization::Authorizer;
+use super::found::{Found, Source};
+use super::outbox::{Outbox, Push};
+use super::publication::{Content, Line, Publication};
+use super::showing::{Item, SHOW_MAX, Showing};
+use super::topic::{Joined, Membership, Topic};
+use crate::knobs::Knobs;
+
+/// Longest name of a channel, in bytes.
+pub(crate) const CHANNEL_BYTES_MAX: usize = 255;
+
+/// Most bytes of publications, or of subscribers, in a reply about a channel in a namespace.
+pub(crate) const REPLY_BYTES_MAX: usize = 2 * 1024 * 1024;
+
+/// How long it may take until it is known where a stream begins: below what clients wait for an answer.
+const JOIN_MAX: Duration = Duration::from_secs(4);
+
+/// Before it is tried again.
+const SHOW_PAUSE: Duration = Duration::from_millis(100);
+
+/// What the supervisor calls the tasks of topics.
+const TASKS: &str = "channels";
+
+/// Why a channel is not followed.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Refused {
+    /// There is none of this name, and can be none.
+    Unknown,
+    /// It is not for this client.
+    Forbidden,
+    /// It has no past.
+    NoPast,
+    /// So much of its past does not fit a reply.
+    TooLarge,
+    /// It cannot be read now.
+    NotNow,
+}
+
+/// What there is of a channel behind a position.
+#[derive(Clone, Debug)]
+pub(crate) struct Past {
+    /// Position of the last item that was ever published.
+    pub(crate) last: Offset,
+    /// In order. The first is later than asked for if that one is no longer there.
+    pub(crate) publications: Vec<Publication>,
+}
+
+/// A connection that follows a channel.
+#[derive(Debug)]
+pub(crate) struct Followed {
+    /// As long as it is kept.
+    pub(crate) membership: Membership,
+    /// Items behind this position come to the outbox. None: the channel has no items, but says how
+    /// something is now.
+    pub(crate) position: Option<Offset>,
+}
+
+/// All channels. Clones are the same.
+#[derive(Clone, Debug)]
+pub(crate) struct Hub(Arc<Inner>);
+
+#[derive(Debug)]
+struct Inner {
+    client: Client,
+    driver: Driver,
+    status: Option<StatusChannel>,
+    showing: Showing,
+    knobs: Knobs,
+    channels: BTreeMap<&'static str, Arc<ChannelType>>,
+    topics: Topics,
+    /// Joins and leaves, by the name of their channel.
+    presence_topics: Topics,
+}
+
+type Topics = Shared<BTreeMap<String, Arc<Topic>>>;
+
+impl Hub {
+    /// The channels that services declare.
+    pub(crate) fn new(
+        driver: Driver,
+        channels: Vec<ChannelType>,
+        knobs: Knobs,
+        status: Option<StatusChannel>,
+    ) -> Self {
+        let channels = channels.into_iter().map(|it| (it.name, Arc::new(it))).collect();
+        let (client, showing) = (driver.client.clone(), Showing::new(driver.clone()));
+        let (topics, presence_topics) = Default::default();
+        Self(Arc::new(Inner {
+            client,
+            driver,
+            status,
+            showing,
+            knobs,
+            channels,
+            topics,
+            presence_topics,
+        }))
+    }
+
+    /// Its limits.
+    pub(crate) fn knobs(&self) -> &Knobs {
+        &self.0.knobs
+    }
+
+    /// Names the history that positions belong to: that of the cluster.
+    pub(crate) fn epoch(&self) -> String {
+        format!("{:x}", self.0.client.router().roster().incarnation())
+    }
+
+    /// Whether a name is that of a channel of a service, or the status channel.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.status(name).is_some() || self.declared(name).is_some()
+    }
+
+    fn status(&self, name: &str) -> Option<&StatusChannel> {
+        self.0.status.as_ref().filter(|it| it.name == name)
+    }
+
+    fn declared(&self, name: &str) -> Option<(&Arc<ChannelType>, Address)> {
+        let (kind, key) = name.split_once(':')?;
+        let channel = self.0.channels.get(kind)?;
+        Some((channel, channel.find(key)?))
+    }
+
+    /// Finds such a channel for a caller.
+    ///
+    /// # Errors
+    ///
+    /// [`Refused`]
+    pub(crate) async fn find(&self, name: &str, caller: &Caller) -> Result<Found, Refused> {
+        if self.status(name).is_some() {
+            let status = Found { stream: None, authorized: None };
+            return (*caller == Caller::Operator).then_some(status).ok_or(Refused::Forbidden);
+        }
+        let (channel, entity) = self.declared(name).ok_or(Refused::Unknown)?;
+        let authorized = if channel.admits(caller, &entity) {
+            None
+        } else if channel.audience == Audience::Authorized && matches!(caller, Caller::Account(_)) {
+            let (driver, channel) = (self.0.driver.clone(), Arc::clone(channel));
+            let authorizer = Arc::new(Authorizer { driver, channel, entity: entity.clone() });
+            authorizer.check(caller.clone()).await?;
+            Some((authorizer, caller.clone()))
+        } else {
+            return Err(Refused::Forbidden);
+        };
+        let stream = StreamId { entity, stream: channel.stream };
+        Ok(Found { stream: Some((stream, Source::Service(Arc::clone(channel)))), authorized })
+    }
+
+    /// Follows a channel: items behind the position that it yields come to the outbox.
+    ///
+    /// # Errors
+    ///
+    /// [`Refused`]
+    pub(crate) async fn follow(
+        &self,
+        name: &str,
+        found: &Found,
+        outbox: &Arc<Outbox>,
+    ) -> Result<Followed, Refused> {
+        let Some((stream, source)) = &found.stream else {
+            let membership = self.watch(name, outbox).ok_or(Refused::NotNow)?;
+            return Ok(Followed { membership, position: None });
+        };
+        let Joined { membership, begins } = self.join(name, stream, source, outbox)?;
+        if let Some((authorizer, caller)) = &found.authorized
+            && let Some(topic) = membership.depend_on(caller.clone())
+        {
+            let authorizer = Arc::clone(authorizer);
+            let review = move || Arc::clone(&authorizer).review(Arc::clone(&topic));
+            self.0.client.supervisor().keep("channel-authorization", review);
+        }
+        let position = timeout(JOIN_MAX, begins).await.map_err(|_late| Refused::NotNow)?;
+        let position = position.map_err(|_lost| Refused::NotNow)?;
+        Ok(Followed { membership, position: Some(position) })
+    }
+
+    /// Follows how the cluster is doing. The first follower has the node begin to observe it.
+    fn watch(&self, name: &str, outbox: &Arc<Outbox>) -> Option<Membership> {
+        let status = self.status(name)?;
+        let (joined, first) = self.0.topics.with(|topics| {
+            if let Some(joined) = topics.get(name).and_then(|it| it.join(outbox)) {
+                return Some((joined, None));
+            }
+            let topic = Arc::new(Topic::new(name));
+            topic.begin(Offset(0));
+            topics.insert(name.to_owned(), Arc::clone(&topic));
+            Some((topic.join(outbox)?, Some(topic)))
+        })?;
+        if let Some(topic) = first {
+            self.0
+                .client
+                .supervisor()
+                .spawn(TASKS, self.clone().publish_status(topic, status.clone()));
+        }
+        Some(joined.membership)
+    }
+
+    /// Publishes how the cluster is doing, as long as there are followers.
+    async fn publish_status(self, topic: Arc<Topic>, status: StatusChannel) {
+        let _ending = Ending(&self.0.topics, &topic);
+        let publishing = (status.observe)().for_each(async |it| topic.show(&it));
+        tokio::select! {
+            biased;
+            () = topic.emptied() => {}
+            () = publishing => {}
+        }
+    }
+
+    fn join(
+        &self,
+        name: &str,
+        stream: &StreamId,
+        source: &Source,
+        outbox: &Arc<Outbox>,
+    ) -> Result<Joined, Refused> {
+        let known =
+            self.topics(source).with(|topics| topics.get(name).and_then(|it| it.join(outbox)));
+        if let Some(joined) = known {
+            return Ok(joined);
+        }
+        let client = &self.0.client;
+        let events = client.follower().read(stream).map_err(|_moved| Refused::NotNow)?;
+        let topic = Arc::new(Topic::new(name));
+        let joined = topic.join(outbox).ok_or(Refused::NotNow)?;
+        // Another connection may have been quicker: then both are followed until one is left.
+        self.topics(source).with(|topics| topics.insert(name.to_owned(), Arc::clone(&topic)));
+        client.supervisor().spawn(TASKS, self.clone().keep(topic, source.clone(), events));
+        Ok(joined)
+    }
+
+    /// Hands on what comes, as long as there are followers.
+    async fn keep(self, topic: Arc<Topic>, source: Source, mut events: mpsc::Receiver<Event>) {
+        let _ending = Ending(self.topics(&source), &topic);
+        loop {
+            let event = tokio::select! {
+                biased;
+                () = topic.left.notified() => {
+                    if topic.end() { break }
+                    continue;
+                }
+                event = events.recv() => event,
+            };
+            let is_kept = match event {
+                Some(Event::Begin(position)) => {
+                    topic.begin(position);
+                    true
+                }
+                Some(Event::Item(offset, item)) => {
+                    self.hand_on(&topic, &source, (offset, item), &mut events).await
+                }
+                Some(Event::Silence) => {
+                    topic.silence();
+                    !topic.is_over()
+                }
+                // Clients find out what is missing when they return.
+                Some(Event::Gap(_)) | None => false,
+            };
+            if !is_kept {
+                break;
+            }
+        }
+    }
+
+    fn topics(&self, source: &Source) -> &Topics {
+        match source {
+            Source::Service(_) | Source::Namespace(_) => &self.0.topics,
+            Source::Presence => &self.0.presence_topics,
+        }
+    }
+
+    /// Hands on an item, and those that have come with it. Yields whether it can go on.
+    async fn hand_on(
+        &self,
+        topic: &Topic,
+        source: &Source,
+        first: Item,
+        events: &mut mpsc::Receiver<Event>,
+    ) -> bool {
+        let (mut items, mut is_whole) = (vec![first], true);
+        while items.len() < SHOWN_MAX && is_whole {
+            match events.try_recv() {
+                Ok(Event::Item(offset, item)) => items.push((offset, item)),
+                Ok(Event::Silence) => {
+                    topic.silence();
+                    is_whole = !topic.is_over();
+                }
+                Ok(Event::Begin(_) | Event::Gap(_)) => is_whole = false,
+                Err(_none) => break,
+            }
+        }
+        let push = |it: Publication| Push::Item(it.line(&topic.name).into());
+        let pushes: Option<Vec<_>> = match source {
+            Source::Service(channel) => {
+                let shown = self.show(topic, channel, &items).await;
+                shown.map(|it| it.into_iter().map(push).collect())
+            }
+            Source::Namespace(_) => Some(items.iter().map(stored).map(push).collect()),
+            Source::Presence => items.iter().map(|it| join_or_leave(topic, it)).collect(),
+        };
+        let Some((pushes, (last, _))) = pushes.zip(items.last()) else { return false };
+        topic.publish(&pushes, *last);
+        is_whole
+    }
+
+    /// Has a service show items; none if the topic ends before it has.
+    async fn show(
+        &self,
+        topic: &Topic,
+        channel: &ChannelType,
+        items: &[Item],
+    ) -> Option<Vec<Publication>> {
+        let (showing, begun) = (&self.0.showing, Instant::now());
+        let mut shown = showing.show_together(channel, items).await;
+        while shown.is_none() {
+            if begun.elapsed() > SHOW_MAX {
+                topic.silence();
+            }
+            if topic.end() {
+                return None;
+            }
+            sleep(SHOW_PAUSE).await;
+            shown = showing.show(channel, items).await.ok();
+        }
+        shown
+    }
+
+    /// Where the history of a channel in a namespace begins. Its stream may still have older items.
+    async fn history_begin(&self, name: &ChannelName) -> Result<Offset, Refused> {
+        let (deadline, trace) = (Instant::now() + JOIN_MAX, Trace::default());
+        let drive =
+            Drive { caller: Caller::Operator, key: None, deadline, trace, is_counted: false };
+        let range = self.0.driver.run(&drive, |cx| Ok(cx.ask(name, &FindHistory {})??)).await;
+        range.map(|it| it.first).map_err(|_problem| Refused::NotNow)
+    }
+
+    /// Reads items of a channel from one on, up to one and at most so many.
+    ///
+    /// # Errors
+    ///
+    /// [`Refused`]
+    pub(crate) async fn past(
+        &self,
+        found: &Found,
+        from: Offset,
+        limit: usize,
+    ) -> Result<Past, Refused> {
+        let (stream, source) = found.stream.as_ref().ok_or(Refused::NoPast)?;
+        let mut from = match source {
+            Source::Service(_) => from,
+            Source::Namespace(name) => from.max(self.history_begin(name).await?),
+            Source::Presence => return Err(Refused::NoPast),
+        };
+        let (mut past, mut bytes) = (Past { last: Offset(0), publications: Vec::new() }, 0);
+        loop {
+            let wanted = (limit - past.publications.len()).min(PAGE_ITEMS_MAX);
+            let page = self.0.client.follower().page(stream, from, wanted).await;
+            let page = page.map_err(|_failure| Refused::NotNow)?;
+            past.last = page.last;
+            let items: Vec<Item> =
+                page.items.into_iter().map(|(offset, item)| (offset, item.into())).collect();
+            if let Source::Service(channel) = source {
+                for items in items.chunks(SHOWN_MAX) {
+                    let shown = self.0.showing.show(channel, items).await;
+                    past.publications.extend(shown.map_err(|_problem| Refused::NotNow)?);
+                }
+            } else {
+                bytes += items.iter().map(|(_, item)| item.len()).sum::<usize>();
+                if bytes > REPLY_BYTES_MAX {
+                    return Err(Refused::TooLarge);
+                }
+                past.publications.extend(items.iter().map(stored));
+            }
+            match items.last() {
+                Some((offset, _)) if past.publications.len() < limit && *offset < past.last => {
+                    from = Offset(offset.0 + 1);
+                }
+                Some(_) | None => return Ok(past),
+            }
+        }
+    }
+}
+
+/// Ends a topic with its task, also by a panic: no connection joins it any more, and those that are left subscribe again.
+struct Ending<'a>(&'a Topics, &'a Arc<Topic>);
+
+impl Drop for Ending<'_> {
+    fn drop(&mut self) {
+        let Self(topics, topic) = self;
+        topic.lose();
+        topics.with(|topics| {
+            if topics.get(&*topic.name).is_some_and(|it| Arc::ptr_eq(it, topic)) {
+                topics.remove(&*topic.name);
+            }
+        });
+    }
+}
+
+fn stored((offset, item): &Item) -> Publication {
+    Publication::stored(*offset, item)
+}
+
+fn join_or_leave(topic: &Topic, (offset, item): &Item) -> Option<Push> {
+    let content = Content::Presence(JoinOrLeave::decode(item).ok()?.into());
+    Some(Push::Presence(Line::new(&topic.name, *offset, content).into()))
+}

@@ -1,0 +1,166 @@
+//! Connections of this node by user, and orders of the server API for them, which come from any node.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Once};
+use std::time::Duration;
+
+use bytes::Bytes;
+use entity::Id;
+use futures::future::join_all;
+use runtime::client::Client;
+use runtime::mailboxes::{Delivery, Mailbox};
+use serde::{Deserialize, Serialize};
+use tasks::Shared;
+
+use crate::channels::codes::{Code, INTERNAL_ERROR};
+use crate::channels::{End, Outbox, Push};
+
+/// The mailbox for orders. `/emulation` reaches only those whose names begin with the number of a node.
+const MAILBOX: &str = "orders";
+
+/// A node that has been silent for so long is dead, or has ended the connections of its subscribers by itself.
+const GONE_AFTER: Duration = Duration::from_secs(10);
+
+/// The connections of this node. Clones are the same.
+#[derive(Clone, Debug)]
+pub(crate) struct Connections(Arc<Inner>);
+
+#[derive(Debug)]
+struct Inner {
+    client: Client,
+    /// By user and client id.
+    all: Shared<BTreeMap<(String, Id), Entry>>,
+    listening: Once,
+}
+
+struct Entry {
+    outbox: Arc<Outbox>,
+    closed: Option<Arc<Close>>,
+}
+
+/// A connection takes orders until this is dropped.
+#[derive(Debug)]
+pub(crate) struct Registration {
+    connections: Connections,
+    key: (String, Id),
+}
+
+/// An order for connections of a user. Nodes send it to each other as JSON.
+#[derive(Debug, Deserialize, Serialize)]
+pub(super) struct Order {
+    pub(super) user: String,
+    /// Only for this connection. Empty: for all.
+    pub(super) client: String,
+    /// Not for these.
+    pub(super) spared: Vec<String>,
+    pub(super) effect: Effect,
+}
+
+/// What an order does.
+#[derive(Debug, Deserialize, Serialize)]
+pub(super) enum Effect {
+    Disconnect(Arc<Close>),
+    Unsubscribe(Arc<str>),
+}
+
+/// What a client is told that is disconnected.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct Close {
+    pub(crate) code: u16,
+    #[serde(default)]
+    pub(crate) reason: String,
+}
+
+impl Connections {
+    pub(super) fn new(client: Client) -> Self {
+        Self(Arc::new(Inner { client, all: Shared::default(), listening: Once::new() }))
+    }
+
+    /// Has a connection take orders.
+    pub(crate) fn register(&self, user: String, client: Id, outbox: &Arc<Outbox>) -> Registration {
+        self.0.listening.call_once(|| {
+            let connections = self.clone();
+            self.0.client.supervisor().keep("disconnect-orders", move || {
+                // Open before the task runs: an order may come at once.
+                let mailbox = connections.0.client.node().mailboxes().open(MAILBOX.to_owned());
+                connections.clone().listen(mailbox)
+            });
+        });
+        let (key, entry) = ((user, client), Entry { outbox: Arc::clone(outbox), closed: None });
+        self.0.all.with(|all| all.insert(key.clone(), entry));
+        Registration { connections: self.clone(), key }
+    }
+
+    /// Sends an order to all nodes.
+    ///
+    /// # Errors
+    ///
+    /// A node may have missed it. The others carry it out.
+    pub(super) async fn order(&self, order: &Order) -> Result<(), Code> {
+        let message = &Bytes::from(serde_json::to_vec(order).expect("it is plain data"));
+        let me = self.0.client.node();
+        let nodes: Vec<_> = me.router().roster().nodes.keys().copied().collect();
+        let sent = nodes.into_iter().map(|node| async move {
+            match me.send_mail(node, MAILBOX, message.clone()).await {
+                // A node without the mailbox has had no connection yet.
+                Delivery::Done | Delivery::Closed => true,
+                Delivery::Unknown => {
+                    !me.is_alone() && me.silence(node).is_some_and(|it| it >= GONE_AFTER)
+                }
+            }
+        });
+        if join_all(sent).await.contains(&false) { Err(INTERNAL_ERROR) } else { Ok(()) }
+    }
+
+    async fn listen(self, mut mailbox: Mailbox) {
+        loop {
+            match serde_json::from_slice(&mailbox.next().await) {
+                Ok(order) => self.carry_out(order),
+                Err(error) => tracing::warn!(%error, "unreadable order for client connections"),
+            }
+        }
+    }
+
+    fn carry_out(&self, Order { user, client, spared, effect }: Order) {
+        self.0.all.with(|all| {
+            for ((_, id), entry) in all.range_mut((user.clone(), Id::MIN)..=(user, Id::MAX)) {
+                let id = id.to_string();
+                if spared.contains(&id) || !client.is_empty() && client != id {
+                    continue;
+                }
+                match &effect {
+                    Effect::Disconnect(close) => {
+                        entry.closed = Some(Arc::clone(close));
+                        entry.outbox.end(End::Ordered);
+                    }
+                    Effect::Unsubscribe(channel) => {
+                        entry.outbox.push(Push::Unsubscribed { channel: Arc::clone(channel) });
+                    }
+                }
+            }
+        });
+    }
+}
+
+impl Registration {
+    /// The user of the connection; empty if it is anonymous.
+    pub(crate) fn user(&self) -> &str {
+        &self.key.0
+    }
+
+    /// The id of the connection.
+    pub(crate) fn client(&self) -> Id {
+        self.key.1
+    }
+
+    /// What the client is to be told, if an order has ended its connection.
+    pub(crate) fn closed(&self) -> Option<Arc<Close>> {
+        self.connections.0.all.with(|all| all.get(&self.key)?.closed.clone())
+    }
+}
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        self.connections.0.all.with(|all| all.remove(&self.key));
+    }
+}

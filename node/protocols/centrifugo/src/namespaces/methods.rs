@@ -1,0 +1,209 @@
+//! Methods of the server API. They reach channels in namespaces only, never those of services.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use base::realtime::api::{ChannelPublication, PublicationTag};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use futures::{StreamExt, stream};
+use gateway::middleware::Arrival;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use serde_json::value::{RawValue, to_raw_value};
+
+use super::broker::{Channel, json_line};
+use super::connections::{Close, Effect, Order};
+use crate::channels::codes::{
+    BAD_FIELDS, Code, FORCE_DISCONNECT, METHOD_NOT_FOUND, NO_JSON, UNKNOWN_CHANNEL,
+};
+use crate::channels::{History, Position, presence_json};
+use crate::part::Realtime;
+
+/// Channels of a broadcast that are published to at the same time.
+const AT_ONCE: usize = 64;
+
+/// Close codes that a back end may choose.
+const CLOSE_CODES: RangeInclusive<u16> = 3000..=4999;
+
+/// Longest reason of a close frame, in bytes. Source: RFC 6455, 5.5.
+const REASON_BYTES_MAX: usize = 123;
+
+const BAD_CLOSE: Code =
+    (107, "bad request: use a code from 3000 to 4999, and a reason of at most 123 bytes");
+const NO_SKIPPING: Code = (108, "not available: `skip_history` in a namespace with a history");
+const NO_SESSIONS: Code = (108, "not available: `session`; name the connection by `client`");
+const NO_VERSIONS: Code = (108, "not available: `version`");
+
+/// The result of a method as JSON, or its error.
+type Outcome = Result<Box<RawValue>, Code>;
+
+/// A request that has shown the key.
+#[derive(Clone, Copy)]
+pub(super) struct Call<'a> {
+    pub(super) realtime: &'a Realtime,
+    pub(super) arrival: Arrival,
+}
+
+/// The fields of all methods. Clients leave out what is not set, or send null.
+#[derive(Deserialize)]
+struct Fields {
+    channel: Option<String>,
+    channels: Option<Vec<String>>,
+    data: Option<Box<RawValue>>,
+    b64data: Option<String>,
+    tags: Option<BTreeMap<String, String>>,
+    idempotency_key: Option<String>,
+    skip_history: Option<bool>,
+    version: Option<u64>,
+    limit: Option<i64>,
+    since: Option<Since>,
+    reverse: Option<bool>,
+    user: Option<String>,
+    client: Option<String>,
+    session: Option<String>,
+    whitelist: Option<Vec<String>>,
+    disconnect: Option<Close>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Since {
+    offset: u64,
+    epoch: String,
+}
+
+impl Call<'_> {
+    /// Runs a method with its fields, which are JSON.
+    pub(super) async fn run(self, method: &str, fields: &[u8]) -> Outcome {
+        let fields: Fields = serde_json::from_slice(fields).map_err(|_type| BAD_FIELDS)?;
+        let (broker, arrival) = (&self.realtime.broker, self.arrival);
+        let channel =
+            given(fields.channel.as_deref()).ok_or(BAD_FIELDS).and_then(|it| self.find(it));
+        match method {
+            "broadcast" => self.broadcast(fields).await,
+            "disconnect" => self.disconnect(fields).await,
+            "history" => self.history(&channel?, fields).await,
+            "history_remove" => broker.remove_history(&channel?, arrival).await.map(|()| nothing()),
+            "info" => Ok(self.info().await),
+            "presence" => Ok(raw(&presence_json(&broker.presence(&channel?, arrival).await?))),
+            "presence_stats" => Ok(raw(&broker.presence_stats(&channel?, arrival).await?)),
+            "publish" => self.publish(&channel?, fields.publication()?, &fields).await,
+            "unsubscribe" => self.order(Effect::Unsubscribe(channel?.name.0.into()), fields).await,
+            _ => Err(METHOD_NOT_FOUND),
+        }
+    }
+
+    fn find(self, name: &str) -> Result<Channel, Code> {
+        self.realtime.broker.find(name).ok_or(UNKNOWN_CHANNEL)
+    }
+
+    async fn publish(
+        self,
+        channel: &Channel,
+        publication: ChannelPublication,
+        fields: &Fields,
+    ) -> Outcome {
+        let has_history = channel.namespace.has_history();
+        if has_history && fields.skip_history == Some(true) {
+            return Err(NO_SKIPPING);
+        }
+        let key = given(fields.idempotency_key.as_deref());
+        let offset = self.realtime.broker.publish(channel, publication, key, self.arrival).await?;
+        let position = json!({ "offset": offset, "epoch": self.realtime.hub.epoch() });
+        Ok(if has_history { raw(&position) } else { nothing() })
+    }
+
+    async fn broadcast(self, mut fields: Fields) -> Outcome {
+        let names = fields.channels.take().filter(|it| !it.is_empty()).ok_or(BAD_FIELDS)?;
+        let (publication, fields) = (&fields.publication()?, &fields);
+        let publish = |name: String| async move {
+            self.publish(&self.find(&name)?, publication.clone(), fields).await
+        };
+        let published = stream::iter(names).map(publish).buffered(AT_ONCE);
+        let published: Vec<_> = published.collect().await;
+        let responses: Vec<_> = published.into_iter().map(|it| outcome("result", it)).collect();
+        Ok(raw(&BTreeMap::from([("responses", responses)])))
+    }
+
+    async fn history(self, channel: &Channel, fields: Fields) -> Outcome {
+        let wanted = History {
+            limit: fields.limit.unwrap_or_default(),
+            since: fields.since.map(|it| Position::new(it.epoch, it.offset, 0)),
+            is_reverse: fields.reverse.unwrap_or_default(),
+        };
+        Ok(raw(&wanted.read(&self.realtime.hub, &channel.history()?).await?))
+    }
+
+    async fn disconnect(self, mut fields: Fields) -> Outcome {
+        let (code, reason) = FORCE_DISCONNECT;
+        let close = fields.disconnect.take().unwrap_or(Close { code, reason: reason.to_owned() });
+        if !CLOSE_CODES.contains(&close.code) || close.reason.len() > REASON_BYTES_MAX {
+            return Err(BAD_CLOSE);
+        }
+        self.order(Effect::Disconnect(close.into()), fields).await
+    }
+
+    async fn order(self, effect: Effect, fields: Fields) -> Outcome {
+        if given(fields.session.as_deref()).is_some() {
+            return Err(NO_SESSIONS);
+        }
+        let (user, client) = (fields.user.ok_or(BAD_FIELDS)?, fields.client.unwrap_or_default());
+        let order = Order { user, client, spared: fields.whitelist.unwrap_or_default(), effect };
+        self.realtime.broker.connections.order(&order).await.map(|()| nothing())
+    }
+
+    /// The nodes that answer.
+    async fn info(self) -> Box<RawValue> {
+        let reports = self.realtime.gateway.client.node().reports().await;
+        let roster = self.realtime.gateway.client.router().roster();
+        let nodes = reports.into_iter().filter_map(|(node, report)| {
+            let (report, name) = (report?, &roster.nodes.get(&node)?.name);
+            Some(json!({
+                "uid": node.0.to_string(),
+                "name": name,
+                "version": report.version,
+                "num_clients": report.traffic.sockets,
+                "uptime": report.up_ms / 1_000,
+            }))
+        });
+        raw(&json!({ "nodes": nodes.collect::<Vec<_>>() }))
+    }
+}
+
+impl Fields {
+    fn publication(&self) -> Result<ChannelPublication, Code> {
+        if self.version.is_some_and(|it| it > 0) {
+            return Err(NO_VERSIONS);
+        }
+        let data = match given(self.b64data.as_deref()) {
+            Some(encoded) => json_line(&STANDARD.decode(encoded).map_err(|_base| NO_JSON)?)?,
+            None => json_line(self.data.as_ref().ok_or(NO_JSON)?.get().as_bytes())?,
+        };
+        let tags = self.tags.clone().into_iter().flatten();
+        let tags = tags.map(|(name, value)| PublicationTag { name, value }).collect();
+        Ok(ChannelPublication { data, tags, publisher: None })
+    }
+}
+
+/// An empty text is one that is not set.
+fn given(text: Option<&str>) -> Option<&str> {
+    text.filter(|it| !it.is_empty())
+}
+
+/// An object with a result under its name, or with an error.
+pub(super) fn outcome(name: &str, outcome: Outcome) -> Box<RawValue> {
+    match outcome {
+        Ok(result) => raw(&BTreeMap::from([(name, result)])),
+        Err((code, message)) => raw(&json!({ "error": { "code": code, "message": message } })),
+    }
+}
+
+/// As JSON. Data of publications stay as they were written.
+pub(super) fn raw(value: &impl Serialize) -> Box<RawValue> {
+    to_raw_value(value).expect("it is plain data")
+}
+
+fn nothing() -> Box<RawValue> {
+    raw(&json!({}))
+}

@@ -1,0 +1,66 @@
+//! The part: its routes, and the state that its sessions share.
+
+use std::mem::take;
+use std::sync::Arc;
+
+use axum::routing::get;
+use config::{Config, Section, SettingError};
+use gateway::Gateway;
+use gateway::part::{Mount, OpenError, Part};
+use gateway::status::StatusChannel;
+
+use crate::channels::{Hub, described};
+use crate::knobs::Knobs;
+use crate::namespaces::{self, Broker, RealtimeSettings};
+use crate::socket::{self, Watchlist};
+
+/// Centrifugo's client protocol and server API. It serves the [`StatusChannel`] if an earlier part has provided one.
+#[derive(Debug, Default)]
+pub struct Centrifugo {
+    settings: RealtimeSettings,
+    knobs: Knobs,
+}
+
+/// What all sessions of a node share.
+#[derive(Debug)]
+pub(crate) struct Realtime {
+    pub(crate) gateway: Arc<Gateway>,
+    /// What clients follow.
+    pub(crate) hub: Hub,
+    /// Channels in namespaces.
+    pub(crate) broker: Broker,
+    /// The tokens of connections.
+    pub(crate) watchlist: Watchlist,
+}
+
+impl Centrifugo {
+    /// Without namespaces, and with other limits: for simulations.
+    pub fn with_knobs(knobs: Knobs) -> Self {
+        Self { knobs, ..Self::default() }
+    }
+}
+
+impl Part for Centrifugo {
+    const SECTIONS: &[Section] = &RealtimeSettings::SECTIONS;
+
+    fn read(config: &Config) -> Result<Self, SettingError> {
+        Ok(Self { settings: RealtimeSettings::read(config)?, knobs: Knobs::default() })
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let (gateway, status) = (Arc::clone(&node.gateway), node.find::<StatusChannel>());
+        let described = described(&node.channels, status.as_ref(), &mut node.description.generator);
+        node.description.extensions.insert("x-channels".to_owned(), described);
+
+        let hub = Hub::new(gateway.driver.clone(), take(&mut node.channels), self.knobs, status);
+        let broker = Broker::new(self.settings, gateway.driver.clone(), hub.clone());
+        let watchlist = Watchlist::new(gateway.authenticator.clone());
+        let state = Arc::new(Realtime { gateway, hub, broker, watchlist });
+        node.route(socket::PATH, get(socket::upgrade).with_state(Arc::clone(&state)));
+        node.adapter(socket::HTTP_STREAM, &state, socket::http_stream);
+        node.adapter(socket::SSE, &state, socket::server_sent_events);
+        node.adapter(socket::EMULATION, &state, socket::emulate);
+        node.adapter(namespaces::SERVER_API, &state, namespaces::serve_api);
+        Ok(())
+    }
+}

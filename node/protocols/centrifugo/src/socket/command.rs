@@ -1,0 +1,340 @@
+//! Commands of clients, whatever they are encoded as, and how they are read from JSON.
+
+use std::collections::BTreeMap;
+
+use entity::Problem;
+use gateway::json;
+use gateway::problem::MALFORMED_JSON;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use serde_json::{Map, Value};
+
+use crate::channels::codes::{BAD_DATA, Code};
+use crate::channels::{History, Position};
+
+/// What a client says.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) enum Command {
+    /// It is still there.
+    Pong,
+    /// Who it is.
+    Connect {
+        /// Names the reply.
+        id: u64,
+        /// Of an account's session, of the operator, or of the operator's back end; empty for a guest.
+        token: String,
+        /// What it has seen of the channels that the token names.
+        positions: BTreeMap<String, Position>,
+    },
+    /// It wants the items of a channel from now on.
+    Subscribe {
+        /// Names the reply.
+        id: u64,
+        /// Which one, and how.
+        asked: Subscribe,
+    },
+    /// It wants them no more.
+    Unsubscribe {
+        /// Names the reply.
+        id: u64,
+        /// Which one.
+        channel: String,
+    },
+    /// It wants something else of a channel.
+    Channel {
+        /// Names the reply.
+        id: u64,
+        /// Of which one.
+        channel: String,
+        /// What it wants.
+        what: ChannelCommand,
+    },
+    /// It has another token for a subscription.
+    RefreshSubscription {
+        /// Names the reply.
+        id: u64,
+        /// To which channel.
+        channel: String,
+        /// Of the operator's back end.
+        token: String,
+    },
+    /// It has another token.
+    Refresh {
+        /// Names the reply.
+        id: u64,
+        /// As for connect.
+        token: String,
+    },
+    /// Whether the server is there.
+    Ping {
+        /// Names the reply.
+        id: u64,
+    },
+    /// It sends something that is not answered.
+    Send,
+    /// A command of the protocol that cannot be served.
+    Refused {
+        /// Names the reply.
+        id: u64,
+        /// Why not.
+        why: Code,
+    },
+    /// A request.
+    Rpc {
+        /// Names the reply.
+        id: u64,
+        /// The name of a route.
+        method: String,
+        /// The fields of the route.
+        data: Map<String, Value>,
+    },
+}
+
+/// A subscription that a client asks for.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub(super) struct Subscribe {
+    pub(super) channel: String,
+    /// Of the operator's back end; empty if there is none.
+    pub(super) token: String,
+    /// What it has seen before, if it wants what came since.
+    pub(super) since: Option<Position>,
+    pub(super) features: Features,
+}
+
+/// What a subscriber asks of a channel in a namespace.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[expect(clippy::struct_excessive_bools, reason = "the protocol has them")]
+pub(super) struct Features {
+    pub(super) positioned: bool,
+    pub(super) recoverable: bool,
+    pub(super) join_leave: bool,
+    pub(super) delta: bool,
+    pub(super) filter: bool,
+}
+
+/// What a client wants of a channel, subscribed or not.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) enum ChannelCommand {
+    History(History),
+    /// These data.
+    Publish(Vec<u8>),
+    Presence,
+    PresenceStats,
+}
+
+/// The only kind of delta compression.
+pub(super) const FOSSIL: &str = "fossil";
+
+/// The field of a request's data that makes repeats harmless, as the header `Idempotency-Key` does.
+pub(super) const KEY_FIELD: &str = "idempotency_key";
+
+impl Command {
+    /// Reads one line of JSON.
+    pub(super) fn read(line: &[u8]) -> Result<Self, Problem> {
+        let mut said = json::object(line)?;
+        if said.is_empty() {
+            return Ok(Self::Pong);
+        }
+        let id = match said.remove("id") {
+            None => 0,
+            Some(id) => {
+                let id = id.as_u64().filter(|it| *it > 0);
+                id.ok_or_else(|| wrong("The id of a command has to be a number above 0."))?
+            }
+        };
+        let mut said = said.into_iter();
+        let (Some((name, Value::Object(fields))), None) = (said.next(), said.next()) else {
+            return Err(wrong("A command is an id, and one object under its name."));
+        };
+        if id == 0 && name != "send" {
+            return Err(wrong("A command needs an id above 0."));
+        }
+        Self::of(id, &name, fields, line)
+    }
+
+    fn of(
+        id: u64,
+        name: &str,
+        mut fields: Map<String, Value>,
+        line: &[u8],
+    ) -> Result<Self, Problem> {
+        let (channel, token) = (text(&mut fields, "channel"), text(&mut fields, "token"));
+        Ok(match name {
+            "connect" => {
+                let subs =
+                    fields.get_mut("subs").and_then(Value::as_object_mut).into_iter().flatten();
+                let positions = subs
+                    .filter_map(|(name, it)| Some((name.clone(), recovery(it.as_object_mut()?)?)));
+                Self::Connect { id, token, positions: positions.collect() }
+            }
+            "refresh" => Self::Refresh { id, token },
+            "sub_refresh" => Self::RefreshSubscription { id, channel, token },
+            "subscribe" => {
+                let features = Features {
+                    positioned: flag(&fields, "positioned"),
+                    recoverable: flag(&fields, "recoverable"),
+                    join_leave: flag(&fields, "join_leave"),
+                    delta: text(&mut fields, "delta") == FOSSIL,
+                    filter: fields.get("tf").is_some_and(Value::is_object),
+                };
+                let since = recovery(&mut fields);
+                Self::Subscribe { id, asked: Subscribe { channel, token, since, features } }
+            }
+            "unsubscribe" => Self::Unsubscribe { id, channel },
+            "history" => {
+                let since = fields.get_mut("since").and_then(Value::as_object_mut).map(position);
+                let limit = fields.get("limit").and_then(Value::as_i64).unwrap_or_default();
+                let wanted = History { limit, since, is_reverse: flag(&fields, "reverse") };
+                Self::Channel { id, channel, what: ChannelCommand::History(wanted) }
+            }
+            "publish" => {
+                Self::Channel { id, channel, what: ChannelCommand::Publish(published(line)) }
+            }
+            "presence" => Self::Channel { id, channel, what: ChannelCommand::Presence },
+            "presence_stats" => Self::Channel { id, channel, what: ChannelCommand::PresenceStats },
+            "ping" => Self::Ping { id },
+            "send" => Self::Send,
+            "rpc" => {
+                let method = text(&mut fields, "method");
+                match fields.remove("data") {
+                    Some(Value::Object(data)) => Self::Rpc { id, method, data },
+                    None | Some(Value::Null) => Self::Rpc { id, method, data: Map::new() },
+                    Some(
+                        Value::Bool(_) | Value::Number(_) | Value::String(_) | Value::Array(_),
+                    ) => Self::Refused { id, why: BAD_DATA },
+                }
+            }
+            _ => return Err(wrong("There is no such command.")),
+        })
+    }
+}
+
+/// The data of `publish` as they were written; empty if there are none.
+fn published(line: &[u8]) -> Vec<u8> {
+    #[derive(Deserialize)]
+    struct Said {
+        publish: BTreeMap<String, Box<RawValue>>,
+    }
+    let data = serde_json::from_slice(line).ok().and_then(|mut it: Said| it.publish.remove("data"));
+    data.map_or_else(Vec::new, |it| it.get().into())
+}
+
+/// What a client has seen, if it wants what came since.
+fn recovery(fields: &mut Map<String, Value>) -> Option<Position> {
+    flag(fields, "recover").then(|| position(fields))
+}
+
+fn position(fields: &mut Map<String, Value>) -> Position {
+    let offset = fields.get("offset").and_then(Value::as_u64).unwrap_or_default();
+    let flag = fields.get("flag").and_then(Value::as_i64).unwrap_or_default();
+    Position::new(text(fields, "epoch"), offset, flag)
+}
+
+fn flag(fields: &Map<String, Value>, name: &str) -> bool {
+    fields.get(name).and_then(Value::as_bool).unwrap_or_default()
+}
+
+fn text(fields: &mut Map<String, Value>, name: &str) -> String {
+    match fields.remove(name) {
+        Some(Value::String(text)) => text,
+        _none => String::new(),
+    }
+}
+
+fn wrong(what: &str) -> Problem {
+    MALFORMED_JSON.because(what)
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::Offset;
+
+    use super::*;
+
+    #[test]
+    fn commands_are_read() {
+        let rpc = |data| Command::Rpc { id: 2, method: "M".to_owned(), data };
+        let data = Map::from_iter([("a".to_owned(), Value::from(1))]);
+        let subscribe = |since| Command::Subscribe {
+            id: 3,
+            asked: Subscribe { channel: "c".to_owned(), since, ..Subscribe::default() },
+        };
+        let connect = |token: &str| Command::Connect {
+            id: 1,
+            token: token.to_owned(),
+            positions: BTreeMap::new(),
+        };
+        let position = |is_needed| Position { epoch: "e".to_owned(), offset: Offset(7), is_needed };
+        let cases = [
+            ("{}", Command::Pong),
+            (r#"{"id":1,"connect":{}}"#, connect("")),
+            (r#"{"id":1,"connect":{"token":"t","name":"js"}}"#, connect("t")),
+            (r#"{"id":2,"rpc":{"method":"M","data":{"a":1}}}"#, rpc(data)),
+            (r#"{"rpc":{"method":"M"},"id":2}"#, rpc(Map::new())),
+            (r#"{"id":3,"subscribe":{"channel":"c"}}"#, subscribe(None)),
+            (
+                r#"{"id":3,"subscribe":{"channel":"c","recover":true,"offset":7,"epoch":"e","flag":1}}"#,
+                subscribe(Some(position(false))),
+            ),
+            (
+                r#"{"id":3,"subscribe":{"channel":"c","recover":true,"offset":7,"epoch":"e","flag":3}}"#,
+                subscribe(Some(position(true))),
+            ),
+            (r#"{"send":{"data":1}}"#, Command::Send),
+            (
+                r#"{"id":4,"presence":{"channel":"c"}}"#,
+                Command::Channel { id: 4, channel: "c".to_owned(), what: ChannelCommand::Presence },
+            ),
+            (
+                r#"{"id":5,"rpc":{"method":"M","data":[]}}"#,
+                Command::Refused { id: 5, why: BAD_DATA },
+            ),
+        ];
+        for (line, expected) in cases {
+            assert_eq!(Command::read(line.as_bytes()), Ok(expected), "{line}");
+        }
+    }
+
+    #[test]
+    fn arbitrary_input_is_a_command_or_refused() {
+        let seeds = [
+            r#"{"id":1,"connect":{"token":"t","name":"js"}}"#,
+            r#"{"id":2,"rpc":{"method":"M","data":{"a":[1,-2.5,null,"\u00e9"]}}}"#,
+            r#"{"id":3,"subscribe":{"channel":"c","recover":true,"offset":7,"epoch":"e"}}"#,
+            r#"{"id":4,"history":{"channel":"c","since":{"offset":7,"epoch":"e"},"reverse":true}}"#,
+            r#"{"id":5,"publish":{"channel":"c","data":{"a":1}}}"#,
+            r#"{"send":{"data":1}}"#,
+        ];
+        fuzz::target("socket-command").seeds(seeds).run(|line| {
+            match Command::read(line) {
+                // What an operation is told, it can say.
+                Ok(Command::Rpc { data, .. }) => {
+                    let text = serde_json::to_vec(&data).expect("it was JSON");
+                    assert_eq!(json::object(&text), Ok(data));
+                }
+                Ok(_) => {}
+                Err(problem) => assert_eq!(problem.class.status, 400),
+            }
+        });
+    }
+
+    #[test]
+    fn what_is_no_command_is_refused() {
+        let lines = [
+            "",
+            "[]",
+            "{",
+            r#"{"id":1}"#,
+            r#"{"id":0,"connect":{}}"#,
+            r#"{"id":-1,"connect":{}}"#,
+            r#"{"connect":{}}"#,
+            r#"{"id":1,"connect":[]}"#,
+            r#"{"id":1,"nothing":{}}"#,
+            r#"{"id":1,"connect":{},"rpc":{}}"#,
+            r#"{"id":1,"id":2,"rpc":{"method":"M"}}"#,
+        ];
+        for line in lines {
+            assert!(Command::read(line.as_bytes()).is_err(), "{line}");
+        }
+    }
+}

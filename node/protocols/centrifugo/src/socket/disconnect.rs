@@ -1,0 +1,95 @@
+//! Close codes of the protocol, with their reasons.
+
+use std::borrow::Cow;
+use std::error::Error as _;
+
+use tokio_tungstenite::tungstenite::error::{Error as Broken, ProtocolError};
+
+use crate::channels::End;
+use crate::channels::codes::FORCE_DISCONNECT;
+
+/// Why a connection ends: a code that tells a client whether to come back (3000 to 3499) or not.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(super) struct Disconnect {
+    pub(super) code: u16,
+    pub(super) reason: Cow<'static, str>,
+}
+
+impl Disconnect {
+    const fn new(code: u16, reason: &'static str) -> Self {
+        Self { code, reason: Cow::Borrowed(reason) }
+    }
+
+    /// How a connection ends to which nothing more comes from channels.
+    pub(super) fn when(end: End) -> Self {
+        probe::sometimes!(SlowSocketCut, end == End::Slow);
+        probe::sometimes!(SilentSocketEnded, end == End::Silent);
+        probe::sometimes!(RevokedSocketEnded, end == End::Revoked);
+        match end {
+            End::Slow => SLOW,
+            End::Revoked => INVALID_TOKEN,
+            End::Expired => EXPIRED,
+            End::Silent => SILENT,
+            End::Ordered => Self::new(FORCE_DISCONNECT.0, FORCE_DISCONNECT.1),
+        }
+    }
+
+    /// How a connection ends that broke the protocol below; none if the client is gone.
+    pub(super) fn of(error: &axum::Error) -> Option<Self> {
+        Self::of_broken(error.source()?.downcast_ref()?)
+    }
+
+    /// The same for an error of tungstenite itself.
+    pub(super) fn of_broken(error: &Broken) -> Option<Self> {
+        let reset = ProtocolError::ResetWithoutClosingHandshake;
+        if matches!(error, Broken::Capacity(_)) {
+            Some(TOO_LARGE)
+        } else if matches!(error, Broken::Utf8(_)) {
+            Some(NO_TEXT)
+        } else {
+            matches!(error, Broken::Protocol(why) if *why != reset).then_some(NO_FRAME)
+        }
+    }
+}
+
+/// The node stops: others go on.
+pub(super) const SHUTDOWN: Disconnect = Disconnect::new(3001, "shutdown");
+
+/// The token could not be verified now.
+pub(super) const NOT_NOW: Disconnect = Disconnect::new(3004, "internal server error");
+
+/// The session of the token is over: the client comes back, with another one if it can get one.
+pub(super) const EXPIRED: Disconnect = Disconnect::new(3005, "connection expired");
+
+/// The client has not read what it was sent.
+pub(super) const SLOW: Disconnect = Disconnect::new(3008, "slow");
+
+/// Another node may hear of what the client follows; this one does not.
+pub(super) const SILENT: Disconnect = Disconnect::new(3010, "insufficient state");
+
+/// The client has not answered a ping.
+pub(super) const NO_PONG: Disconnect = Disconnect::new(3012, "no pong");
+
+/// The token is not valid, or not any more.
+pub(super) const INVALID_TOKEN: Disconnect = Disconnect::new(3500, "invalid token");
+
+/// What was said is no command, or none that may come now.
+pub(super) const BAD_REQUEST: Disconnect = Disconnect::new(3501, "bad request");
+
+/// The client has not said who it is.
+pub(super) const STALE: Disconnect = Disconnect::new(3502, "stale");
+
+/// The token names more channels than a connection may follow.
+pub(super) const CHANNEL_LIMIT: Disconnect = Disconnect::new(3505, "channel limit");
+
+/// What was said is longer than a command may be: clients do not come back to say it again.
+pub(super) const TOO_LARGE: Disconnect = Disconnect::new(1009, "message too large");
+
+/// What was said is none of the protocol below (RFC 6455).
+pub(super) const NO_FRAME: Disconnect = Disconnect::new(1002, "protocol error");
+
+/// What was said is no text (RFC 6455).
+pub(super) const NO_TEXT: Disconnect = Disconnect::new(1007, "invalid UTF-8");
+
+/// What was said cannot be inflated (RFC 7692).
+pub(super) const NO_DEFLATE: Disconnect = Disconnect::new(1007, "invalid compressed data");

@@ -1,0 +1,115 @@
+//! Encodings of the protocol: frames with commands of a client, and with replies to it.
+
+use entity::Problem;
+
+use super::command::Command;
+use super::protobuf;
+use super::reply::Reply;
+use crate::channels::Line;
+
+/// How a client and the server write to each other.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum Encoding {
+    /// Objects of JSON, one a line.
+    Json,
+    /// Messages of Protobuf, each behind its length.
+    Protobuf,
+}
+
+/// The commands of a frame, in order, each with the bytes that it takes. Behind one that is malformed there are none.
+#[derive(Debug)]
+pub(super) struct Commands<'a> {
+    encoding: Encoding,
+    rest: &'a [u8],
+}
+
+/// What is said to a client at once.
+#[derive(Debug, Eq, PartialEq)]
+pub(super) enum Frame {
+    /// JSON.
+    Text(String),
+    /// Protobuf.
+    Binary(Vec<u8>),
+}
+
+impl Encoding {
+    /// Reads a frame of a client.
+    pub(super) fn commands(self, frame: &[u8]) -> Commands<'_> {
+        Commands { encoding: self, rest: frame }
+    }
+
+    /// Begins a frame for a client.
+    pub(super) fn frame(self) -> Frame {
+        match self {
+            Self::Json => Frame::Text(String::new()),
+            Self::Protobuf => Frame::Binary(Vec::new()),
+        }
+    }
+}
+
+impl Iterator for Commands<'_> {
+    type Item = Result<(Command, usize), Problem>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let read = match self.encoding {
+            Encoding::Json => {
+                let line = line(&mut self.rest)?;
+                Command::read(line).map(|it| (it, line.len()))
+            }
+            Encoding::Protobuf if self.rest.is_empty() => return None,
+            Encoding::Protobuf => protobuf::read(&mut self.rest),
+        };
+        if read.is_err() {
+            self.rest = &[];
+        }
+        Some(read)
+    }
+}
+
+/// The next line that is not empty.
+fn line<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
+    let begin = rest.iter().position(|it| *it != b'\n')?;
+    let text = &rest[begin..];
+    let end = text.iter().position(|it| *it == b'\n').unwrap_or(text.len());
+    let (line, behind) = text.split_at(end);
+    *rest = behind;
+    Some(line)
+}
+
+impl Frame {
+    /// Adds a reply.
+    pub(super) fn add(&mut self, reply: Reply) {
+        match self {
+            Self::Text(text) => {
+                next_line(text);
+                reply.write_json(text);
+            }
+            Self::Binary(bytes) => protobuf::write(reply, bytes),
+        }
+    }
+
+    /// Adds a publication. All clients of a channel share what is written for it.
+    pub(super) fn publish(&mut self, line: &Line) {
+        match self {
+            Self::Text(text) => {
+                next_line(text);
+                text.push_str(line.json());
+            }
+            Self::Binary(bytes) => bytes.extend_from_slice(line.protobuf(protobuf::push)),
+        }
+    }
+
+    /// How long it is, in bytes.
+    pub(super) fn len(&self) -> usize {
+        match self {
+            Self::Text(text) => text.len(),
+            Self::Binary(bytes) => bytes.len(),
+        }
+    }
+}
+
+fn next_line(text: &mut String) {
+    if !text.is_empty() {
+        text.push('\n');
+    }
+}

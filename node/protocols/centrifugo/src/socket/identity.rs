@@ -1,0 +1,200 @@
+//! Identity of a connection: `connect` and `refresh`, with the token of an account or of the operator's back end.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use base::realtime::api::ClientInfo;
+use entity::{Caller, Id};
+use futures::future::try_join_all;
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use super::client::{Client, Unverified};
+use super::disconnect::{BAD_REQUEST, CHANNEL_LIMIT, Disconnect, EXPIRED, INVALID_TOKEN, NOT_NOW};
+use super::encoding::Frame;
+use super::grant::Grant;
+use super::reply::{Connected, Reply, refused};
+use super::session::Session;
+use super::upgrade::SUBSCRIPTIONS_MAX;
+use crate::channels::Position;
+use crate::channels::codes::{SUBSCRIPTION_EXPIRED, TOKEN_EXPIRED, UNKNOWN_CHANNEL};
+use crate::namespaces::{Claims, Registration, Role, TokenError};
+use crate::part::Realtime;
+
+/// A connection, as channels in namespaces and the server API know it.
+pub(super) struct Identity {
+    pub(super) registration: Registration,
+    pub(super) role: Role,
+    info: Option<String>,
+    /// When the connection ends unless its token is refreshed.
+    ends_at: Option<Instant>,
+    /// The earliest of that and the same of its subscriptions.
+    pub(super) due_at: Option<Instant>,
+    /// Closed when its latest `publish` is done.
+    pub(super) publishing: Option<oneshot::Receiver<()>>,
+}
+
+impl Identity {
+    /// The connection as other subscribers see it.
+    pub(super) fn client_info(&self, chan_info: Option<String>) -> ClientInfo {
+        let (client, user) = (self.registration.client(), self.registration.user().to_owned());
+        ClientInfo { client, user, conn_info: self.info.clone(), chan_info }
+    }
+}
+
+/// When what a token allows ends, if it is not refreshed.
+pub(super) fn ends_at(realtime: &Realtime, ttl_seconds: Option<u32>) -> Option<Instant> {
+    ttl_seconds.map(|it| Instant::now() + Duration::from_secs(it.into()) + realtime.broker.grace())
+}
+
+impl Session {
+    /// The client says who it is, and what it has seen of the channels that its token names.
+    pub(super) async fn connect(
+        &mut self,
+        id: u64,
+        token: String,
+        positions: BTreeMap<String, Position>,
+    ) -> Result<Reply, Disconnect> {
+        if self.client.is_some() {
+            return Err(BAD_REQUEST);
+        }
+        match self.realtime.broker.verify(&token, None) {
+            Ok(claims) => {
+                self.visitor.identify(&token);
+                return self.connect_external(id, claims, positions).await;
+            }
+            Err(TokenError::Expired) => return Ok(refused(id, TOKEN_EXPIRED)),
+            // It may be one of ours.
+            Err(TokenError::Invalid) => {}
+        }
+        let cookie = self.cookie.take().filter(|_| token.is_empty());
+        let token = cookie.unwrap_or(token);
+        let mut client = Client::new(&self.realtime, token.clone());
+        let (role, user) = match client.verified(&self.realtime).await {
+            Ok(Caller::Account(account)) => (Role::Account, account.to_string()),
+            Ok(Caller::Operator) => (Role::Operator, String::new()),
+            Ok(Caller::Anyone | Caller::Entity(_) | Caller::Itself) => (Role::Guest, String::new()),
+            Err(Unverified::Expired) => return Ok(refused(id, TOKEN_EXPIRED)),
+            Err(why) => return Err(why.into()),
+        };
+        self.watch(&token);
+        let result = self.admit(client);
+        if self.realtime.broker.is_used() {
+            self.identity = Some(Box::new(self.register(role, user, result.client)));
+        }
+        Ok(Reply::Connected { id, result: Box::new(result) })
+    }
+
+    /// Connects a user of the operator's back end. To routes and to channels of services it has no account.
+    async fn connect_external(
+        &mut self,
+        id: u64,
+        claims: Claims,
+        mut positions: BTreeMap<String, Position>,
+    ) -> Result<Reply, Disconnect> {
+        let Claims { user, info, ttl_seconds, subscriptions } = claims;
+        if subscriptions.len() > SUBSCRIPTIONS_MAX {
+            return Err(CHANNEL_LIMIT);
+        }
+        let realtime = Arc::clone(&self.realtime);
+        let channels = subscriptions.keys().map(|it| realtime.broker.find(it));
+        let Some(channels) = channels.collect::<Option<Vec<_>>>() else {
+            return Ok(refused(id, UNKNOWN_CHANNEL));
+        };
+
+        let mut result =
+            Connected { ttl_seconds, ..self.admit(Client::new(&realtime, String::new())) };
+        let ends_at = ends_at(&realtime, ttl_seconds);
+        let identity = Identity {
+            info,
+            ends_at,
+            due_at: ends_at,
+            ..self.register(Role::External, user, result.client)
+        };
+        let mut beginning = Vec::new();
+        for (channel, (name, info)) in channels.into_iter().zip(&subscriptions) {
+            let grant = Grant::server_side(channel, identity.client_info(info.clone()));
+            beginning.push(grant.begin(&realtime, &self.outbox, positions.remove(name)));
+        }
+        let begun = try_join_all(beginning).await.map_err(|_code| NOT_NOW)?;
+        for (name, (subscribed, subscription)) in subscriptions.into_keys().zip(begun) {
+            result.subscriptions.insert(name.clone(), subscribed);
+            self.subscriptions.insert(name, subscription);
+        }
+        self.identity = Some(Box::new(identity));
+        Ok(Reply::Connected { id, result: Box::new(result) })
+    }
+
+    fn admit(&mut self, client: Client) -> Connected {
+        self.client = Some(client);
+        self.heartbeat.connected();
+        let way = self.realtime.gateway.client.router();
+        let node = way.roster().nodes.get(&way.peers().me()).map(|it| it.name.clone());
+        Connected {
+            client: self.realtime.gateway.driver.ports.id(),
+            node: node.unwrap_or_default(),
+            session: self.name.take(),
+            ttl_seconds: None,
+            subscriptions: BTreeMap::new(),
+        }
+    }
+
+    fn register(&self, role: Role, user: String, client: Id) -> Identity {
+        let registration = self.realtime.broker.connections.register(user, client, &self.outbox);
+        Identity { registration, role, info: None, ends_at: None, due_at: None, publishing: None }
+    }
+
+    /// The client has another token of the same user.
+    pub(super) async fn refresh(&mut self, id: u64, token: String) -> Result<Reply, Disconnect> {
+        if let Some(identity) = self.identity.as_mut().filter(|it| it.role == Role::External) {
+            let ttl_seconds = match self.realtime.broker.verify(&token, None) {
+                Ok(claims) if claims.user == identity.registration.user() => claims.ttl_seconds,
+                Ok(_) | Err(TokenError::Invalid) => return Err(INVALID_TOKEN),
+                Err(TokenError::Expired) => return Err(EXPIRED),
+            };
+            identity.ends_at = ends_at(&self.realtime, ttl_seconds);
+            self.plan_expiry();
+            return Ok(Reply::Refreshed { id, ttl_seconds });
+        }
+        let before = self.client.as_mut().ok_or(BAD_REQUEST)?.verified(&self.realtime).await?;
+        let mut client = Client::new(&self.realtime, token.clone());
+        if client.verified(&self.realtime).await? != before {
+            return Err(INVALID_TOKEN);
+        }
+        self.client = Some(client);
+        self.watch(&token);
+        Ok(Reply::Refreshed { id, ttl_seconds: None })
+    }
+
+    fn watch(&mut self, token: &str) {
+        self.visitor.identify(token);
+        if !token.is_empty() {
+            self.watching = Some(self.realtime.watchlist.watch(token, &self.outbox));
+        }
+    }
+
+    /// Notes when the next token runs out.
+    pub(super) fn plan_expiry(&mut self) {
+        if let Some(identity) = &mut self.identity {
+            let ends = self.subscriptions.values().filter_map(|it| it.extras()?.ends_at);
+            identity.due_at = ends.chain(identity.ends_at).min();
+        }
+    }
+
+    /// Ends the subscriptions, or the connection, whose tokens were not refreshed in time.
+    pub(super) fn expire(&mut self, replies: &mut Frame) -> Result<(), Disconnect> {
+        let is_over = |end: Option<Instant>| end.is_some_and(|it| it <= Instant::now());
+        if self.identity.as_ref().is_some_and(|it| is_over(it.ends_at)) {
+            return Err(EXPIRED);
+        }
+        let expired = self
+            .subscriptions
+            .extract_if(.., |_, it| it.extras().is_some_and(|it| is_over(it.ends_at)));
+        for (channel, _) in expired {
+            replies.add(Reply::Removed { channel, why: SUBSCRIPTION_EXPIRED });
+        }
+        self.plan_expiry();
+        Ok(())
+    }
+}

@@ -1,0 +1,355 @@
+//! The protocol as Protobuf: commands from bytes, replies to bytes. `data` of publications and requests are JSON.
+
+use base::realtime::api;
+use entity::{Offset, Problem};
+use gateway::json;
+use gateway::problem::MALFORMED_PROTOBUF;
+use prost::{Message, decode_length_delimiter};
+use serde_json::Map;
+use serde_json::value::RawValue;
+
+use super::command::{self, ChannelCommand, Command, FOSSIL, Features};
+use super::disconnect;
+use super::messages::{
+    Channel, ClientInfo, Command as Said, Connect, Connected, Disconnect, Empty, Error, History,
+    JoinOrLeave, Past, Presence, PresenceStats, Publication, Publish, Push, Refreshed,
+    Reply as Told, Rpc, Served, StreamPosition, SubRefresh, SubRefreshed, Subscribe, Subscribed,
+    Token, Unsubscribe,
+};
+use super::reply::{self, Reply, VERSION};
+use super::upgrade::PING_PERIOD;
+use crate::channels::codes::BAD_DATA;
+use crate::channels::{self, Content, HistoryPage, Line, Position};
+
+/// Takes a command from the front of a frame. Yields it with the bytes that it takes.
+pub(super) fn read(rest: &mut &[u8]) -> Result<(Command, usize), Problem> {
+    let wrong =
+        |_| MALFORMED_PROTOBUF.because("A command is a message of Protobuf behind its length.");
+    let length = decode_length_delimiter(&mut *rest).map_err(wrong)?;
+    let message = rest.split_off(..length);
+    let message = message.ok_or_else(|| {
+        MALFORMED_PROTOBUF.because("The command is longer than what there is of the frame.")
+    })?;
+    let said = Said::decode(message).map_err(wrong)?;
+    Ok((command(said)?, length))
+}
+
+/// What a message says. Of several commands in one it is the first.
+fn command(said: Said) -> Result<Command, Problem> {
+    let id = said.id;
+    if said == Said::default() {
+        return Ok(Command::Pong);
+    }
+    if said.send.is_some() {
+        return Ok(Command::Send);
+    }
+    if id == 0 {
+        return Err(MALFORMED_PROTOBUF.because("A command needs an id above 0."));
+    }
+    Ok(if let Some(Connect { token, subs }) = said.connect {
+        let positions = subs.into_iter().filter_map(|(name, it)| Some((name, asked(it).since?)));
+        Command::Connect { id, token, positions: positions.collect() }
+    } else if let Some(subscribe) = said.subscribe {
+        Command::Subscribe { id, asked: asked(subscribe) }
+    } else if let Some(Channel { channel }) = said.unsubscribe {
+        Command::Unsubscribe { id, channel }
+    } else if let Some(Publish { channel, data }) = said.publish {
+        Command::Channel { id, channel, what: ChannelCommand::Publish(data) }
+    } else if let Some(Channel { channel }) = said.presence {
+        Command::Channel { id, channel, what: ChannelCommand::Presence }
+    } else if let Some(Channel { channel }) = said.presence_stats {
+        Command::Channel { id, channel, what: ChannelCommand::PresenceStats }
+    } else if let Some(History { channel, limit, since, reverse }) = said.history {
+        let since = since.map(|StreamPosition { offset, epoch }| Position::new(epoch, offset, 0));
+        let wanted = channels::History { limit: limit.into(), since, is_reverse: reverse };
+        Command::Channel { id, channel, what: ChannelCommand::History(wanted) }
+    } else if said.ping.is_some() {
+        Command::Ping { id }
+    } else if let Some(Rpc { data, method }) = said.rpc {
+        match &*data {
+            b"" | b"null" => Command::Rpc { id, method, data: Map::new() },
+            data => match json::object(data) {
+                Ok(data) => Command::Rpc { id, method, data },
+                Err(_no_object) => Command::Refused { id, why: BAD_DATA },
+            },
+        }
+    } else if let Some(Token { token }) = said.refresh {
+        Command::Refresh { id, token }
+    } else if let Some(SubRefresh { channel, token }) = said.sub_refresh {
+        Command::RefreshSubscription { id, channel, token }
+    } else {
+        return Err(MALFORMED_PROTOBUF.because("There is no such command."));
+    })
+}
+
+fn asked(it: Subscribe) -> command::Subscribe {
+    let Subscribe { channel, token, epoch, positioned, recoverable, join_leave, .. } = it;
+    let (delta, filter) = (it.delta == FOSSIL, it.tf.is_some());
+    let features = Features { positioned, recoverable, join_leave, delta, filter };
+    let since = it.recover.then(|| Position::new(epoch, it.offset, it.flag));
+    command::Subscribe { channel, token, since, features }
+}
+
+/// Adds a reply to a frame.
+pub(super) fn write(reply: Reply, frame: &mut Vec<u8>) {
+    let told = told(reply);
+    told.encode_length_delimited(frame).expect("there is memory");
+}
+
+/// The push of a line.
+pub(super) fn push(line: &Line) -> Vec<u8> {
+    let mut push = Push { channel: line.channel.to_string(), ..Push::default() };
+    let about = |it| Some(JoinOrLeave { info: Some(client_info(it)) });
+    match &line.content {
+        Content::Publication(it) => push.publication = Some(publication(it)),
+        Content::Presence(change) => match &**change {
+            api::JoinOrLeave::Join(it) => push.join = about(it),
+            api::JoinOrLeave::Leave(it) => push.leave = about(it),
+        },
+    }
+    pushed(push).encode_length_delimited_to_vec()
+}
+
+fn told(reply: Reply) -> Told {
+    let none = Told::default();
+    match reply {
+        Reply::Ping => none,
+        Reply::Connected { id, result } => Told { id, connect: Some(connected(*result)), ..none },
+        Reply::Refreshed { id, ttl_seconds } => {
+            let (version, (expires, ttl)) = (VERSION.to_owned(), expiry(ttl_seconds));
+            Told { id, refresh: Some(Refreshed { version, expires, ttl }), ..none }
+        }
+        Reply::Subscribed { id, result } => {
+            Told { id, subscribe: Some(subscribed(*result)), ..none }
+        }
+        Reply::SubscriptionRefreshed { id, ttl_seconds } => {
+            let (expires, ttl) = expiry(ttl_seconds);
+            Told { id, sub_refresh: Some(SubRefreshed { expires, ttl }), ..none }
+        }
+        Reply::Published { id } => Told { id, publish: Some(Empty {}), ..none },
+        Reply::Presence { id, clients } => {
+            let presence =
+                clients.iter().map(|it| (it.client.to_string(), client_info(it))).collect();
+            Told { id, presence: Some(Presence { presence }), ..none }
+        }
+        Reply::PresenceStats { id, stats: api::PresenceStats { num_clients, num_users } } => {
+            Told { id, presence_stats: Some(PresenceStats { num_clients, num_users }), ..none }
+        }
+        Reply::Unsubscribed { id } => Told { id, unsubscribe: Some(Empty {}), ..none },
+        Reply::Past { id, page: HistoryPage { epoch, offset: Offset(offset), publications } } => {
+            let publications = publications.iter().map(publication).collect();
+            Told { id, history: Some(Past { publications, epoch, offset }), ..none }
+        }
+        Reply::Pong { id } => Told { id, ping: Some(Empty {}), ..none },
+        Reply::Served { id, data } => Told { id, rpc: Some(Served { data: bytes(data) }), ..none },
+        Reply::Refused { id, error } => {
+            let (code, message) = (error.code.into(), error.message.into_owned());
+            Told { id, error: Some(Error { code, message, temporary: error.is_temporary }), ..none }
+        }
+        Reply::Removed { channel, why: (code, reason) } => {
+            let unsubscribe = Some(Unsubscribe { code: code.into(), reason: reason.to_owned() });
+            pushed(Push { channel, unsubscribe, ..Push::default() })
+        }
+        Reply::Ended(disconnect::Disconnect { code, reason }) => {
+            let disconnect = Some(Disconnect { code: code.into(), reason: reason.into() });
+            pushed(Push { disconnect, ..Push::default() })
+        }
+    }
+}
+
+fn pushed(push: Push) -> Told {
+    Told { push: Some(push), ..Told::default() }
+}
+
+fn connected(it: reply::Connected) -> Connected {
+    let (expires, ttl) = expiry(it.ttl_seconds);
+    Connected {
+        client: it.client.to_string(),
+        version: VERSION.to_owned(),
+        expires,
+        ttl,
+        subs: it.subscriptions.into_iter().map(|(name, it)| (name, subscribed(it))).collect(),
+        ping: u32::try_from(PING_PERIOD.as_secs()).expect("some seconds"),
+        pong: true,
+        session: it.session.unwrap_or_default().into(),
+        node: it.node,
+    }
+}
+
+fn subscribed(it: reply::Subscribed) -> Subscribed {
+    let (expires, ttl) = expiry(it.ttl_seconds);
+    let (recoverable, delta) = (it.is_recoverable, it.has_deltas);
+    let plain = Subscribed { expires, ttl, recoverable, delta, ..Subscribed::default() };
+    let Some(place) = it.place else { return plain };
+    Subscribed {
+        epoch: place.epoch,
+        publications: place.publications.iter().map(publication).collect(),
+        recovered: place.is_recovered,
+        offset: place.begins.0,
+        positioned: true,
+        was_recovering: place.was_recovering,
+        ..plain
+    }
+}
+
+fn expiry(ttl_seconds: Option<u32>) -> (bool, u32) {
+    (ttl_seconds.is_some(), ttl_seconds.unwrap_or_default())
+}
+
+fn publication(it: &channels::Publication) -> Publication {
+    Publication {
+        data: it.data.text().into(),
+        info: it.publisher.as_deref().map(client_info),
+        offset: it.offset.0,
+        tags: it.tags.clone(),
+        delta: it.data.is_patch(),
+    }
+}
+
+fn client_info(it: &api::ClientInfo) -> ClientInfo {
+    let [conn_info, chan_info] =
+        [&it.conn_info, &it.chan_info].map(|it| it.clone().unwrap_or_default().into());
+    ClientInfo { user: it.user.clone(), client: it.client.to_string(), conn_info, chan_info }
+}
+
+fn bytes(data: Box<RawValue>) -> Vec<u8> {
+    Box::<str>::from(data).into_boxed_bytes().into_vec()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use serde_json::json;
+
+    use super::*;
+    use crate::socket::encoding::Encoding;
+    use crate::socket::reply::refused;
+
+    /// Bytes from hexadecimal digits.
+    fn bytes_of(digits: &str) -> Vec<u8> {
+        let digit = |it: &[u8]| u8::from_str_radix(str::from_utf8(it).unwrap(), 16).unwrap();
+        digits.as_bytes().chunks(2).map(digit).collect()
+    }
+
+    /// Everything that is said in a frame.
+    fn commands(frame: &[u8]) -> Vec<Command> {
+        let (mut rest, mut all) = (frame, Vec::new());
+        while !rest.is_empty() {
+            all.push(read(&mut rest).expect("it is sound").0);
+        }
+        all
+    }
+
+    #[test]
+    fn frames_of_clients_are_read() {
+        let about = |id, what| Command::Channel { id, channel: "ch1".to_owned(), what };
+        let all = channels::History { limit: -1, since: None, is_reverse: false };
+        let features = Features { recoverable: true, delta: true, ..Features::default() };
+        let asked = command::Subscribe { channel: "dl".to_owned(), features, ..Default::default() };
+        let cases = [
+            ("00", Command::Pong),
+            (
+                "1208073a0e0a0363683112077b2270223a317d",
+                about(7, ChannelCommand::Publish(r#"{"p":1}"#.into())),
+            ),
+            ("14080d52100a0363683138ffffffffffffffffff01", about(13, ChannelCommand::History(all))),
+            ("1408032a100a02646c50016206666f7373696c7001", Command::Subscribe { id: 3, asked }),
+            ("0a081272060a04746f6b32", Command::Refresh { id: 18, token: "tok2".to_owned() }),
+            ("0b62090a077b227a223a317d", Command::Send),
+        ];
+        let all: String = cases.iter().map(|it| it.0).collect();
+        assert_eq!(commands(&bytes_of(&all)), cases.each_ref().map(|it| it.1.clone()));
+        for (frame, expected) in cases {
+            assert_eq!(commands(&bytes_of(frame)), [expected], "{frame}");
+        }
+    }
+    #[test]
+    fn commands_say_the_same_as_in_json() {
+        let position = || StreamPosition { offset: 7, epoch: "e".to_owned() };
+        let subscribe = Subscribe {
+            channel: "c".to_owned(),
+            recover: true,
+            epoch: "e".to_owned(),
+            offset: 7,
+            flag: 3,
+            ..Subscribe::default()
+        };
+        let history =
+            History { channel: "c".to_owned(), limit: 5, since: Some(position()), reverse: true };
+        let rpc = |data: &str| Some(Rpc { data: data.into(), method: "M".to_owned() });
+        let said = || Said { id: 2, ..Said::default() };
+        let cases = [
+            (
+                Said { subscribe: Some(subscribe), ..said() },
+                r#"{"id":2,"subscribe":{"channel":"c","recover":true,"offset":7,"epoch":"e","flag":3}}"#,
+            ),
+            (
+                Said { history: Some(history), ..said() },
+                r#"{"id":2,"history":{"channel":"c","limit":5,"since":{"offset":7,"epoch":"e"},"reverse":true}}"#,
+            ),
+            (
+                Said { rpc: rpc(r#"{"a":[1]}"#), ..said() },
+                r#"{"id":2,"rpc":{"method":"M","data":{"a":[1]}}}"#,
+            ),
+            (Said { rpc: rpc(""), ..said() }, r#"{"id":2,"rpc":{"method":"M"}}"#),
+            (Said { rpc: rpc("null"), ..said() }, r#"{"id":2,"rpc":{"method":"M","data":null}}"#),
+            (Said { rpc: rpc("7"), ..said() }, r#"{"id":2,"rpc":{"method":"M","data":7}}"#),
+            (Said { ping: Some(Empty {}), ..said() }, r#"{"id":2,"ping":{}}"#),
+            (Said { presence: Some(Channel::default()), ..said() }, r#"{"id":2,"presence":{}}"#),
+        ];
+        for (message, line) in cases {
+            let expected = Command::read(line.as_bytes()).expect("it is a command");
+            assert_eq!(commands(&message.encode_length_delimited_to_vec()), [expected], "{line}");
+        }
+    }
+
+    #[test]
+    fn what_is_no_command_is_refused() {
+        let cases = [
+            ("longer than its frame", "0308"),
+            ("no length", "ffffffffffffffffffffff"),
+            ("longer than anything", "ffffffffffffffffff01"),
+            ("no message", "020aff"),
+            ("no UTF-8", "07080122030a01ff"),
+            ("without an id", "022200"),
+            ("half a field", "03080182"),
+            ("an id alone", "020801"),
+        ];
+        for (name, frame) in cases {
+            let frame = bytes_of(frame);
+            let mut commands = Encoding::Protobuf.commands(&frame).map(|it| it.is_ok());
+            assert_eq!((commands.next(), commands.next()), (Some(false), None), "{name}");
+        }
+    }
+
+    #[test]
+    fn arbitrary_input_is_a_command_or_refused() {
+        let seeds = ["0a081272060a04746f6b32", "1408032a100a02646c50016206666f7373696c7001", "00"];
+        fuzz::target("socket-protobuf").seeds(seeds.map(bytes_of)).run(|frame| {
+            let taken = |read: Result<(Command, usize), _>| read.map_or(0, |it| it.1);
+            let bytes: usize = Encoding::Protobuf.commands(frame).map(taken).sum();
+            assert!(bytes <= frame.len());
+        });
+    }
+
+    #[test]
+    fn replies_are_written_behind_their_length() {
+        let channel: Arc<str> = "c".into();
+        let line = Line::state(&channel, &json!({}));
+        let cases = [
+            (Reply::Ping, "00"),
+            // An empty result says what has succeeded.
+            (Reply::Unsubscribed { id: 7 }, "0408073a00"),
+            (Reply::Pong { id: 7 }, "0408076200"),
+            (refused(7, (103, "no")), "0a08071206086712026e6f"),
+            (refused(7, (100, "no")), "0c08071208086412026e6f1801"),
+        ];
+        for (reply, expected) in cases {
+            let mut frame = Vec::new();
+            write(reply, &mut frame);
+            assert_eq!(frame, bytes_of(expected), "{expected}");
+        }
+        assert_eq!(push(&line), bytes_of("0b2209120163220422027b7d"));
+    }
+}

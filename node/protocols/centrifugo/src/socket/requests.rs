@@ -1,0 +1,149 @@
+//! Dispatch of the commands of a client, and its requests to routes.
+
+use std::sync::Arc;
+
+use entity::{Caller, Problem};
+use futures::FutureExt;
+use gateway::authentication::Authenticator;
+use gateway::door::{Credentials, Entry};
+use gateway::endpoint::Endpoint;
+use gateway::limiter::{Scope, Visitor};
+use gateway::middleware::{Arrival, Panicked, caught};
+use gateway::problem::{HTTP_ONLY, INTERNAL, OVERLOADED};
+use serde_json::value::RawValue;
+use serde_json::{Map, Value};
+
+use super::channel_commands::Ticket;
+use super::client::{Unverified, is_of_use};
+use super::command::Command;
+use super::disconnect::{BAD_REQUEST, Disconnect};
+use super::encoding::{Commands, Frame};
+use super::reply::{Reply, refused, replied};
+use super::rpc_key::key;
+use super::session::{Answered, Session};
+use super::upgrade::RPCS_MAX;
+use crate::channels::codes::METHOD_NOT_FOUND;
+use crate::part::Realtime;
+
+impl Session {
+    /// Does what a frame says, and adds what is to be said at once.
+    pub(super) async fn heard(
+        &mut self,
+        said: Commands<'_>,
+        replies: &mut Frame,
+    ) -> Result<(), Disconnect> {
+        is_of_use(&self.realtime)?;
+        self.heartbeat.heard();
+        for read in said {
+            let (command, bytes) = read.map_err(|problem| {
+                tracing::debug!(trace = %self.trace, detail = problem.detail, "malformed command");
+                BAD_REQUEST
+            })?;
+            let reply = match command {
+                Command::Pong | Command::Send => None,
+                Command::Connect { id, token, positions } => {
+                    replies.add(self.connect(id, token, positions).await?);
+                    if self.client.is_none() {
+                        // What comes behind it takes it for granted that the client is connected.
+                        return Ok(());
+                    }
+                    None
+                }
+                _ if self.client.is_none() => return Err(BAD_REQUEST),
+                Command::Refresh { id, token } => Some(self.refresh(id, token).await?),
+                Command::Rpc { id, method, data } => self.rpc(id, &method, data, bytes)?,
+                Command::Ping { id } => Some(Reply::Pong { id }),
+                Command::Refused { id, why } => Some(refused(id, why)),
+                Command::Subscribe { id, asked } => {
+                    self.subscribe(Ticket { id, bytes }, asked).err().map(|why| refused(id, why))
+                }
+                Command::Unsubscribe { id, channel } => {
+                    self.leave(&channel);
+                    Some(Reply::Unsubscribed { id })
+                }
+                Command::RefreshSubscription { id, channel, token } => {
+                    let refreshed = self.refresh_subscription(id, &channel, &token);
+                    Some(refreshed.unwrap_or_else(|why| refused(id, why)))
+                }
+                Command::Channel { id, channel, what } => {
+                    self.ask(Ticket { id, bytes }, channel, what).err().map(|why| refused(id, why))
+                }
+            };
+            if let Some(reply) = reply {
+                replies.add(reply);
+            }
+        }
+        Ok(())
+    }
+
+    /// Begins to serve a request, if there is a route for it.
+    fn rpc(
+        &mut self,
+        id: u64,
+        method: &str,
+        data: Map<String, Value>,
+        bytes: usize,
+    ) -> Result<Option<Reply>, Disconnect> {
+        let realtime = Arc::clone(&self.realtime);
+        let client = self.client.as_mut().ok_or(BAD_REQUEST)?;
+        let verified = client.verified(&realtime);
+        let Some(endpoint) = realtime.gateway.endpoints.get(method).cloned() else {
+            return Ok(Some(refused(id, METHOD_NOT_FOUND)));
+        };
+        if self.running.len() >= RPCS_MAX {
+            let detail = format!("A connection has at most {RPCS_MAX} requests at once.");
+            return Ok(Some(replied(id, Err(OVERLOADED.because(detail)))));
+        }
+        let (arrival, visitor) = (Arrival::new(&realtime.gateway, None), self.visitor.clone());
+        let running = async move {
+            let served = async {
+                match verified.await {
+                    Ok(caller) => {
+                        Ok(serve(&realtime, &endpoint, arrival, &visitor, caller, data).await)
+                    }
+                    Err(Unverified::Later(problem)) => Ok(Err(problem)),
+                    Err(why) => Err(why.into()),
+                }
+            };
+            let answer = match caught(served).await {
+                Ok(Ok(answer)) => Ok(answer),
+                Ok(Err(disconnect)) => {
+                    return Answered { bytes, reply: Err(disconnect), joined: None };
+                }
+                Err(panicked) => Err(panicked),
+            };
+            let answer = answer.unwrap_or_else(|Panicked| {
+                tracing::error!(trace = %arrival.trace, "request handler panicked");
+                Err(INTERNAL.because("Internal error: the request handler panicked. Report it."))
+            });
+            let status = answer.as_ref().map_or_else(|it| it.class.status, |_| 200);
+            realtime.gateway.metrics.answered(endpoint.route.name, status, arrival.at.elapsed());
+            arrival.log(format_args!("rpc {}", endpoint.route.name), status);
+            Answered { bytes, reply: Ok(replied(id, answer)), joined: None }
+        };
+        self.running.push(running.boxed());
+        self.running_bytes += bytes;
+        Ok(None)
+    }
+}
+
+async fn serve(
+    realtime: &Realtime,
+    endpoint: &Endpoint,
+    arrival: Arrival,
+    visitor: &Visitor,
+    caller: Caller,
+    mut data: Map<String, Value>,
+) -> Result<Box<RawValue>, Problem> {
+    // Before the input is read: its errors would tell of routes that the caller must not know.
+    let access = endpoint.route.access;
+    Authenticator::check(access, &caller)?;
+    let key = key(endpoint, &caller, &mut data)?;
+    let input = endpoint.input_of(data)?;
+    let entry =
+        Entry { arrival, visitor, target: endpoint.target(&input), access, scope: Scope::All };
+    let mut pass = realtime.gateway.enter(entry, Credentials::Authenticated(caller)).await?;
+    pass.set_key(key);
+    let reply = pass.run(|cx| endpoint.route.run(&input, cx)).await?;
+    reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are sent over HTTP only."))
+}

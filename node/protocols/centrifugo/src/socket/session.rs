@@ -1,0 +1,276 @@
+//! Session: one connection, from its first frame to its last. What its commands do is in `requests`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cluster::request::Trace;
+use futures::future::BoxFuture;
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
+use gateway::connections::Connection;
+use gateway::limiter::Visitor;
+use gateway::peer::Peer;
+use runtime::traffic::OpenSocket;
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep_until};
+
+use super::client::{Client, is_of_use};
+use super::disconnect::{Disconnect, SHUTDOWN, SILENT};
+use super::encoding::Frame;
+use super::heartbeat::Heartbeat;
+use super::identity::Identity;
+use super::reply::Reply;
+use super::subscription::{Due, Subscription};
+use super::upgrade::{FRAME_BYTES, RPC_BYTES, RPCS_MAX};
+use super::watchlist::Watching;
+use super::wire::{Sent, Wire};
+use crate::channels::codes::INSUFFICIENT_STATE;
+use crate::channels::{End, Outbox, Push};
+use crate::part::Realtime;
+
+/// What the supervisor calls sessions.
+pub(super) const TASKS: &str = "sessions";
+
+/// A connection.
+pub(super) struct Session {
+    pub(super) realtime: Arc<Realtime>,
+    /// Held until the session is over.
+    connection: Arc<Connection>,
+    _counted: OpenSocket,
+    pub(super) trace: Trace,
+    peer: Peer,
+    pub(super) visitor: Visitor,
+    pub(super) cookie: Option<String>,
+    /// Names it where its client says something, if that is elsewhere.
+    pub(super) name: Option<Box<str>>,
+    /// Who has said who it is.
+    pub(super) client: Option<Client>,
+    /// The same for channels in namespaces and the server API, where those are configured.
+    pub(super) identity: Option<Box<Identity>>,
+    /// Requests that are served.
+    pub(super) running: FuturesUnordered<BoxFuture<'static, Answered>>,
+    /// Bytes of them.
+    pub(super) running_bytes: usize,
+    /// What comes from channels.
+    pub(super) outbox: Arc<Outbox>,
+    pub(super) subscriptions: BTreeMap<String, Subscription>,
+    /// Bytes that may still be held back while subscriptions begin.
+    room: usize,
+    /// Counts them from 1.
+    pub(super) joins: u64,
+    /// Ends the connection when its token is not valid any more.
+    pub(super) watching: Option<Watching>,
+    is_ending: bool,
+    pub(super) heartbeat: Heartbeat,
+}
+
+/// A request that is served.
+pub(super) struct Answered {
+    /// Of the request.
+    pub(super) bytes: usize,
+    pub(super) reply: Result<Reply, Disconnect>,
+    /// The channel that is followed from now on, or is not.
+    pub(super) joined: Option<Joined>,
+}
+
+/// What became of a subscription.
+pub(super) struct Joined {
+    pub(super) channel: String,
+    pub(super) number: u64,
+    pub(super) begun: Option<Subscription>,
+}
+
+/// What happens next.
+enum Event {
+    Heard(Result<Option<Bytes>, Disconnect>),
+    Replied(Answered),
+    Pushed(Result<Vec<Push>, End>),
+    Due,
+    Ending,
+}
+
+impl Session {
+    /// A connection that begins. The token in the cookie of a browser counts if the client says none.
+    pub(super) fn new(
+        realtime: Arc<Realtime>,
+        connection: Arc<Connection>,
+        trace: Trace,
+        peer: Peer,
+        cookie: Option<String>,
+    ) -> Self {
+        let room = realtime.hub.knobs().outbox_bytes_max;
+        let outbox = Arc::new(Outbox::new(room));
+        Self {
+            _counted: realtime.gateway.client.node().counters().opened(),
+            realtime,
+            connection,
+            trace,
+            visitor: Visitor::of_socket(peer.address),
+            peer,
+            cookie,
+            name: None,
+            client: None,
+            identity: None,
+            running: FuturesUnordered::new(),
+            running_bytes: 0,
+            outbox,
+            subscriptions: BTreeMap::new(),
+            room,
+            joins: 0,
+            watching: None,
+            is_ending: false,
+            heartbeat: Heartbeat::new(),
+        }
+    }
+
+    /// Starts its task. A panic closes the connection without a word: the client reconnects, and recovers its channels.
+    pub(super) fn start(self, wire: Wire) {
+        let client = self.realtime.gateway.client.clone();
+        client.supervisor().spawn(TASKS, self.serve(wire));
+    }
+
+    /// Serves until one side has had enough. Requests that are not answered then may or may not have
+    /// happened, as when any connection breaks.
+    async fn serve(mut self, mut wire: Wire) {
+        self.name = wire.name().map(Box::from);
+        let Err(disconnect) = self.talk(&mut wire).await else { return wire.leave().await };
+        let (Disconnect { code, reason }, client) = (&disconnect, self.peer.address);
+        tracing::debug!(trace = %self.trace, %client, code, %reason, "closing client connection");
+        // Others learn that it has left, however long the farewell takes.
+        if self.identity.is_some() {
+            self.subscriptions.clear();
+        }
+        wire.end(disconnect).await;
+    }
+
+    async fn talk(&mut self, wire: &mut Wire) -> Result<(), Disconnect> {
+        loop {
+            // What was begun is answered before the end.
+            if self.is_ending && self.running.is_empty() {
+                return Err(SHUTDOWN);
+            }
+            let has_room = self.running.len() < RPCS_MAX && self.running_bytes < RPC_BYTES;
+            let is_listening = has_room && !self.is_ending;
+            if !is_listening {
+                // The answer to a ping may be there.
+                self.heartbeat.heard();
+            }
+            let due_at = self.due_at();
+            let event = tokio::select! {
+                Some(answered) = self.running.next() => Event::Replied(answered),
+                said = wire.hear(), if is_listening => Event::Heard(said),
+                pushed = self.outbox.take() => Event::Pushed(pushed),
+                () = sleep_until(due_at) => Event::Due,
+                () = self.connection.ended(), if !self.is_ending => Event::Ending,
+            };
+            let mut replies = wire.encoding().frame();
+            match event {
+                Event::Heard(Ok(Some(frame))) => {
+                    // Boxed: an idle connection needs no room for it.
+                    Box::pin(self.heard(wire.encoding().commands(&frame), &mut replies)).await?;
+                }
+                Event::Heard(Ok(None)) => return Ok(()),
+                Event::Heard(Err(broken)) => return Err(broken),
+                Event::Replied(answered) => {
+                    // What one record has answered leaves in one frame.
+                    yield_now().await;
+                    self.gather(answered, &mut replies)?;
+                }
+                Event::Pushed(Ok(pushes)) => self.pushed(pushes, &mut replies)?,
+                Event::Pushed(Err(end)) => return Err(self.ended(end)),
+                Event::Due if due_at < self.heartbeat.due_at() => {
+                    self.expire(&mut replies)?;
+                }
+                Event::Due => {
+                    self.heartbeat.due()?;
+                    is_of_use(&self.realtime)?;
+                    replies.add(Reply::Ping);
+                }
+                Event::Ending => self.is_ending = true,
+            }
+            if replies.len() > 0 && wire.send(replies).await? == Sent::InVain {
+                return Ok(());
+            }
+        }
+    }
+
+    /// When it is time for a ping, or a token runs out.
+    fn due_at(&self) -> Instant {
+        let (ping_at, expiry) =
+            (self.heartbeat.due_at(), self.identity.as_ref().and_then(|it| it.due_at));
+        expiry.map_or(ping_at, |it| it.min(ping_at))
+    }
+
+    fn ended(&self, end: End) -> Disconnect {
+        match self.identity.as_ref().and_then(|it| it.registration.closed()) {
+            Some(close) => Disconnect { code: close.code, reason: close.reason.clone().into() },
+            None => Disconnect::when(end),
+        }
+    }
+
+    /// The reply, and those that are there already.
+    fn gather(&mut self, first: Answered, replies: &mut Frame) -> Result<(), Disconnect> {
+        let mut next = Some(first);
+        while let Some(Answered { bytes, reply, joined }) = next {
+            self.running_bytes -= bytes;
+            replies.add(reply?);
+            if let Some(joined) = joined {
+                self.joined(joined, replies)?;
+            }
+            let is_full = replies.len() >= FRAME_BYTES;
+            next = if is_full { None } else { self.running.next().now_or_never().flatten() };
+        }
+        Ok(())
+    }
+
+    /// A channel is followed, or is not; what was held back comes behind the reply.
+    fn joined(&mut self, joined: Joined, replies: &mut Frame) -> Result<(), Disconnect> {
+        let Joined { channel, number, begun } = joined;
+        // The client may have left it meanwhile, and come back.
+        let is_it = |it: &Subscription| matches!(it, Subscription::Joining { number: n, .. } if *n == number);
+        if !self.subscriptions.get(&channel).is_some_and(is_it) {
+            return Ok(());
+        }
+        let Some(Subscription::Joining { held, .. }) = self.leave(&channel) else { return Ok(()) };
+        let Some(live) = begun else { return Ok(()) };
+        self.subscriptions.insert(channel, live);
+        self.plan_expiry();
+        self.pushed(held.pushes, replies)
+    }
+
+    /// Follows a channel no more.
+    pub(super) fn leave(&mut self, channel: &str) -> Option<Subscription> {
+        let left = self.subscriptions.remove(channel);
+        self.room += left.as_ref().map_or(0, Subscription::held_bytes);
+        left
+    }
+
+    /// Adds what is to be sent of what was pushed.
+    fn pushed(&mut self, pushes: Vec<Push>, replies: &mut Frame) -> Result<(), Disconnect> {
+        let mut items = 0;
+        for push in pushes {
+            let channel = Arc::clone(push.channel());
+            let is_item = matches!(push, Push::Item(_));
+            let Some(subscription) = self.subscriptions.get_mut(&*channel) else { continue };
+            match subscription.pushed(push, &mut self.room) {
+                Due::Nothing => {}
+                Due::Line(line) => {
+                    items += u64::from(is_item);
+                    replies.publish(&line);
+                }
+                Due::End(INSUFFICIENT_STATE)
+                    if subscription.extras().is_some_and(|it| it.is_server_side) =>
+                {
+                    return Err(SILENT);
+                }
+                Due::End(why) => {
+                    self.subscriptions.remove(&*channel);
+                    replies.add(Reply::Removed { channel: channel.to_string(), why });
+                }
+            }
+        }
+        self.realtime.gateway.client.node().counters().delivered(items);
+        Ok(())
+    }
+}

@@ -1,0 +1,249 @@
+//! Streams, for clients whose network blocks `WebSocket`: what the server says is a response that does not end, as
+//! lines, messages or server-sent events. What the client says comes to a mailbox (see `emulation`).
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
+use axum::response::Response;
+use axum::routing::MethodFilter;
+use bytes::Bytes;
+use entity::Problem;
+use entity::digest::hex;
+use futures::StreamExt;
+use futures::future::ready;
+use futures::stream::{once, poll_fn};
+use gateway::adapter::{Adapter, AdapterRequest};
+use gateway::connections::Connection;
+use gateway::problem::INVALID_INPUT;
+use gateway::{body, cookie, query};
+use runtime::mailboxes::Mailbox;
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+
+use super::disconnect::{Disconnect, SLOW};
+use super::encoding::{Encoding, Frame};
+use super::reply::Reply;
+use super::session::Session;
+use super::upgrade::{WRITE_MAX, check_origin};
+use super::wire::{Sent, Wire};
+use crate::part::Realtime;
+
+/// HTTP stream: the request has the command `connect`, as JSON or Protobuf.
+pub(crate) const HTTP_STREAM: Adapter =
+    Adapter { name: "HttpStream", method: MethodFilter::POST, path: "/connection/http_stream" };
+
+/// Server-sent events: the command `connect` is a parameter, as browsers can send it, or the body.
+pub(crate) const SSE: Adapter = Adapter {
+    name: "ServerSentEvents",
+    method: MethodFilter::GET.or(MethodFilter::POST),
+    path: "/connection/sse",
+};
+
+/// The parameter with the command `connect`.
+const CONNECT: &str = "cf_connect";
+
+/// The type of bodies that are Protobuf.
+const BINARY: &str = "application/octet-stream";
+
+/// Tells proxies such as nginx not to wait for the end of a response before they pass it on.
+const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
+
+/// What events begin with: some proxies hold back a response without a body.
+const HELLO: Bytes = Bytes::from_static(b"\r\n");
+
+/// A stream to a client, and what it says.
+pub(super) struct Stream {
+    /// Names the mailbox, in the whole cluster. Only the client knows it.
+    name: String,
+    /// What came with the request.
+    first: Option<Bytes>,
+    said: Mailbox,
+    told: mpsc::Sender<Bytes>,
+    form: Form,
+    connection: Arc<Connection>,
+}
+
+/// What a stream is made of.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Form {
+    /// Lines of JSON.
+    Lines,
+    /// Messages of Protobuf, each behind its length.
+    Messages,
+    /// Server-sent events, each with a line of JSON.
+    Events,
+}
+
+pub(crate) async fn http_stream(
+    realtime: Arc<Realtime>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    let is_binary = is_binary(&request.head.headers);
+    let form = if is_binary { Form::Messages } else { Form::Lines };
+    let first = read(&request, body).await;
+    open(realtime, request, form, first)
+}
+
+pub(crate) async fn server_sent_events(
+    realtime: Arc<Realtime>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    let first = if request.head.method == Method::POST {
+        read(&request, body).await
+    } else {
+        connect(request.head.uri.query().unwrap_or_default())
+    };
+    open(realtime, request, Form::Events, first)
+}
+
+/// The body of a request, which is JSON or Protobuf.
+pub(super) async fn read(request: &AdapterRequest, body: Body) -> Result<Bytes, Problem> {
+    let headers = &request.head.headers;
+    if !is_binary(headers) {
+        body::check_type(headers)?;
+    }
+    request.read(body).await
+}
+
+/// The command in a query string.
+fn connect(query: &str) -> Result<Bytes, Problem> {
+    let command = query::parameters(query)?.remove(CONNECT);
+    let missing = || {
+        INVALID_INPUT
+            .because(format!("The parameter {CONNECT} has to be the command `connect`, as JSON."))
+    };
+    command.map(Bytes::from).ok_or_else(missing)
+}
+
+/// Whether a body is Protobuf.
+pub(super) fn is_binary(headers: &HeaderMap) -> bool {
+    headers.get(header::CONTENT_TYPE).is_some_and(|it| it == BINARY)
+}
+
+/// Begins a session whose client has said something.
+fn open(
+    realtime: Arc<Realtime>,
+    request: AdapterRequest,
+    form: Form,
+    first: Result<Bytes, Problem>,
+) -> Result<Response, Problem> {
+    let AdapterRequest { gateway, arrival, connection, peer, head, .. } = request;
+    check_origin(&realtime, &head.headers, &peer)?;
+    let first = Some(first?);
+    let node = gateway.client.node().clone();
+    let peers = node.router().peers();
+    let name = format!("{}.{}", peers.me().0, hex(&gateway.driver.ports.secret()));
+    let said = node.mailboxes().open(name.clone());
+    let (told, mut telling) = mpsc::channel(1);
+    let stream = Stream { name, first, said, told, form, connection: Arc::clone(&connection) };
+    let cookie = cookie::token(&head.headers).map(str::to_owned);
+    let session = Session::new(realtime, connection, arrival.trace, peer, cookie);
+    session.start(Wire::Stream(stream));
+    let hello = once(ready(HELLO)).take(usize::from(form == Form::Events));
+    let all = hello.chain(poll_fn(move |cx| telling.poll_recv(cx)));
+    let mut response = Response::new(Body::from_stream(all.map(Ok::<_, Infallible>)));
+    let headers = response.headers_mut();
+    headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(form.content_type()));
+    headers.insert(BUFFERING, HeaderValue::from_static("no"));
+    // See `Connection::finish`.
+    headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+    Ok(response)
+}
+
+impl Form {
+    fn content_type(self) -> &'static str {
+        match self {
+            Self::Lines => "application/x-ndjson",
+            Self::Messages => BINARY,
+            Self::Events => "text/event-stream",
+        }
+    }
+
+    fn write(self, frame: Frame) -> Bytes {
+        match frame {
+            Frame::Binary(bytes) => bytes.into(),
+            Frame::Text(lines) if self == Self::Events => {
+                let events: Vec<_> = lines.lines().flat_map(|it| ["data: ", it, "\n\n"]).collect();
+                events.concat().into()
+            }
+            Frame::Text(lines) => (lines + "\n").into(),
+        }
+    }
+}
+
+impl Stream {
+    /// Names the session where its client says something.
+    pub(super) fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(super) fn encoding(&self) -> Encoding {
+        match self.form {
+            Form::Messages => Encoding::Protobuf,
+            Form::Lines | Form::Events => Encoding::Json,
+        }
+    }
+
+    /// As [`Wire::hear`].
+    pub(super) async fn hear(&mut self) -> Option<Bytes> {
+        if let Some(first) = self.first.take() {
+            return Some(first);
+        }
+        tokio::select! {
+            () = self.told.closed() => None,
+            said = self.said.next() => Some(said),
+        }
+    }
+
+    /// As [`Wire::send`].
+    pub(super) async fn send(&mut self, frame: Frame) -> Result<Sent, Disconnect> {
+        let bytes = self.form.write(frame);
+        let sent = timeout(WRITE_MAX, self.told.send(bytes)).await.map_err(|_late| SLOW)?;
+        Ok(if sent.is_ok() { Sent::Done } else { Sent::InVain })
+    }
+
+    /// As [`Wire::end`].
+    pub(super) async fn end(mut self, why: Disconnect) {
+        let mut farewell = self.encoding().frame();
+        farewell.add(Reply::Ended(why));
+        self.send(farewell).await.map(drop).ok();
+        self.connection.finish();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::socket::disconnect::BAD_REQUEST;
+
+    #[test]
+    fn frames_are_written_as_their_stream_wants_them() {
+        let frame = |encoding: Encoding| {
+            let mut frame = encoding.frame();
+            frame.add(Reply::Ping);
+            frame.add(Reply::Ended(BAD_REQUEST));
+            frame
+        };
+        let push = r#"{"push":{"disconnect":{"code":3501,"reason":"bad request"}}}"#;
+        let cases = [
+            (Form::Lines, Encoding::Json, format!("{{}}\n{push}\n").into_bytes()),
+            (Form::Events, Encoding::Json, format!("data: {{}}\n\ndata: {push}\n\n").into_bytes()),
+            (
+                Form::Messages,
+                Encoding::Protobuf,
+                [
+                    &[0, 0x14, 0x22, 0x12, 0x5A, 0x10, 0x08, 0xAD, 0x1B, 0x12, 0x0B][..],
+                    b"bad request",
+                ]
+                .concat(),
+            ),
+        ];
+        for (form, encoding, expected) in cases {
+            assert_eq!(form.write(frame(encoding)), expected, "{form:?}");
+        }
+    }
+}

@@ -1,0 +1,262 @@
+//! Subscription of one connection to a channel, with recovery of missed items.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use entity::Offset;
+
+use super::grant::Extras;
+use crate::channels::codes::{Code, INSUFFICIENT_STATE, UNRECOVERABLE, UNSUBSCRIBED};
+use crate::channels::{
+    Followed, Found, Hub, Line, Membership, Outbox, Past, Position, Publication, Push, Refused,
+};
+use crate::knobs::Knobs;
+
+/// A channel as one connection follows it.
+#[derive(Debug)]
+pub(super) enum Subscription {
+    /// It is on its way: what comes meanwhile is held back until the client has its reply.
+    Joining {
+        /// Tells it from others of the same name.
+        number: u64,
+        held: Held,
+    },
+    /// The client has all items up to here, if it is a channel that has items.
+    Live { position: Offset, membership: Membership, extras: Option<Box<Extras>> },
+}
+
+/// What is held back.
+#[derive(Debug, Default)]
+pub(super) struct Held {
+    pub(super) pushes: Vec<Push>,
+    bytes: usize,
+}
+
+/// What a client learns that follows a channel from now on.
+#[derive(Debug)]
+pub(super) struct Begun {
+    pub(super) membership: Membership,
+    /// None: the channel has no items, but says how something is now.
+    pub(super) place: Option<Place>,
+}
+
+/// Where a client is in a stream.
+#[derive(Debug)]
+pub(super) struct Place {
+    pub(super) epoch: String,
+    /// Items behind it are still to come.
+    pub(super) position: Offset,
+    /// Where the client is before it has handled `publications`. It notes this position at once, and would lose
+    /// them under a later one if the connection ended meanwhile.
+    pub(super) begins: Offset,
+    pub(super) was_recovering: bool,
+    /// Whether it has missed nothing.
+    pub(super) is_recovered: bool,
+    /// What came since it was here.
+    pub(super) publications: Vec<Publication>,
+}
+
+/// What is to be done with something that was pushed.
+#[derive(Debug)]
+pub(super) enum Due {
+    /// Nothing: the client has it, or is not to have it yet.
+    Nothing,
+    /// Send this line.
+    Line(Arc<Line>),
+    /// The subscription ends. The code tells the client whether to begin again.
+    End(Code),
+}
+
+impl Held {
+    /// Holds back what has room. Where something has none, the client has to begin again once it has its
+    /// reply.
+    fn push(&mut self, push: Push, room: &mut usize) {
+        let bytes = push.bytes();
+        if bytes <= *room {
+            self.bytes += bytes;
+            *room -= bytes;
+            self.pushes.push(push);
+        } else {
+            let channel = Arc::clone(push.channel());
+            *room += std::mem::take(&mut self.bytes);
+            self.pushes = vec![Push::Lost { channel }];
+        }
+    }
+}
+
+impl Subscription {
+    /// What it has if it is live, and in a namespace.
+    pub(super) fn extras(&self) -> Option<&Extras> {
+        match self {
+            Self::Joining { .. } => None,
+            Self::Live { extras, .. } => extras.as_deref(),
+        }
+    }
+
+    /// Bytes that it holds back.
+    pub(super) fn held_bytes(&self) -> usize {
+        match self {
+            Self::Joining { held, .. } => held.bytes,
+            Self::Live { .. } => 0,
+        }
+    }
+
+    /// Something was pushed. What has to be held back takes of the room that there is for that.
+    pub(super) fn pushed(&mut self, push: Push, room: &mut usize) -> Due {
+        match self {
+            Self::Joining { held, .. } => {
+                held.push(push, room);
+                Due::Nothing
+            }
+            Self::Live { position, membership, extras } => match push {
+                Push::Unsubscribed { .. } => Due::End(UNSUBSCRIBED),
+                Push::Presence(line)
+                    if extras.as_ref().is_some_and(|it| it.joins_and_leaves.is_some()) =>
+                {
+                    Due::Line(line)
+                }
+                Push::Denied { .. } if membership.is_removed() => Due::End(UNSUBSCRIBED),
+                // It was meant for an earlier subscription to the channel.
+                Push::Denied { .. } | Push::Presence(_) => Due::Nothing,
+                Push::Lost { .. } => Due::End(INSUFFICIENT_STATE),
+                Push::Item(line) if line.offset <= *position => Due::Nothing,
+                Push::Item(line) if line.offset.0 > position.0 + 1 => Due::End(INSUFFICIENT_STATE),
+                Push::Item(line) => {
+                    *position = line.offset;
+                    Due::Line(match extras {
+                        Some(extras) => extras.encode(line),
+                        None => line,
+                    })
+                }
+                Push::State(line) => Due::Line(line),
+            },
+        }
+    }
+}
+
+/// Follows a channel, and reads what came since the client was here.
+///
+/// # Errors
+///
+/// Why not.
+pub(super) async fn begin(
+    hub: &Hub,
+    channel: &str,
+    found: &Found,
+    outbox: &Arc<Outbox>,
+    since: Option<Position>,
+) -> Result<Begun, Code> {
+    // First of all: what comes while the past is read is not missed.
+    let Followed { membership, position } = hub.follow(channel, found, outbox).await?;
+    let Some(position) = position else { return Ok(Begun { membership, place: None }) };
+    if probe::buggify!(PastLate) {
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    let (epoch, was_recovering) = (hub.epoch(), since.is_some());
+    let is_needed = since.as_ref().is_some_and(|it| it.is_needed);
+    let (is_recovered, publications) = (false, Vec::new());
+    let begins = position;
+    let mut place = Place { epoch, position, begins, was_recovering, is_recovered, publications };
+    let Knobs { recovered_max, .. } = *hub.knobs();
+    if let Some(since) = since.filter(|it| it.is_of(&place.epoch)) {
+        let is_skipped = probe::mutant!(RecoverySkipped);
+        let seen = if is_skipped { position } else { since.offset };
+        let from = Offset(seen.0.saturating_add(1));
+        match hub.past(found, from, recovered_max + 1).await {
+            // A gap, as too many items are.
+            Err(Refused::TooLarge) => {}
+            past => place.recover(seen, past?, recovered_max),
+        }
+        if probe::mutant!(RecoveryDoubled) {
+            place.position = position;
+        }
+    }
+    if is_needed && !place.is_recovered {
+        return Err(UNRECOVERABLE);
+    }
+    probe::sometimes!(SocketRecovered, place.is_recovered);
+    probe::sometimes!(SocketGapTold, place.was_recovering && !place.is_recovered);
+    Ok(Begun { membership, place: Some(place) })
+}
+
+impl Begun {
+    /// Where the client is told to be, and its subscription.
+    pub(super) fn live(self, extras: Option<Box<Extras>>) -> (Option<Place>, Subscription) {
+        let Self { membership, place } = self;
+        let position = place.as_ref().map_or(Offset(0), |it| it.position);
+        (place, Subscription::Live { position, membership, extras })
+    }
+}
+
+impl Place {
+    fn recover(&mut self, seen: Offset, past: Past, limit: usize) {
+        let Past { last, publications } = past;
+        let is_next = publications.first().is_none_or(|it| it.offset.0 == seen.0 + 1);
+        let is_known = seen <= last && is_next && (publications.is_empty() == (seen == last));
+        if !is_known || publications.len() > limit {
+            return;
+        }
+        let end = publications.last().map_or(seen, |it| it.offset);
+        // This node may be behind the one that the client comes from.
+        (self.position, self.publications) = (end.max(self.position), publications);
+        (self.begins, self.is_recovered) = (seen, true);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn item(offset: u64) -> Push {
+        let data = serde_json::value::to_raw_value("0123456789").expect("it is JSON");
+        let publication = Publication::new(Offset(offset), data);
+        Push::Item(publication.line(&"feed:1".into()).into())
+    }
+
+    /// What is held back: offsets of items, and none where the client has to begin again.
+    fn held(subscription: &Subscription) -> Vec<Option<u64>> {
+        let Subscription::Joining { held, .. } = subscription else { return Vec::new() };
+        let offset = |push: &Push| match push {
+            Push::Item(line) => Some(line.offset.0),
+            Push::State(_)
+            | Push::Lost { .. }
+            | Push::Denied { .. }
+            | Push::Presence(_)
+            | Push::Unsubscribed { .. } => None,
+        };
+        held.pushes.iter().map(offset).collect()
+    }
+
+    fn joining() -> Subscription {
+        Subscription::Joining { number: 1, held: Held::default() }
+    }
+
+    #[test]
+    fn what_comes_while_a_subscription_begins_is_held_back_and_takes_of_the_room() {
+        let bytes = item(1).bytes();
+        let (mut subscription, mut room) = (joining(), 3 * bytes);
+        for offset in 1..=3 {
+            assert!(matches!(subscription.pushed(item(offset), &mut room), Due::Nothing));
+        }
+        assert_eq!(held(&subscription), [Some(1), Some(2), Some(3)]);
+        assert_eq!((subscription.held_bytes(), room), (3 * bytes, 0));
+    }
+
+    #[test]
+    fn what_has_no_room_makes_the_client_begin_again_and_gives_the_room_to_others() {
+        let bytes = item(1).bytes();
+        let (mut subscription, mut other, mut room) = (joining(), joining(), 2 * bytes);
+        for offset in 1..=3 {
+            subscription.pushed(item(offset), &mut room);
+        }
+        assert_eq!((held(&subscription), subscription.held_bytes()), (vec![None], 0));
+        assert_eq!(room, 2 * bytes);
+        for offset in 1..=2 {
+            other.pushed(item(offset), &mut room);
+        }
+        // Its neighbour has all of the room now: it stays as it is.
+        subscription.pushed(item(4), &mut room);
+        assert_eq!((held(&other), held(&subscription)), (vec![Some(1), Some(2)], vec![None]));
+        assert_eq!((other.held_bytes(), room), (2 * bytes, 0));
+    }
+}

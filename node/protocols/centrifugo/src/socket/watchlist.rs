@@ -1,0 +1,134 @@
+//! Token revocation: closes connections whose token is no longer valid.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::request::Trace;
+use futures::StreamExt;
+use futures::stream;
+use gateway::authentication::Authenticator;
+use gateway::problem::{TOKEN_EXPIRED, TOKEN_INVALID};
+use tasks::Shared;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::channels::{End, Outbox};
+
+/// Between two looks at all tokens. What has not changed since costs no more than finding that out.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// How long that may take for one of them: where a shard has no leader, others are not to wait for it.
+const VERIFY_MAX: Duration = Duration::from_secs(1);
+
+/// Tokens that are verified at the same time.
+const AT_ONCE: usize = 1_024;
+
+/// How long a connection stays whose token cannot be verified: its client may reach the account through another node.
+const UNVERIFIED_MAX: Duration = Duration::from_secs(5);
+
+/// The connections of this node that have a token. Clones are the same.
+#[derive(Clone, Debug)]
+pub(crate) struct Watchlist(Arc<Inner>);
+
+#[derive(Debug)]
+struct Inner {
+    authenticator: Authenticator,
+    watched: Shared<Watched>,
+}
+
+#[derive(Default)]
+struct Watched {
+    all: BTreeMap<u64, Entry>,
+    numbers: u64,
+    is_running: bool,
+}
+
+#[derive(Clone)]
+struct Entry {
+    token: Arc<str>,
+    outbox: Arc<Outbox>,
+    /// Since when it cannot be verified.
+    unverified_since: Option<Instant>,
+}
+
+/// A connection is watched until this is dropped.
+#[derive(Debug)]
+pub(super) struct Watching {
+    list: Watchlist,
+    number: u64,
+}
+
+impl Watchlist {
+    /// An empty watchlist.
+    pub(crate) fn new(authenticator: Authenticator) -> Self {
+        Self(Arc::new(Inner { authenticator, watched: Shared::default() }))
+    }
+
+    /// Ends a connection when its token is not valid any more.
+    pub(super) fn watch(&self, token: &str, outbox: &Arc<Outbox>) -> Watching {
+        let (number, was_running) = self.0.watched.with(|watched| {
+            watched.numbers += 1;
+            let (token, outbox) = (token.into(), Arc::clone(outbox));
+            watched.all.insert(watched.numbers, Entry { token, outbox, unverified_since: None });
+            (watched.numbers, std::mem::replace(&mut watched.is_running, true))
+        });
+        if !was_running {
+            let (supervisor, list) = (self.0.authenticator.client.supervisor(), self.clone());
+            supervisor.keep("token-revocation", move || list.clone().keep());
+        }
+        Watching { list: self.clone(), number }
+    }
+
+    /// Looks at all tokens now and then, as long as there are any.
+    async fn keep(self) {
+        loop {
+            let times = if probe::mutant!(RevocationLate) { 60 } else { 1 };
+            sleep(times * PERIOD).await;
+            let all: Vec<_> = self.0.watched.with(|watched| {
+                watched.is_running = !watched.all.is_empty();
+                watched.all.iter().map(|(number, it)| (*number, it.clone())).collect()
+            });
+            if all.is_empty() {
+                return;
+            }
+            let verify = |(number, entry)| self.verify(number, entry);
+            stream::iter(all).for_each_concurrent(AT_ONCE, verify).await;
+        }
+    }
+
+    /// Ends a connection if its token is certainly not valid, or could not be verified for long.
+    async fn verify(&self, number: u64, entry: Entry) {
+        let began = Instant::now();
+        let verified =
+            timeout(VERIFY_MAX, self.0.authenticator.identify(&entry.token, Trace::default()))
+                .await;
+        let is_verified = match verified {
+            Ok(Ok(_caller)) => true,
+            Ok(Err(problem)) if problem.class == TOKEN_INVALID => {
+                return entry.outbox.end(End::Revoked);
+            }
+            Ok(Err(problem)) if problem.class == TOKEN_EXPIRED => {
+                return entry.outbox.end(End::Expired);
+            }
+            Ok(Err(_)) | Err(_) => false,
+        };
+        if is_verified && entry.unverified_since.is_none() {
+            return;
+        }
+        let since = entry.unverified_since.unwrap_or(began);
+        if !is_verified && since.elapsed() >= UNVERIFIED_MAX {
+            return entry.outbox.end(End::Silent);
+        }
+        self.0.watched.with(|watched| {
+            if let Some(entry) = watched.all.get_mut(&number) {
+                entry.unverified_since = (!is_verified).then_some(since);
+            }
+        });
+    }
+}
+
+impl Drop for Watching {
+    fn drop(&mut self) {
+        self.list.0.watched.with(|watched| watched.all.remove(&self.number));
+    }
+}

@@ -1,0 +1,196 @@
+//! The edge cache of a node with its upstreams.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use axum::body::Body as AxumBody;
+use axum::extract::Request;
+use axum::http::HeaderValue;
+use axum::http::header::{EXPECT, HOST, HeaderName};
+use axum::response::Response;
+use boot::world;
+use config::Config;
+use futures::FutureExt;
+use gateway::part::OpenError;
+use gateway::peer::Peer;
+use http_body_util::BodyExt;
+use http_cache::{Body, Cache, Counts, Disk, Origin, OriginError, Setup};
+use runtime::client::Client;
+
+use crate::client::UpstreamClient;
+use crate::disk_space::keep_free;
+use crate::purges::follow;
+use crate::upstreams::Upstreams;
+
+const FORWARDED: HeaderName = HeaderName::from_static("forwarded");
+const FORWARDED_PORT: HeaderName = HeaderName::from_static("x-forwarded-port");
+
+/// The folder within the data folder that has large bodies.
+const FOLDER: &str = "cache";
+
+/// The edge cache of a node.
+pub struct EdgeCache {
+    cache: Cache,
+    upstreams: Upstreams,
+    /// The way to each upstream, by its host.
+    origins: BTreeMap<String, Origin>,
+}
+
+impl EdgeCache {
+    /// An empty cache, as the configuration says. Call it within a runtime: it follows the purges of the cluster.
+    pub(crate) fn open(
+        config: &Config,
+        client: &Client,
+        upstreams: Upstreams,
+    ) -> Result<Self, OpenError> {
+        let context = client.router().peers().context().clone();
+        let origins = UpstreamClient::new(&context).origins(&upstreams);
+        let disk =
+            Disk { folder: config.data.join(FOLDER), bytes_max: config.cache_disk_mib << 20 };
+        let supervisor = client.supervisor().clone();
+        let cache = Cache::open(Setup {
+            memory_bytes_max: config.cache_memory_mib << 20,
+            disk: Some(disk),
+            clock: Arc::new(world::wall),
+            spawn: Arc::new(move |task| drop(supervisor.spawn("cache.fetch", task))),
+        });
+        let cache = cache.map_err(|error| {
+            OpenError::Io("cannot empty the folder of the edge cache".to_owned(), error)
+        })?;
+        let (folder, free_bytes_min) = (config.data.clone(), config.disk_free_min_mib << 20);
+        let freed = cache.clone();
+        client.supervisor().keep("cache.disk", move || {
+            keep_free(context.clone(), folder.clone(), free_bytes_min, freed.clone())
+        });
+        let (follower, purged, sites) = (client.clone(), cache.clone(), upstreams.clone());
+        let follow = move || follow(follower.clone(), purged.clone(), sites.clone());
+        client.supervisor().keep("cache.purges", follow);
+        Ok(Self { cache, upstreams, origins })
+    }
+
+    /// What it has done, and has.
+    pub(crate) fn counts(&self) -> Counts {
+        self.cache.counts()
+    }
+
+    /// Whether requests to a host are for an upstream.
+    pub(crate) fn is_upstream(&self, host: &str) -> bool {
+        self.upstreams.find(host).is_some()
+    }
+
+    /// Serves a request out of the cache, with responses of an origin inside the node: an async function that gets the
+    /// requests which the cache cannot answer. They are purged by their path: `/media/…`.
+    ///
+    /// # Errors
+    ///
+    /// When the origin has not responded, because the node stops or the function has panicked.
+    pub async fn serve<F>(
+        &self,
+        request: Request,
+        origin: impl Fn(Request) -> F + Send + Sync + 'static,
+    ) -> Result<Response, OriginError>
+    where
+        F: Future<Output = Response> + Send + 'static,
+    {
+        within(&self.cache, request, origin).await
+    }
+
+    /// Serves a request to the host of an upstream.
+    ///
+    /// # Errors
+    ///
+    /// When the upstream fails, and no stored response may be served instead.
+    pub(crate) async fn forward(
+        &self,
+        mut request: Request,
+        peer: &Peer,
+    ) -> Result<Response, OriginError> {
+        let unknown = || OriginError::Unreachable("there is no such upstream".to_owned());
+        let host = peer.host.as_deref().unwrap_or_default();
+        let name = self.upstreams.find(host).ok_or_else(unknown)?.0;
+        let headers = request.headers_mut();
+        // Its own host belongs to its address, and the server has said already that the body may come. What clients say of
+        // the way must not get into responses that others receive.
+        for name in [HOST, EXPECT, FORWARDED, FORWARDED_PORT] {
+            headers.remove(name);
+        }
+        let scheme = if peer.is_secure { "https" } else { "http" };
+        let forwarded = [
+            ("x-forwarded-for", peer.address.to_string()),
+            ("x-forwarded-host", name.to_owned()),
+            ("x-forwarded-proto", scheme.to_owned()),
+        ];
+        for (header, value) in forwarded {
+            if let Ok(value) = HeaderValue::try_from(value) {
+                headers.insert(header, value);
+            }
+        }
+        let (site, origin) = (site(scheme, name), &self.origins[name]);
+        let response = self.cache.serve(&site, request.map(streaming), origin).await?;
+        Ok(response.map(AxumBody::new))
+    }
+}
+
+/// What the addresses of an upstream begin with in the cache. Many upstreams redirect from http to https.
+pub(crate) fn site(scheme: &str, host: &str) -> String {
+    format!("{scheme}://{host}")
+}
+
+/// Serves a request out of a cache in front of a function.
+async fn within<F>(
+    cache: &Cache,
+    request: Request,
+    origin: impl Fn(Request) -> F + Send + Sync + 'static,
+) -> Result<Response, OriginError>
+where
+    F: Future<Output = Response> + Send + 'static,
+{
+    let origin: Origin = Arc::new(move |request| {
+        let response = origin(request.map(AxumBody::new));
+        response.map(|it| Ok(it.map(streaming))).boxed()
+    });
+    let response = cache.serve("", request.map(streaming), &origin).await?;
+    Ok(response.map(AxumBody::new))
+}
+
+fn streaming(body: AxumBody) -> Body {
+    body.map_err(Into::into).boxed_unsync()
+}
+
+impl fmt::Debug for EdgeCache {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("EdgeCache").field("cache", &self.cache).finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::header::CACHE_CONTROL;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn responses_of_functions_are_cached() {
+        #[expect(clippy::disallowed_methods, reason = "there is no node")]
+        let spawn = |task| drop(tokio::spawn(task));
+        let setup = Setup {
+            memory_bytes_max: 1 << 20,
+            disk: None,
+            clock: Arc::new(world::wall),
+            spawn: Arc::new(spawn),
+        };
+        let cache = Cache::open(setup).unwrap();
+        let origin = async |request: Request| {
+            let response = Response::builder().header(CACHE_CONTROL, "max-age=60");
+            response.body(AxumBody::from(request.uri().path().to_owned())).unwrap()
+        };
+        for expected in ["roost; fwd=uri-miss; stored", "roost; hit; ttl="] {
+            let request = Request::get("/media/a").body(AxumBody::empty()).unwrap();
+            let response = within(&cache, request, origin).await.unwrap();
+            let status = response.headers()["cache-status"].to_str().unwrap().to_owned();
+            let body = response.into_body().collect().await.unwrap().to_bytes();
+            assert!(status.starts_with(expected) && body == "/media/a", "{status}");
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! The part: signed requests and long polls at `POST /`, for clients such as boto3 and Celery.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::response::Response;
+use config::{Config, SettingError};
+use entity::Problem;
+use entity::route::Access;
+use gateway::adapter::AdapterRequest;
+use gateway::door::{Credentials, Pass};
+use gateway::middleware::Waited;
+use gateway::part::{Mount, OpenError, Part};
+use serde_json::Value;
+use tokio::time::{Instant, sleep_until};
+
+use crate::call::{Wait, read};
+use crate::errors::Failure;
+use crate::long_poll::{Polls, Turn};
+use crate::names::Site;
+use crate::signature::Signature;
+
+/// Names the call. A request without it is none of this protocol.
+const TARGET: &str = "x-amz-target";
+
+const QUERY_ERROR: &str = "x-amzn-query-error";
+
+/// What clients log as the id of a request.
+const REQUEST_ID: &str = "x-amzn-requestid";
+
+/// Type of the bodies.
+const AMAZON_JSON: HeaderValue = HeaderValue::from_static("application/x-amz-json-1.0");
+
+/// The protocol of SQS, at the root, where its clients expect it.
+#[derive(Debug)]
+pub struct Sqs;
+
+impl Part for Sqs {
+    fn read(_: &Config) -> Result<Self, SettingError> {
+        Ok(Self)
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        node.claim("Sqs", is_sqs, &Arc::new(Polls::default()), serve);
+        Ok(())
+    }
+}
+
+fn is_sqs(head: &Parts) -> bool {
+    head.method == Method::POST && head.uri.path() == "/" && head.headers.contains_key(TARGET)
+}
+
+async fn serve(
+    polls: Arc<Polls>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    let target = value(&request.head.headers, TARGET).unwrap_or_default();
+    let mut response = match attempt(&polls, &request, body, &target).await {
+        Ok((body, waited)) => {
+            let mut response = Response::new(Body::from(body.to_string()));
+            response.extensions_mut().insert(Waited(waited));
+            response
+        }
+        Err(problem) => {
+            let failure = Failure::of(&problem, &target);
+            let mut response = Response::new(Body::from(failure.body));
+            let status = StatusCode::from_u16(failure.status);
+            *response.status_mut() = status.expect("classes have HTTP statuses");
+            let code = HeaderValue::from_str(&failure.query_error).expect("codes are ASCII");
+            response.headers_mut().insert(QUERY_ERROR, code);
+            response
+        }
+    };
+    let trace = request.arrival.trace.to_string();
+    let headers = response.headers_mut();
+    headers.insert(header::CONTENT_TYPE, AMAZON_JSON);
+    headers.insert(REQUEST_ID, HeaderValue::from_str(&trace).expect("digits are ASCII"));
+    Ok(response)
+}
+
+/// Yields the body of the reply, and how long its client has waited because it wanted to.
+async fn attempt(
+    polls: &Polls,
+    request: &AdapterRequest,
+    body: Body,
+    target: &str,
+) -> Result<(Value, Duration), Problem> {
+    let body = request.read(body).await?;
+    let (pass, site) = authenticate(request, &body).await?;
+    let call = read(target, &body)?;
+    let AdapterRequest { gateway, arrival, connection, .. } = request;
+
+    let mut waited = Duration::ZERO;
+    let (mut poll, mut turn) = (None, None::<Turn>);
+    loop {
+        let reply = pass.run_anew(|cx| call.run(&site, cx)).await?;
+        let Some(Wait { partition, seconds }) = reply.wait else { return Ok((reply.body, waited)) };
+
+        if let Some(turn) = turn.take() {
+            turn.end_empty();
+        }
+        let begun = Instant::now();
+        let until = arrival.at + Duration::from_secs(seconds.into());
+        let poll = if let Some(poll) = &mut poll {
+            poll
+        } else {
+            let begun = polls.begin(&partition, &gateway.client);
+            poll.insert(begun.map_err(|failure| failure.problem())?)
+        };
+        turn = tokio::select! {
+            biased;
+            () = connection.ended() => None,
+            () = sleep_until(until) => None,
+            turn = poll.turn() => turn,
+        };
+        waited += begun.elapsed();
+        if turn.is_none() {
+            return Ok((reply.body, waited));
+        }
+    }
+}
+
+/// Lets a request in: its access key id is the token of an account, and it is signed with the same token.
+async fn authenticate(request: &AdapterRequest, body: &[u8]) -> Result<(Pass, Site), Problem> {
+    let AdapterRequest { gateway, peer, head, .. } = request;
+    // HTTP/2 has the host in the address.
+    let host = || head.uri.authority().map(ToString::to_string);
+    let headers =
+        |name: &str| value(&head.headers, name).or_else(|| host().filter(|_| name == "host"));
+    let signature = Signature::read(&headers)?;
+    signature.check(&headers, body, gateway.client.now())?;
+    let pass = request.enter(Access::Account, Credentials::Token(&signature.token)).await?;
+    // Clients use the URLs of queues as addresses, also where TLS ends in front of this node.
+    let is_secure = peer.is_secure || headers("x-forwarded-proto").is_some_and(|it| it == "https");
+    let scheme = if is_secure { "https" } else { "http" };
+    let origin = format!("{scheme}://{}", headers("host").unwrap_or_default());
+    Ok((pass, Site { origin, region: signature.region }))
+}
+
+/// The value of a header; several are one with commas.
+fn value(headers: &HeaderMap, name: &str) -> Option<String> {
+    let values = headers.get_all(name).iter().map(|it| String::from_utf8_lossy(it.as_bytes()));
+    let values: Vec<_> = values.collect();
+    (!values.is_empty()).then(|| values.join(","))
+}

@@ -1,0 +1,192 @@
+//! Paths under the address of a video.
+
+use std::fmt::Display;
+use std::str::FromStr;
+
+use entity::Time;
+use files::videos::address::signed_text;
+use files::videos::api::{Part, VideoId};
+use gateway::signer::Signer;
+
+/// A path as players ask for it: `/video/{video}/{until}-{signature}/{rest}`.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct SignedPath<'a> {
+    pub(crate) video: VideoId,
+    /// When it ends, in seconds since 1970.
+    until: u64,
+    signature: &'a str,
+    /// What is asked for.
+    pub(crate) rest: &'a str,
+}
+
+/// Something that players load.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Resource {
+    /// The HLS master playlist.
+    Master,
+    /// The DASH manifest.
+    Manifest,
+    /// The HLS playlist of a rendition.
+    Rendition(u8),
+    /// The HLS playlist of a sound track.
+    Sound(u8),
+    /// The HLS playlist of captions.
+    Captions(u8),
+    /// Times of the pictures for the time line.
+    Previews,
+    /// Bytes that are stored.
+    Stored(Part),
+}
+
+impl<'a> SignedPath<'a> {
+    /// Reads a path. None if it is no address of a video.
+    pub(crate) fn read(path: &'a str) -> Option<Self> {
+        let mut parts = path.strip_prefix("/video/")?.splitn(3, '/');
+        let (video, key, rest) = (parts.next()?, parts.next()?, parts.next()?);
+        let (until, signature) = key.split_once('-')?;
+        Some(Self { video: VideoId(video.parse().ok()?), until: number(until)?, signature, rest })
+    }
+
+    /// Whether this cluster has signed it, and it has not ended yet.
+    pub(crate) fn is_valid(&self, signer: &Signer, now: Time) -> bool {
+        signer.is_signed(&signed_text(self.video, self.until), self.signature)
+            && now.since(Time::default()).as_secs() < self.until
+    }
+
+    /// The path by which it is cached: the same for all who have an address of the video.
+    pub(crate) fn cached(&self) -> String {
+        format!("/video/{}/{}", self.video, self.rest)
+    }
+}
+
+impl Resource {
+    /// Reads the path under the address. Every resource has one path only, or caches would keep it more than once.
+    pub(crate) fn read(path: &str) -> Option<Self> {
+        Some(match path {
+            "master.m3u8" => Self::Master,
+            "manifest.mpd" => Self::Manifest,
+            "previews.vtt" => Self::Previews,
+            "previews.jpg" => Self::Stored(Part::Previews),
+            "poster.jpg" => Self::Stored(Part::Poster),
+            _ => match path.split_once('/') {
+                Some((track, file)) => Self::of_track(track, file)?,
+                None => Self::of_captions(path.strip_prefix("captions-")?)?,
+            },
+        })
+    }
+
+    fn of_captions(file: &str) -> Option<Self> {
+        let (track, extension) = file.split_once('.')?;
+        match extension {
+            "m3u8" => Some(Self::Captions(number(track)?)),
+            "vtt" => Some(Self::Stored(Part::Captions(number(track)?))),
+            _ => None,
+        }
+    }
+
+    fn of_track(track: &str, file: &str) -> Option<Self> {
+        let (kind, track) = (track.get(..1)?, number(track.get(1..)?)?);
+        let segment = || number(file.strip_suffix(".m4s")?);
+        Some(match (kind, file) {
+            ("v", "media.m3u8") => Self::Rendition(track),
+            ("s", "media.m3u8") => Self::Sound(track),
+            ("v", "header.mp4") => Self::Stored(Part::VideoHeader(track)),
+            ("s", "header.mp4") => Self::Stored(Part::SoundHeader(track)),
+            ("v", _) => Self::Stored(Part::VideoSegment(track, segment()?)),
+            ("s", _) => Self::Stored(Part::SoundSegment(track, segment()?)),
+            _ => return None,
+        })
+    }
+
+    /// How it is served.
+    pub(crate) fn media_type(self) -> &'static str {
+        match self {
+            Self::Master | Self::Rendition(_) | Self::Sound(_) | Self::Captions(_) => {
+                "application/vnd.apple.mpegurl"
+            }
+            Self::Manifest => "application/dash+xml",
+            Self::Previews | Self::Stored(Part::Captions(_)) => "text/vtt; charset=utf-8",
+            Self::Stored(Part::VideoHeader(_) | Part::VideoSegment(..)) => "video/mp4",
+            Self::Stored(Part::SoundHeader(_) | Part::SoundSegment(..)) => "audio/mp4",
+            Self::Stored(Part::Poster | Part::Previews) => "image/jpeg",
+        }
+    }
+}
+
+/// A number in its only form: without a sign, and without zeros before it.
+fn number<T: FromStr + Display>(text: &str) -> Option<T> {
+    text.parse().ok().filter(|it: &T| it.to_string() == text)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use files::videos::address::{address, address_until};
+
+    use super::*;
+    use boot::secret::Secret;
+
+    #[test]
+    fn every_resource_has_one_path() {
+        let cases = [
+            ("master.m3u8", Some(Resource::Master)),
+            ("manifest.mpd", Some(Resource::Manifest)),
+            ("poster.jpg", Some(Resource::Stored(Part::Poster))),
+            ("previews.jpg", Some(Resource::Stored(Part::Previews))),
+            ("previews.vtt", Some(Resource::Previews)),
+            ("captions-0.vtt", Some(Resource::Stored(Part::Captions(0)))),
+            ("captions-7.m3u8", Some(Resource::Captions(7))),
+            ("v0/media.m3u8", Some(Resource::Rendition(0))),
+            ("s1/media.m3u8", Some(Resource::Sound(1))),
+            ("v3/header.mp4", Some(Resource::Stored(Part::VideoHeader(3)))),
+            ("s0/header.mp4", Some(Resource::Stored(Part::SoundHeader(0)))),
+            ("v0/0.m4s", Some(Resource::Stored(Part::VideoSegment(0, 0)))),
+            ("s255/3599.m4s", Some(Resource::Stored(Part::SoundSegment(255, 3_599)))),
+            ("", None),
+            ("master.m3u8/", None),
+            ("captions-.vtt", None),
+            ("captions-0.srt", None),
+            ("v0/", None),
+            ("v0/+1.m4s", None),
+            ("v0/01.m4s", None),
+            ("v256/0.m4s", None),
+            ("v/0.m4s", None),
+            ("é0/0.m4s", None),
+            ("x0/0.m4s", None),
+            ("v0/0.m4s/0", None),
+            ("v0/4294967296.m4s", None),
+        ];
+        for (path, expected) in cases {
+            assert_eq!(Resource::read(path), expected, "{path}");
+        }
+    }
+
+    #[test]
+    fn addresses_are_valid_until_they_end() {
+        let signer = Signer::of(&Secret::random());
+        let id = |digit: &str| VideoId(format!("{digit:0>26}").parse().expect("an id"));
+        let (video, now) = (id("a"), Time(1_800_000_000_000_000));
+        let until = address_until(now);
+        let valid = address(video, until, &signer.sign(&signed_text(video, until)));
+        let later = |seconds| now + Duration::from_secs(seconds);
+        let cases = [
+            (valid.clone(), now, true),
+            (valid.clone(), later(23 * 3_600), true),
+            (valid.clone(), later(25 * 3_600), false),
+            (valid.replace(&until.to_string(), &(until + 1).to_string()), now, false),
+            (valid.replace(&video.to_string(), &id("b").to_string()), now, false),
+            (address(video, until, &"0".repeat(32)), now, false),
+            (address(video, until, ""), now, false),
+        ];
+        for (address, at, expected) in cases {
+            let path = format!("{address}v0/0.m4s");
+            let read = SignedPath::read(&path).expect("an address");
+            assert_eq!(read.is_valid(&signer, at), expected, "{path}");
+            assert_eq!(read.cached(), format!("/video/{}/v0/0.m4s", read.video));
+        }
+        for path in ["/video/", "/video/a/1-b/c", &valid.replace('-', "")] {
+            assert_eq!(SignedPath::read(path), None, "{path}");
+        }
+    }
+}

@@ -1,0 +1,23 @@
+//! Uploads and downloads of files, whose bodies are streams.
+//!
+//! - `part`: the routes, and what they share
+//! - `tus`: resumable uploads at `/files/tus`
+//! - `upload`: `POST /files/upload`
+//! - `show`: `GET /media/{owner}/{file}/{size}`
+//! - `object_bytes`: responses with the bytes of an object
+//! - `resizer`: makes pictures in sizes that are asked for
+//! - `description`: both routes in the `OpenAPI` document
+
+mod description;
+mod object_bytes;
+mod part;
+mod resizer;
+mod show;
+mod tus;
+mod upload;
+
+pub use object_bytes::{ObjectBytes, ascii};
+pub use part::Uploads;
+pub(crate) use part::{Files, Uploader};
+pub use show::{CACHE_TAG, FOR_EVER};
+pub(crate) use upload::pieces;

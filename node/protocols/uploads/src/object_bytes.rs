@@ -1,0 +1,147 @@
+//! Responses with the bytes of an object, or of what was made of it: whole, a range, or "not modified".
+
+use std::ops::Range;
+
+use axum::body::Body;
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::response::Response;
+use blobs::FileStorage;
+use blobs::file_storage::Found;
+use bytes::Bytes;
+use cluster::request::Trace;
+use gateway::problem::{RANGE_NOT_SATISFIABLE, respond};
+use http_range_header::parse_range_header;
+
+/// Bytes that clients see as a whole.
+pub struct ObjectBytes {
+    size: u64,
+    /// `ETag`, without its quotation marks.
+    tag: String,
+    /// Reads a range of them.
+    read: Box<dyn FnOnce(Range<u64>) -> Body + Send>,
+    /// Headers that say what they are, and how long they may be cached.
+    described: HeaderMap,
+}
+
+/// What a client wants of them.
+#[derive(Debug, Eq, PartialEq)]
+enum Wanted {
+    /// It has them already.
+    Nothing,
+    Whole,
+    Part(Range<u64>),
+    /// A range that is not there.
+    Outside,
+}
+
+impl ObjectBytes {
+    /// A range of the bytes of an object.
+    pub fn of(storage: FileStorage, found: Found, range: Range<u64>, described: HeaderMap) -> Self {
+        let (from, tag) = (range.start, found.version());
+        let read = move |it: Range<u64>| {
+            Body::from_stream(storage.read(&found, from + it.start..from + it.end))
+        };
+        Self { size: range.end - from, tag, read: Box::new(read), described }
+    }
+
+    /// Bytes that were made for a request.
+    pub(crate) fn made(bytes: Bytes, tag: String, described: HeaderMap) -> Self {
+        let place = |it: u64| usize::try_from(it).expect("it is in memory");
+        let size = bytes.len() as u64;
+        let read = move |it: Range<u64>| Body::from(bytes.slice(place(it.start)..place(it.end)));
+        Self { size, tag, read: Box::new(read), described }
+    }
+
+    /// The response to a request of this trace with these headers.
+    pub fn respond(self, asked: &HeaderMap, trace: Trace) -> Response {
+        let Self { size, tag, read, described } = self;
+        let tag = format!("\"{tag}\"");
+        let mut response = match wanted(asked, &tag, size) {
+            Wanted::Nothing => with_status(StatusCode::NOT_MODIFIED, Body::empty()),
+            Wanted::Whole => {
+                let mut response = with_status(StatusCode::OK, read(0..size));
+                response.headers_mut().insert(header::CONTENT_LENGTH, HeaderValue::from(size));
+                response
+            }
+            Wanted::Part(range) => part(read(range.clone()), &range, size),
+            Wanted::Outside => {
+                let detail = format!("There are {size} bytes; ask for a range within them.");
+                let mut response = respond(&RANGE_NOT_SATISFIABLE.because(detail), trace);
+                let range = ascii(&format!("bytes */{size}"));
+                response.headers_mut().insert(header::CONTENT_RANGE, range);
+                return response;
+            }
+        };
+        let headers = response.headers_mut();
+        headers.extend(described);
+        headers.insert(header::ETAG, ascii(&tag));
+        headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
+        response
+    }
+}
+
+/// Reads the conditions of a request. Of several ranges, all is sent: a server may ignore ranges.
+fn wanted(headers: &HeaderMap, tag: &str, bytes: u64) -> Wanted {
+    let text = |name| headers.get(name)?.to_str().ok();
+    let is_known = |it: &str| it == "*" || it.strip_prefix("W/").unwrap_or(it) == tag;
+    if text(header::IF_NONE_MATCH).is_some_and(|it| it.split(',').map(str::trim).any(is_known)) {
+        return Wanted::Nothing;
+    }
+    let range = text(header::RANGE).filter(|_| text(header::IF_RANGE).is_none_or(|it| it == tag));
+    let Some(ranges) = range.and_then(|it| parse_range_header(it).ok()) else {
+        return Wanted::Whole;
+    };
+    match ranges.validate(bytes).as_deref() {
+        Ok([range]) => Wanted::Part(*range.start()..*range.end() + 1),
+        Ok(_) => Wanted::Whole,
+        Err(_) => Wanted::Outside,
+    }
+}
+
+fn part(body: Body, range: &Range<u64>, size: u64) -> Response {
+    let mut response = with_status(StatusCode::PARTIAL_CONTENT, body);
+    let told = format!("bytes {}-{}/{size}", range.start, range.end - 1);
+    let headers = response.headers_mut();
+    headers.insert(header::CONTENT_RANGE, ascii(&told));
+    headers.insert(header::CONTENT_LENGTH, HeaderValue::from(range.end - range.start));
+    response
+}
+
+fn with_status(status: StatusCode, body: Body) -> Response {
+    let mut response = Response::new(body);
+    *response.status_mut() = status;
+    response
+}
+
+/// A text as the value of a header.
+pub fn ascii(text: &str) -> HeaderValue {
+    HeaderValue::from_str(text).expect("it is ASCII without control characters")
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::HeaderName;
+
+    use super::*;
+
+    #[test]
+    fn conditions_and_ranges_are_read() {
+        use header::{IF_NONE_MATCH, IF_RANGE, RANGE};
+        let cases: [(&[(HeaderName, &'static str)], Wanted); 9] = [
+            (&[], Wanted::Whole),
+            (&[(IF_NONE_MATCH, "\"a\"")], Wanted::Nothing),
+            (&[(IF_NONE_MATCH, "\"b\", W/\"a\"")], Wanted::Nothing),
+            (&[(IF_NONE_MATCH, "\"b\"")], Wanted::Whole),
+            (&[(RANGE, "bytes=0-3")], Wanted::Part(0..4)),
+            (&[(RANGE, "bytes=-2")], Wanted::Part(8..10)),
+            (&[(RANGE, "bytes=0-0,5-6")], Wanted::Whole),
+            (&[(RANGE, "bytes=10-")], Wanted::Outside),
+            (&[(RANGE, "bytes=0-3"), (IF_RANGE, "\"b\"")], Wanted::Whole),
+        ];
+        for (given, expected) in cases {
+            let given = given.iter().map(|(name, it)| (name.clone(), HeaderValue::from_static(it)));
+            let headers: HeaderMap = given.collect();
+            assert_eq!(wanted(&headers, "\"a\"", 10), expected, "{headers:?}");
+        }
+    }
+}

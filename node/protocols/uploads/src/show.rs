@@ -1,0 +1,263 @@
+//! `GET /media/{owner}/{file}/{size}`: the bytes of a file, for everyone who has its address.
+
+use std::fmt::Write;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::extract::Request;
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
+use axum::response::Response;
+use axum::routing::MethodFilter;
+use base::accounts::api::UserId;
+use blobs::FileStorage;
+use entity::digest::{hex, sha256};
+use entity::route::Access;
+use entity::{Operation, Problem};
+use files::media::api::{AnySize, FileId, Located, Size, cache_tag};
+use files::media::find_file::FindFile;
+use gateway::adapter::{Adapter, AdapterRequest};
+use gateway::authentication::NOTHING;
+use gateway::door::{Credentials, Pass};
+use gateway::problem::{INTERNAL, NOT_FOUND, SIGNATURE_INVALID, respond};
+use gateway::signer::Signer;
+use sizes::Output;
+use tokio::time::Instant;
+
+use crate::Files;
+use crate::object_bytes::{ObjectBytes, ascii};
+use crate::resizer::Made;
+
+/// Shows files.
+pub(crate) const SHOW: Adapter =
+    Adapter { name: "ShowFile", method: MethodFilter::GET, path: "/media/{owner}/{file}/{size}" };
+
+/// Names what the edge cache drops together.
+pub const CACHE_TAG: HeaderName = HeaderName::from_static("cache-tag");
+
+/// What clients are told whose address is not signed.
+const UNSIGNED: &str = "The address is not signed, or was altered. Ask for it: GET /v1/users/{user}/files/{file}/address";
+
+/// What an address shows never changes.
+pub const FOR_EVER: HeaderValue = HeaderValue::from_static("public, max-age=31536000, immutable");
+
+/// What users upload runs no script and loads nothing, whatever it is.
+const SANDBOX: HeaderValue =
+    HeaderValue::from_static("default-src 'none'; style-src 'unsafe-inline'; sandbox");
+
+/// Media types that only those clients get that name them.
+const AVIF: &str = "image/avif";
+const WEBP: &str = "image/webp";
+
+pub(crate) async fn serve(
+    files: Arc<Files>,
+    request: AdapterRequest,
+    _: Body,
+) -> Result<Response, Problem> {
+    let pass = request.enter(Access::Anyone, Credentials::Public(&request.head.headers)).await?;
+    let cached = cached(&request.head, files.resizer.has_avif());
+    let origin = Arc::new((Arc::clone(&files), request.gateway, pass));
+    let fetch = move |request: Request| {
+        let origin = Arc::clone(&origin);
+        async move {
+            let ((files, gateway, pass), (head, _)) = (&*origin, request.into_parts());
+            let shown = attempt(files, &gateway.driver.signer, pass, &head).await;
+            shown.unwrap_or_else(|problem| respond(&problem, pass.trace()))
+        }
+    };
+    let served = files.cache.serve(cached, fetch).await;
+    served.map_err(|error| INTERNAL.because(format!("The file was not read: {error}")))
+}
+
+/// A request as the cache sees it: without a query string, and `Accept` only names the formats that are offered. So all
+/// browsers share a few copies of a file.
+fn cached(head: &Parts, has_avif: bool) -> Request {
+    let mut request = Request::new(Body::empty());
+    request.method_mut().clone_from(&head.method);
+    *request.uri_mut() = head.uri.path().parse().expect("it is a path");
+    let headers = request.headers_mut();
+    for name in [header::IF_NONE_MATCH, header::IF_RANGE, header::RANGE] {
+        headers.extend(head.headers.get(&name).map(|it| (name, it.clone())));
+    }
+    let offered = has_avif.then_some(AVIF).into_iter().chain([WEBP]);
+    let taken: Vec<&str> = offered.filter(|it| takes(&head.headers, it)).collect();
+    if !taken.is_empty() {
+        headers.insert(header::ACCEPT, ascii(&taken.join(",")));
+    }
+    request
+}
+
+async fn attempt(
+    files: &Files,
+    signer: &Signer,
+    pass: &Pass,
+    head: &Parts,
+) -> Result<Response, Problem> {
+    let headers = &head.headers;
+    let find = read(head.uri.path(), headers, signer)?;
+    let located = pass.run(|cx| find.run(cx)).await?;
+    let shown = open(files, &find, &located, takes(headers, AVIF), pass.deadline()).await?;
+    Ok(shown.respond(headers, pass.trace()))
+}
+
+/// Finds what is stored, and makes what is not.
+async fn open(
+    files: &Files,
+    find: &FindFile,
+    located: &Located,
+    takes_avif: bool,
+    deadline: Instant,
+) -> Result<ObjectBytes, Problem> {
+    let storage = FileStorage::new(files.objects.clone());
+    let found = storage.find(find.owner, located.key.clone()).await?;
+    let found = found.ok_or_else(|| NOT_FOUND.because("The file was deleted."))?;
+    let (bytes, version) = (found.size(), found.version());
+    let mut described = description(located);
+    // The cache drops it when the file is deleted.
+    described.insert(CACHE_TAG, ascii(&cache_tag(find.file)));
+    let is_photo = located.picture.as_ref().is_some_and(|it| it.is_opaque && !it.is_animated);
+    if takes_avif && is_photo && find.size != AnySize::Named(Size::Original) {
+        // The other half of the time is left for another format.
+        let half = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
+        match files.resizer.avif(storage.read(&found, 0..bytes), find.size, half).await {
+            Ok(made) => {
+                described.insert(header::CONTENT_TYPE, HeaderValue::from_static(AVIF));
+                // Nodes may have other versions of the encoder.
+                let tag = hex(&sha256(&made));
+                return Ok(ObjectBytes::made(made, tag, described));
+            }
+            Err(problem) => {
+                tracing::warn!(
+                    error = problem.detail,
+                    "encoding AVIF failed; serving another format"
+                );
+            }
+        }
+    }
+    let AnySize::Custom(size) = find.size else {
+        return Ok(ObjectBytes::of(storage, found, 0..bytes, described));
+    };
+    let output = if find.takes_webp { Output::Webp } else { Output::Jpeg };
+    let source = storage.read(&found, 0..bytes);
+    let made = files.resizer.resize(source, Made { size, output }, deadline).await?;
+    let tag = format!("{version}-{size}-{}", located.content_type);
+    Ok(ObjectBytes::made(made, tag, described))
+}
+
+/// Reads an address.
+fn read(path: &str, headers: &HeaderMap, signer: &Signer) -> Result<FindFile, Problem> {
+    let find = parse(path, headers).ok_or_else(|| NOT_FOUND.because(NOTHING))?;
+    let is_signed =
+        || path.rsplit_once('-').is_some_and(|(it, signature)| signer.is_signed(it, signature));
+    match find.size {
+        AnySize::Custom(_) if !is_signed() => Err(SIGNATURE_INVALID.because(UNSIGNED)),
+        AnySize::Custom(_) | AnySize::Named(_) => Ok(find),
+    }
+}
+
+/// What an address says, whether it is signed or not. None if it is no address.
+fn parse(path: &str, headers: &HeaderMap) -> Option<FindFile> {
+    let mut parts = path.strip_prefix("/media/")?.split('/');
+    let (owner, file, size) = (parts.next()?, parts.next()?, parts.next()?);
+    let size = match size.rsplit_once('-') {
+        None => AnySize::Named(size.parse().ok()?),
+        Some((size, _signature)) => AnySize::Custom(size.parse().ok()?),
+    };
+    let (owner, file) = (UserId(owner.parse().ok()?), FileId(file.parse().ok()?));
+    Some(FindFile { owner, file, size, takes_webp: takes(headers, WEBP) })
+}
+
+/// Whether `Accept` names a media type. `image/*` does not: it is from clients that are older than WebP.
+fn takes(headers: &HeaderMap, media_type: &str) -> bool {
+    let accepted = headers.get_all(header::ACCEPT).iter().filter_map(|it| it.to_str().ok());
+    accepted.flat_map(|it| it.split(',')).any(|range| {
+        let mut parts = range.split(';').map(str::trim);
+        let is_named = parts.next().is_some_and(|it| it.eq_ignore_ascii_case(media_type));
+        let is_refused = |it: &str| {
+            let quality = it.strip_prefix("q=").or_else(|| it.strip_prefix("Q="));
+            quality.is_some_and(|it| it.parse::<f32>().is_ok_and(|it| it <= 0.0))
+        };
+        is_named && !parts.any(is_refused)
+    })
+}
+
+fn description(located: &Located) -> HeaderMap {
+    let mut headers = HeaderMap::new();
+    headers.insert(header::CONTENT_TYPE, ascii(&located.content_type));
+    headers.insert(header::CACHE_CONTROL, FOR_EVER);
+    headers.insert(header::CONTENT_SECURITY_POLICY, SANDBOX);
+    let how = if located.picture.is_some() { "inline" } else { "attachment" };
+    headers.insert(header::CONTENT_DISPOSITION, ascii(&disposition(how, &located.name)));
+    if located.picture.is_some() {
+        headers.append(header::VARY, HeaderValue::from_static("accept"));
+    }
+    headers
+}
+
+/// How a browser shows a file, and under which name it saves it. Source: RFC 6266, RFC 8187.
+fn disposition(how: &str, name: &str) -> String {
+    let mut text = format!("{how}; filename*=UTF-8''");
+    for byte in name.bytes() {
+        if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+            text.push(char::from(byte));
+        } else {
+            write!(text, "%{byte:02X}").expect("memory takes all");
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use boot::secret::Secret;
+
+    fn headers(given: &[(HeaderName, &'static str)]) -> HeaderMap {
+        given.iter().map(|(name, it)| (name.clone(), HeaderValue::from_static(it))).collect()
+    }
+
+    #[test]
+    fn webp_is_sent_to_clients_that_name_it() {
+        let cases = [
+            ("image/avif,image/webp,image/apng,*/*;q=0.8", true),
+            ("image/webp;q=0.5", true),
+            ("image/webp;q=0", false),
+            ("image/*", false),
+            ("*/*", false),
+            ("", false),
+        ];
+        for (accept, expected) in cases {
+            assert_eq!(takes(&headers(&[(header::ACCEPT, accept)]), WEBP), expected, "{accept}");
+        }
+    }
+
+    #[test]
+    fn names_of_any_script_are_told() {
+        assert_eq!(disposition("inline", "한 a.png"), "inline; filename*=UTF-8''%ED%95%9C%20a.png");
+    }
+
+    #[test]
+    fn addresses_are_read_and_their_signatures_checked() {
+        let (signer, none) = (Signer::of(&Secret::random()), HeaderMap::new());
+        let id = "0000000000000g000000000001";
+        let signature = signer.sign(&format!("/media/{id}/{id}/640-whole"));
+        let cases = [
+            (format!("/media/{id}/{id}/small"), 200),
+            (format!("/media/{id}/{id}/640-whole-{signature}"), 200),
+            (format!("/media/{id}/{id}/641-whole-{signature}"), 403),
+            (format!("/media/{id}/{id}/0640-whole-{signature}"), 403),
+            (format!("/media/{id}/{id}/640-square-{signature}"), 403),
+            (format!("/media/{id}/0000000000000g000000000002/640-whole-{signature}"), 403),
+            (format!("/media/{id}/{id}/640-whole-"), 403),
+            (format!("/media/{id}/{id}/640-whole"), 404),
+            (format!("/media/{id}/{id}/9999-whole-{signature}"), 404),
+            (format!("/media/{id}/{id}/huge"), 404),
+            ("/media/a/b/small".to_owned(), 404),
+            ("/media/".to_owned(), 404),
+        ];
+        for (path, expected) in cases {
+            let status = read(&path, &none, &signer).map_or_else(|it| it.class.status, |_| 200);
+            assert_eq!(status, expected, "{path}");
+        }
+    }
+}
