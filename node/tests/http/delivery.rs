@@ -2,7 +2,6 @@
 //!
 //! Covers: `notifications`, `senders`.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use senders::sink::{Received, Reply, Sink};

@@ -174,12 +174,8 @@ async fn requests_are_held_back_and_counted_while_they_run() {
 
     let rule = "name = \"one\"\nalgorithm = \"parallel\"\nlimit = 1\nby = [\"address\"]\n\
         routes = [\"POST /v1/test/sleep\"]";
-    let config = config::Config {
-        limits: vec![rule.to_owned()],
-        request_timeout: Duration::from_secs(2),
-        ..quick()
-    };
-    let rig = Rig::start(&config).await;
+    let config = config::Config { request_timeout: Duration::from_secs(2), ..quick() };
+    let rig = Rig::start(&config.with_table("limits", rule)).await;
     let alice = rig.register("alice").await;
     let sleeping = || ask("POST /v1/test/sleep").token(&alice.token).json("{\"counts\": false}");
     let (first, second) = tokio::join!(rig.send(sleeping()), rig.send(sleeping()));

@@ -9,7 +9,7 @@ use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields, format};
 use tracing_subscriber::registry::LookupSpan;
 
 use super::error::CommandError;
-use super::process::filter;
+use super::log_filter::filter;
 
 /// Logs to the standard error stream what the configuration says. Every line names the node: the logs of
 /// all nodes can be read as one.

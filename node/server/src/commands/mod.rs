@@ -5,7 +5,7 @@
 //! - `children`: the processes of `roost dev`
 //! - `demo`: a few people for trying it out
 //! - `places`: where those processes are found, the same whenever they start
-//! - `log`: what a process logs, and how
+//! - `log`, `log_filter`: what a process logs, and how
 //! - `process`: what a process checks, opens and listens to before anything else
 //! - `tls`: the certificate of `roost dev`
 //! - `error`: why a command fails
@@ -15,6 +15,7 @@ mod demo;
 pub mod dev;
 mod error;
 mod log;
+mod log_filter;
 pub mod node;
 mod places;
 mod process;

@@ -1,16 +1,15 @@
-//! Process setup: configuration checks, log filter, stop signals.
+//! Process setup: configuration checks, stop signals.
 
-use crate::parts::PARTS;
 use std::io;
 use std::path::Path;
 
 use config::Config;
 use entity::setting::Settings;
 use tokio::signal::unix::{SignalKind, signal};
-use tracing_subscriber::EnvFilter;
-use tracing_subscriber::filter::ParseError;
 
 use super::error::CommandError;
+use super::log_filter::filter;
+use crate::parts::PARTS;
 use crate::settings;
 
 /// Checks what only a start would find otherwise.
@@ -26,15 +25,6 @@ pub(super) fn check(config: &Config) -> Result<(), CommandError> {
         (part.read)(config)?;
     }
     Ok(())
-}
-
-pub(super) fn filter(config: &Config) -> Result<EnvFilter, CommandError> {
-    let refused = |error: ParseError| {
-        let (filter, error) = (config.log.clone(), error.to_string());
-        CommandError::Log { filter, error }
-    };
-    // The first release called the crate `server` `node`: filters written for it go on working.
-    EnvFilter::try_new(config.log.replace("node::", "server::")).map_err(refused)
 }
 
 /// Comes when the process is told to stop.

@@ -1,0 +1,101 @@
+//! Log filter. Those written for released versions go on working, although modules have moved to other crates.
+
+use config::Config;
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::ParseError;
+
+use super::error::CommandError;
+
+/// Targets of release 2, and what they are called today.
+const MOVED: [(&str, &str); 27] = [
+    ("blobs::check", "storage::check"),
+    ("blobs::tiering", "storage::tiering"),
+    ("edge", "http_cache"),
+    ("media", "pictures"),
+    ("server::api", "client::api"),
+    ("server::assembly", "boot::assembly"),
+    ("server::bootstrap", "boot::bootstrap"),
+    ("server::gateway", "gateway"),
+    ("server::gateway::channels", "centrifugo::channels"),
+    ("server::gateway::console", "operator::console"),
+    ("server::gateway::edge", "proxy"),
+    ("server::gateway::edge::proxy", "proxy::part"),
+    ("server::gateway::envelope", "gateway::middleware"),
+    ("server::gateway::gatherer", "gateway::batcher"),
+    ("server::gateway::hall", "gateway::connections"),
+    ("server::gateway::media", "uploads"),
+    ("server::gateway::realtime", "centrifugo::namespaces"),
+    ("server::gateway::s3", "s3::part"),
+    ("server::gateway::socket", "centrifugo::socket"),
+    ("server::gateway::sqs", "sqs::part"),
+    ("server::gateway::tus", "uploads::tus"),
+    ("server::gateway::videos", "streaming"),
+    ("server::launch", "storage::part"),
+    ("server::operate", "client::operate"),
+    ("server::world", "boot::world"),
+    ("video::start", "video::part"),
+    ("workers", "pool"),
+];
+
+/// The filter that the configuration names.
+pub(super) fn filter(config: &Config) -> Result<EnvFilter, CommandError> {
+    let refused = |error: ParseError| {
+        let (filter, error) = (config.log.clone(), error.to_string());
+        CommandError::Log { filter, error }
+    };
+    EnvFilter::try_new(with_moved(&config.log)).map_err(refused)
+}
+
+/// Puts directives for the targets that have moved in front of a filter. Of two for one target, the later one counts.
+fn with_moved(filter: &str) -> String {
+    // Release 1 called the crate `server` `node`.
+    let filter = filter.replace("node::", "server::");
+    let mut directives: Vec<_> =
+        filter.split(',').map(|it| it.split_at(it.find(['=', '[']).unwrap_or(it.len()))).collect();
+    directives.sort_by_key(|(target, _)| target.len());
+    let within = |module: &str, outer: &str| {
+        let rest = module.strip_prefix(outer).filter(|it| it.is_empty() || it.starts_with("::"));
+        rest.map(str::to_owned)
+    };
+    let mut all = Vec::new();
+    for (target, level) in directives {
+        let target = if target == "node" { "server" } else { target };
+        for (old, new) in MOVED {
+            let inner = within(target, old).or_else(|| within(old, target).map(|_| String::new()));
+            all.extend(inner.map(|inner| format!("{new}{inner}{level}")));
+        }
+    }
+    all.push(filter);
+    all.join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing::Level;
+    use tracing_subscriber::filter::Targets;
+
+    use super::*;
+
+    #[test]
+    fn filters_of_released_versions_reach_what_has_moved() {
+        let cases = [
+            ("warn,server::gateway=debug", "gateway::middleware", true),
+            ("warn,server::gateway=debug", "centrifugo::socket::session", true),
+            ("warn,server::gateway=debug", "boot::bootstrap", false),
+            ("server::gateway=debug,server=warn", "gateway::middleware", true),
+            ("warn,node::gateway::socket::session=debug", "centrifugo::socket::session", true),
+            ("warn,node::gateway::socket=debug", "gateway::middleware", false),
+            ("debug,workers=warn", "pool::feeder", false),
+            ("warn,server=debug,gateway=info", "gateway::middleware", false),
+        ];
+        for (filter, target, is_logged) in cases {
+            // `Targets` keeps the last of two directives as well.
+            let targets: Targets = with_moved(filter).parse().unwrap();
+            assert_eq!(
+                targets.would_enable(target, &Level::DEBUG),
+                is_logged,
+                "{filter}: {target}"
+            );
+        }
+    }
+}
