@@ -14,17 +14,18 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{sleep, timeout};
 use tower_layer::Layer;
 
-use crate::keep_alive::KeepAlive;
+use crate::http2;
+use crate::keep_alive::{Heard, KeepAlive};
 use crate::peer::Remote;
 
 /// Longest time that requests in flight get to end when the server stops.
 pub const DRAIN_MAX: Duration = Duration::from_secs(5);
 
 /// How long a client may take to read the rest of a last response.
-const FINISH_MAX: Duration = Duration::from_secs(10);
+pub(crate) const FINISH_MAX: Duration = Duration::from_secs(10);
 
 /// Most bytes of the head of a request. Longer ones are answered 431 without being read.
-const HEAD_BYTES_MAX: usize = 64 * 1024;
+pub(crate) const HEAD_BYTES_MAX: usize = 64 * 1024;
 
 /// Connections under way, up to a bound. Clones are the same.
 #[derive(Clone)]
@@ -41,7 +42,7 @@ pub struct ConnectionTracker {
 pub struct Connection {
     ended: watch::Receiver<bool>,
     finishing: Notify,
-    _permit: OwnedSemaphorePermit,
+    permit: Arc<OwnedSemaphorePermit>,
 }
 
 impl Connection {
@@ -51,13 +52,19 @@ impl Connection {
         self.ended.clone().wait_for(|it| *it).await.map(drop).ok();
     }
 
-    /// Says that the last response has been written. The connection ends when it has been sent, or [`FINISH_MAX`] later:
-    /// its client may never read it.
+    /// Says that the last response has been written. The connection, or in HTTP/2 the stream, ends when it has been
+    /// sent, or ten seconds later: its client may never read it.
     pub fn finish(&self) {
         self.finishing.notify_one();
     }
 
-    async fn finished(&self) {
+    /// The handle for one request of an HTTP/2 connection.
+    pub(crate) fn for_stream(&self) -> Arc<Self> {
+        let (ended, permit) = (self.ended.clone(), Arc::clone(&self.permit));
+        Arc::new(Self { ended, finishing: Notify::new(), permit })
+    }
+
+    pub(crate) async fn finished(&self) {
         self.finishing.notified().await;
         sleep(FINISH_MAX).await;
     }
@@ -84,19 +91,30 @@ impl ConnectionTracker {
         Arc::new(Connection {
             ended: self.end.subscribe(),
             finishing: Notify::new(),
-            _permit: permit,
+            permit: Arc::new(permit),
         })
     }
 
-    /// Speaks HTTP, and what that is upgraded to, until one side has had enough or the server stops.
+    /// Speaks HTTP/2, or HTTP/1.1 and what that is upgraded to, until one side ends it or the server stops.
     pub async fn serve<S>(self, stream: S, remote: Remote, router: Router, held: Arc<Connection>)
     where
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
+        let mut stream = Heard::new(stream);
+        let is_http2 = tokio::select! {
+            biased;
+            read = timeout(self.keep_alive.header_timeout, stream.begins_with(http2::PREFACE)) => read,
+            () = held.ended() => return,
+        };
+        let Ok(Ok(is_http2)) = is_http2 else { return };
+        if is_http2 {
+            // Boxed: connections of HTTP/1.1 need no room for it.
+            return Box::pin(http2::serve(stream, remote, router, held, self.keep_alive)).await;
+        }
         let service = Extension(Arc::clone(&held)).layer(Extension(remote).layer(router));
         let service = TowerToHyperService::new(service);
         let mut http = self.http;
-        let stream = self.keep_alive.guard(&mut http, stream);
+        self.keep_alive.guard(&mut http, &stream);
         let connection = http.serve_connection(TokioIo::new(stream), service);
         let mut connection = pin!(connection.with_upgrades());
         // A connection that breaks is the client's business.
@@ -111,7 +129,7 @@ impl ConnectionTracker {
         }
     }
 
-    /// Tells everybody that it ends, and waits until they have gone, for at most [`DRAIN_MAX`].
+    /// Tells all connections that the server stops, and waits until they have gone, for at most [`DRAIN_MAX`].
     ///
     /// # Panics
     ///

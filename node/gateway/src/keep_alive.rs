@@ -2,25 +2,30 @@
 //! request may take once its first byte has come.
 
 use std::io::{self, IoSlice};
+use std::mem::take;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant as StdInstant};
 
+use bytes::Bytes;
 use config::Config;
 use hyper::rt::{Sleep as HyperSleep, Timer};
 use hyper::server::conn::http1;
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
+
+/// Bytes that are read first from a connection: the head of most requests.
+const FIRST_BYTES: usize = 1024;
 
 /// The timeouts of a connection that waits for a request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeepAlive {
     /// From the first byte of a request to its last header.
-    header_timeout: Duration,
+    pub(crate) header_timeout: Duration,
     /// From an answer to the first byte of the next request.
-    idle_timeout: Duration,
+    pub(crate) idle_timeout: Duration,
 }
 
 impl KeepAlive {
@@ -28,23 +33,41 @@ impl KeepAlive {
         Self { header_timeout: config.header_timeout, idle_timeout: config.idle_timeout }
     }
 
-    /// Has `http` watch the connection of `stream`, which it has to be served with.
+    /// Has HTTP/1.1 watch the connection of `stream`, which it has to be served with.
     ///
     /// hyper has one timeout for both waits, and asks its timer for a sleep before each request. So the timer of
     /// each connection has to know whether a request has begun: the stream tells it.
-    pub(crate) fn guard<S>(self, http: &mut http1::Builder, stream: S) -> Heard<S> {
-        let is_heard = Arc::new(AtomicBool::new(false));
-        http.timer(RequestTimer { keep_alive: self, is_heard: Arc::clone(&is_heard) });
+    pub(crate) fn guard<S>(self, http: &mut http1::Builder, stream: &Heard<S>) {
+        http.timer(RequestTimer { keep_alive: self, is_heard: Arc::clone(&stream.is_heard) });
         http.header_read_timeout(self.header_timeout);
-        Heard { stream, is_heard }
     }
 }
 
-/// A stream that notes when something has been read from it.
+/// A stream that notes when something has been read from it, and whose first bytes can be looked at.
 #[derive(Debug)]
 pub(crate) struct Heard<S> {
     stream: S,
+    /// What has been looked at, and not read yet.
+    ahead: Bytes,
     is_heard: Arc<AtomicBool>,
+}
+
+impl<S: AsyncRead + Unpin> Heard<S> {
+    pub(crate) fn new(stream: S) -> Self {
+        Self { stream, ahead: Bytes::new(), is_heard: Arc::default() }
+    }
+
+    /// Reads until it is known whether the stream begins so. All of it is read again later.
+    pub(crate) async fn begins_with(&mut self, prefix: &[u8]) -> io::Result<bool> {
+        let mut first = Vec::with_capacity(FIRST_BYTES);
+        while first.len() < prefix.len() && prefix.starts_with(&first) {
+            if self.stream.read_buf(&mut first).await? == 0 {
+                break;
+            }
+        }
+        self.ahead = first.into();
+        Ok(self.ahead.starts_with(prefix))
+    }
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for Heard<S> {
@@ -54,7 +77,16 @@ impl<S: AsyncRead + Unpin> AsyncRead for Heard<S> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
-        let polled = Pin::new(&mut self.stream).poll_read(cx, buffer);
+        let polled = if self.ahead.is_empty() {
+            Pin::new(&mut self.stream).poll_read(cx, buffer)
+        } else {
+            let mut ahead = take(&mut self.ahead);
+            buffer.put_slice(&ahead.split_to(ahead.len().min(buffer.remaining())));
+            if !ahead.is_empty() {
+                self.ahead = ahead;
+            }
+            Poll::Ready(Ok(()))
+        };
         if buffer.filled().len() > before {
             self.is_heard.store(true, Ordering::Relaxed);
         }

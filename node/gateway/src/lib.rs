@@ -7,6 +7,7 @@
 //! | [`server`] | HTTP server: the listening socket |
 //! | [`connections`] | connection limit, and draining at shutdown |
 //! | `keep_alive` | idle and header timeouts of connections |
+//! | `http2` | connections of HTTP/2 |
 //! | `tls` | TLS for clients |
 //! | `router` | opens the parts; maps path and method to a handler |
 //! | [`middleware`] | trace id, deadline, panic handler, response headers |
@@ -27,6 +28,7 @@
 //! | [`passwords`], [`signer`] | password hashing; signatures of addresses |
 //! | `bulk` | bulk requests as NDJSON |
 //! | [`answer`], [`problem`] | responses: JSON, redirects, ranges; problem details |
+//! | `compression` | gzip for long responses |
 //! | [`metrics`] | Prometheus metrics |
 //! | [`ports`] | clock, random numbers and threads |
 //! | [`openapi`], [`responses`], [`open_schemas`] | `OpenAPI` document |
@@ -48,6 +50,7 @@ pub mod batcher;
 pub mod body;
 mod bulk;
 mod claim;
+mod compression;
 pub mod connections;
 pub mod cookie;
 pub mod cors;
@@ -55,6 +58,7 @@ pub mod door;
 pub mod driver;
 pub mod endpoint;
 mod fields;
+mod http2;
 pub mod idempotency;
 pub mod idempotency_entity;
 pub mod json;

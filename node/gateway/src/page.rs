@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout_at;
 
 use crate::adapter::AdapterRequest;
+use crate::compression::Compression;
 use crate::door::Credentials;
 use crate::openapi::security;
 use crate::part::Mount;
@@ -67,7 +68,7 @@ impl Mount<'_> {
         let gateway = Arc::clone(&self.gateway);
         let serve = async move |request: Request| {
             let (request, _body) = AdapterRequest::of(Arc::clone(&gateway), request);
-            let arrival = request.arrival;
+            let (arrival, compression) = (request.arrival, Compression::of(&request.head));
             let showing = async {
                 // A probe carries no token, and must not depend on the shard of one.
                 let _pass = match access {
@@ -79,7 +80,7 @@ impl Mount<'_> {
                 let mut response = show(request).await?;
                 let content_type = HeaderValue::from_static(content_type);
                 response.headers_mut().entry(header::CONTENT_TYPE).or_insert(content_type);
-                Ok(response)
+                compression.apply(response).await
             };
             let shown = timeout_at(arrival.deadline, showing).await.unwrap_or_else(|_| Err(late()));
             shown.unwrap_or_else(|problem| respond(&problem, arrival.trace))

@@ -14,6 +14,7 @@ use tokio::time::timeout_at;
 use crate::Gateway;
 use crate::authentication::NOTHING;
 use crate::bulk::Bulk;
+use crate::compression::Compression;
 use crate::door::{Credentials, Entry};
 use crate::endpoint::Endpoint;
 use crate::idempotency::{IdempotencyKey, fingerprint, sent_key};
@@ -79,7 +80,8 @@ async fn attempt(
         pass.skip_counting();
     }
     let reply = pass.run(|cx| endpoint.route.run(&input, cx)).await?;
-    answer::respond(endpoint, arrival.trace, &head.headers, reply)
+    let response = answer::respond(endpoint, arrival.trace, &head.headers, reply)?;
+    Compression::of(&head).apply(response).await
 }
 
 async fn read_body(

@@ -1,4 +1,4 @@
-//! TLS for clients, with reloading of certificates.
+//! TLS 1.3 and 1.2 for clients, with reloading of certificates.
 
 use std::fs;
 use std::io;
@@ -10,7 +10,7 @@ use rustls::ServerConfig;
 use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::version::TLS13;
+use rustls::version::{TLS12, TLS13};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
@@ -119,12 +119,12 @@ impl Certified {
         let secret =
             PrivateKeyDer::from_pem_slice(&contents.key).map_err(|error| unusable(key, &error))?;
         let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
-            .with_protocol_versions(&[&TLS13])
+            .with_protocol_versions(&[&TLS13, &TLS12])
             .map_err(io::Error::other)?
             .with_no_client_auth()
             .with_single_cert(chain, secret);
         let mut config = config.map_err(|error| unusable(certificates, &error))?;
-        config.alpn_protocols = vec![b"http/1.1".to_vec()];
+        config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         Ok(Self { files, contents, acceptor: TlsAcceptor::from(Arc::new(config)) })
     }
 }

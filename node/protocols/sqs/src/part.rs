@@ -127,10 +127,7 @@ async fn attempt(
 /// Lets a request in: its access key id is the token of an account, and it is signed with the same token.
 async fn authenticate(request: &AdapterRequest, body: &[u8]) -> Result<(Pass, Site), Problem> {
     let AdapterRequest { gateway, peer, head, .. } = request;
-    // HTTP/2 has the host in the address.
-    let host = || head.uri.authority().map(ToString::to_string);
-    let headers =
-        |name: &str| value(&head.headers, name).or_else(|| host().filter(|_| name == "host"));
+    let headers = |name: &str| value(&head.headers, name);
     let signature = Signature::read(&headers)?;
     signature.check(&headers, body, gateway.client.now())?;
     let pass = request.enter(Access::Account, Credentials::Token(&signature.token)).await?;

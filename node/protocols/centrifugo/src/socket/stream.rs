@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, Version, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
 use bytes::Bytes;
@@ -149,8 +149,10 @@ fn open(
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(form.content_type()));
     headers.insert(BUFFERING, HeaderValue::from_static("no"));
-    // See `Connection::finish`.
-    headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+    // See `Connection::finish`. In HTTP/2 other requests share the connection.
+    if head.version < Version::HTTP_2 {
+        headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
+    }
     Ok(response)
 }
 
