@@ -13,7 +13,6 @@ use entity::{Address, Key, Kind};
 use pool::{Failure, Job, JobHandle, Pool, Worker};
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::runtime::Handle;
 use tokio::time::sleep;
 
 use crate::rig::{Answer, Rig, ask, browse, rig};
@@ -93,7 +92,7 @@ async fn a_paused_queue_hands_out_nothing() {
 fn pool(rig: &Rig, mut worker: Worker) -> Pool {
     let backoff = Backoff { first_seconds: 0, max_seconds: 0 };
     worker.settings = QueueSettings { backoff, attempts_max: Some(3), ..QueueSettings::default() };
-    Pool::start(&rig.client, &Handle::current(), vec![worker]).expect("there are threads")
+    Pool::start(&rig.client, vec![worker]).expect("there are threads")
 }
 
 #[tokio::test]
