@@ -39,14 +39,14 @@ pub const STEP_COMMANDS_MAX: usize = 2_048;
 pub const KEY_BYTES_MAX: usize = 255;
 
 /// How long a reply under an `Idempotency-Key` is kept.
-pub const OUTSIDE_LASTING: Duration = Duration::from_hours(24);
+pub const IDEMPOTENCY_KEY_TTL: Duration = Duration::from_hours(24);
 
-/// Most `Idempotency-Key`s of one account within [`OUTSIDE_LASTING`], counted per slot: an account's
+/// Most `Idempotency-Key`s of one account within [`IDEMPOTENCY_KEY_TTL`], counted per slot: an account's
 /// own entities share one.
 pub const OUTSIDE_KEYS_MAX: u32 = 10_000;
 
 /// How old a command of ours may be when it is executed.
-pub const INSIDE_LASTING: Duration = Duration::from_mins(2);
+pub const COMMAND_AGE_MAX: Duration = Duration::from_mins(2);
 
 /// How far the clock of a sender may be ahead of a shard. Commands from a later future are refused.
 pub const SKEW_MAX: Duration = Duration::from_mins(1);

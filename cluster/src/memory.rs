@@ -40,7 +40,7 @@ pub enum Reads {
 
 /// Order in which the completions of one seat are delivered.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub enum Telling {
+pub enum CompletionOrder {
     /// Oldest first.
     #[default]
     InOrder,
@@ -64,7 +64,7 @@ pub struct MemoryShard {
     /// How reads behave.
     pub reads: Reads,
     /// Order of completions.
-    pub telling: Telling,
+    pub completion_order: CompletionOrder,
     /// Every record applied, newest last, when [`MemoryShard::keep_history`] was called.
     history: Option<Vec<Record>>,
 }
@@ -234,9 +234,9 @@ impl MemoryShard {
 
     fn complete(&mut self, seat: u32, completion: Completion) {
         let completions = &mut self.seats.entry(seat).or_default().completions;
-        match self.telling {
-            Telling::InOrder => completions.push_back(completion),
-            Telling::Reversed => completions.push_front(completion),
+        match self.completion_order {
+            CompletionOrder::InOrder => completions.push_back(completion),
+            CompletionOrder::Reversed => completions.push_front(completion),
         }
     }
 

@@ -55,7 +55,7 @@ pub enum Verb {
 /// Names a command, so that repeating it has no second effect and gets the first one's reply.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum RequestId {
-    /// A caller chose it: an `Idempotency-Key`. Kept for [`OUTSIDE_LASTING`](crate::limits).
+    /// A caller chose it: an `Idempotency-Key`. Kept for [`IDEMPOTENCY_KEY_TTL`](crate::limits).
     Outside {
         /// Scope of the key.
         account: Id,
@@ -65,7 +65,7 @@ pub enum RequestId {
         fingerprint: [u8; 32],
     },
     /// roost made it. Kept until acknowledged, and at most
-    /// [`INSIDE_LASTING`](crate::limits::INSIDE_LASTING).
+    /// [`COMMAND_AGE_MAX`](crate::limits::COMMAND_AGE_MAX).
     Inside {
         /// The incarnation of the sender, unique for ever.
         sender: u64,

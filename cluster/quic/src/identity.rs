@@ -15,7 +15,7 @@ use rcgen::{
 };
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 
-use crate::limits::{CERTIFICATE_LASTING, CLOCK_SKEW_MAX};
+use crate::limits::{CERTIFICATE_TTL, CLOCK_SKEW_MAX};
 
 /// Id of a node that has no number yet: it may only send one-off requests.
 pub const UNASSIGNED: NodeId = NodeId(0);
@@ -80,7 +80,7 @@ impl Authority {
     ///
     /// When the system's random number generator fails.
     pub fn issue(&self, node: NodeId, now: SystemTime) -> Result<Identity, IdentityError> {
-        self.issue_for(node, now, CERTIFICATE_LASTING)
+        self.issue_for(node, now, CERTIFICATE_TTL)
     }
 
     /// Like [`Authority::issue`], but the certificate is valid for `ttl`.

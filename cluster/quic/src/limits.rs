@@ -45,7 +45,7 @@ pub const STRANGERS_TRUSTED: usize = 16;
 pub const STREAM_WINDOW_BYTES: u32 = 16 << 20;
 
 /// Validity of a node's certificate.
-pub const CERTIFICATE_LASTING: Duration = Duration::from_hours(30 * 24);
+pub const CERTIFICATE_TTL: Duration = Duration::from_hours(30 * 24);
 
 /// How far the clocks of two nodes may be apart for a new certificate to be good at once.
 pub const CLOCK_SKEW_MAX: Duration = Duration::from_hours(1);

@@ -15,7 +15,7 @@ use entity::{Id, Key, Time};
 use super::commands::LookedUp;
 use super::stored::Reply;
 use super::view::Reader;
-use crate::limits::{OUTSIDE_KEYS_MAX, OUTSIDE_LASTING};
+use crate::limits::{IDEMPOTENCY_KEY_TTL, OUTSIDE_KEYS_MAX};
 use crate::record::Write;
 use crate::request::{Answer, Failure};
 use crate::slots::Slot;
@@ -78,8 +78,11 @@ pub(super) fn look_up(
     let mut swept_own = 0;
     if let Some(row) = get(reader, &storage::reply_outside(slot, account, key))? {
         let reply = Reply::decode(&row).expect("written by `keep`");
-        let ttl =
-            if probe::mutant!(KeysShortlived) { Duration::from_secs(1) } else { OUTSIDE_LASTING };
+        let ttl = if probe::mutant!(KeysShortlived) {
+            Duration::from_secs(1)
+        } else {
+            IDEMPOTENCY_KEY_TTL
+        };
         if now.since(reply.at) < ttl {
             probe::sometimes!(KeyAnswered);
             return Ok(LookedUp::Known(if reply.fingerprint == fingerprint {
@@ -119,12 +122,12 @@ impl Use {
         let oldest = storage::oldest_replies(slot, probe::knob!(SweptKeys, SWEPT));
         let Read::Ready(rows) = reader.scan(&oldest) else { return Err(Want::Rows(oldest)) };
         if rows.is_empty() {
-            self.none_expires_until = Some(now + OUTSIDE_LASTING);
+            self.none_expires_until = Some(now + IDEMPOTENCY_KEY_TTL);
         }
         for (age, _) in rows {
             let (at, (account, key)) = storage::reply_age_of(&age).expect("written by `keep`");
-            if now.since(at) < OUTSIDE_LASTING {
-                self.none_expires_until = Some(at + OUTSIDE_LASTING);
+            if now.since(at) < IDEMPOTENCY_KEY_TTL {
+                self.none_expires_until = Some(at + IDEMPOTENCY_KEY_TTL);
                 break;
             }
             if (account, &*key) != (used.account, used.key) {

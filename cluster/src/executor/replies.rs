@@ -13,7 +13,7 @@ use bytes::Bytes;
 use entity::registry::Outcome;
 use entity::{Key, Time};
 
-use crate::limits::{INSIDE_KEPT, INSIDE_LASTING, SENDER_WINDOW, SKEW_MAX};
+use crate::limits::{COMMAND_AGE_MAX, INSIDE_KEPT, SENDER_WINDOW, SKEW_MAX};
 use crate::record::Write;
 use crate::reply::Reply;
 use crate::storage;
@@ -78,7 +78,7 @@ impl Replies {
         {
             return Known::Handled(outcome);
         }
-        if now > birth + INSIDE_LASTING || birth > now + SKEW_MAX {
+        if now > birth + COMMAND_AGE_MAX || birth > now + SKEW_MAX {
             return Known::Forgotten;
         }
         if number - acknowledged > probe::knob!(SenderWindow, SENDER_WINDOW) {

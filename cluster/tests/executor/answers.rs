@@ -53,7 +53,7 @@ fn an_unknown_outcome_is_reported_and_a_retry_resolves_it() {
 #[test]
 fn records_in_flight_may_complete_in_any_order() {
     let mut world = World::with(1, Knobs { batch_commands_max: 1, ..usual() });
-    world.shards[0].memory.telling = Telling::Reversed;
+    world.shards[0].memory.completion_order = CompletionOrder::Reversed;
     world.shards[0].memory.script([Fate::Delay(2)]);
     let tickets: Vec<_> = (1..=5).map(|n| world.start(&name("a"), &Add { n })).collect();
     world.settle();

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use cluster::executor::{Input, Knobs};
 use cluster::ledger::Ledger;
-use cluster::memory::{Fate, Reads, Telling};
+use cluster::memory::{CompletionOrder, Fate, Reads};
 use cluster::operator::{
     DeadLetterError, DeadLetterView, Discard, ListDeadLetters, ListQuarantined, Redrive, Release,
     ReleaseError,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use cluster::limits::{OUTSIDE_KEYS_MAX, OUTSIDE_LASTING};
+use cluster::limits::{IDEMPOTENCY_KEY_TTL, OUTSIDE_KEYS_MAX};
 use entity::route::Access;
 use entity::{Method, Route};
 use schemars::generate::SchemaSettings;
@@ -175,7 +175,7 @@ pub fn idempotency_key() -> Value {
         "in": "header",
         "required": false,
         "description": format!("Makes a repeat harmless: it gets the first answer. Kept for {} hours; \
-            an account has at most {OUTSIDE_KEYS_MAX} keys in that time. Quotes around it are no part of it.", OUTSIDE_LASTING.as_secs() / 3_600),
+            an account has at most {OUTSIDE_KEYS_MAX} keys in that time. Quotes around it are no part of it.", IDEMPOTENCY_KEY_TTL.as_secs() / 3_600),
         "schema": {
             "type": "string",
             "minLength": 1,

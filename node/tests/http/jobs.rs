@@ -115,7 +115,7 @@ async fn panics_and_hangs_cost_an_attempt_and_the_next_one_has_the_checkpoint() 
                 }
             }
         });
-    worker.lasting_max = 5 * POLL_INTERVAL;
+    worker.timeout = 5 * POLL_INTERVAL;
     let pool = pool(&rig, worker);
     enqueue(&rig, "tests.it", "").await;
     counts(&rig, "tests.it", "done", 1).await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::limits::INSIDE_LASTING;
+use cluster::limits::COMMAND_AGE_MAX;
 use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
 use cluster::sender::Sent;
 use cluster::slots::ShardId;
@@ -110,7 +110,7 @@ impl World {
         let Some(pending) = self.calls.get(&id).filter(|it| it.attempt == attempt) else {
             return;
         };
-        if self.now.since(pending.birth) > INSIDE_LASTING {
+        if self.now.since(pending.birth) > COMMAND_AGE_MAX {
             return self.finish(id, &Done::Unknown);
         }
         if self.plan.sabotage == Sabotage::NameChanged {

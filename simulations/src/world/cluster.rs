@@ -417,7 +417,7 @@ impl World {
             while let Some(seat) = self.shards[shard].newest() {
                 self.shards[shard].crash(seat);
             }
-            self.shards[shard].memory.telling = self.faults.telling;
+            self.shards[shard].memory.completion_order = self.faults.completion_order;
             self.look(shard);
             self.begin(shard);
         }

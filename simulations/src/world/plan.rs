@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cluster::executor::Knobs;
-use cluster::memory::Telling;
+use cluster::memory::CompletionOrder;
 use probe::{Mutant, Setting};
 
 use super::sabotage::Sabotage;
@@ -84,7 +84,7 @@ pub struct Faults {
     /// Completions that are delivered late, out of order.
     pub completed_late: Odds,
     /// The order of completions.
-    pub telling: Telling,
+    pub completion_order: CompletionOrder,
     /// Mean time between two stops of the whole cluster, at which it is copied or restored.
     pub restore: Option<Duration>,
 }
@@ -219,7 +219,11 @@ impl Faults {
             drop_unknown: odds(chance, "drop-unknown", 30_000),
             rival: odds(chance, "rival", 30_000),
             completed_late: odds(chance, "told-late", 300_000),
-            telling: if has("reversed") { Telling::Reversed } else { Telling::InOrder },
+            completion_order: if has("reversed") {
+                CompletionOrder::Reversed
+            } else {
+                CompletionOrder::InOrder
+            },
             restore: mean(chance, RESTORE),
         }
     }

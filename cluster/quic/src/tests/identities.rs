@@ -6,7 +6,7 @@ use cluster::transport::NodeId;
 use entity::digest::sha256;
 
 use crate::identity::{Authority, Identity, key_of};
-use crate::limits::CERTIFICATE_LASTING;
+use crate::limits::CERTIFICATE_TTL;
 
 pub(super) const SECRET: &[u8] = b"a secret that is long enough";
 
@@ -23,7 +23,7 @@ pub(super) fn now() -> SystemTime {
 
 /// A node of this number.
 pub(super) fn identity(node: u32) -> Identity {
-    identity_at(node, now(), CERTIFICATE_LASTING)
+    identity_at(node, now(), CERTIFICATE_TTL)
 }
 
 /// Like [`identity`], valid for `ttl` starting at `from`. The key is derived from the number: the

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cluster::transport::NodeId;
 use quic::endpoint::{Addresses, Answer, Quic, Setup, system_socket};
 use quic::identity::Authority;
-use quic::limits::CERTIFICATE_LASTING;
+use quic::limits::CERTIFICATE_TTL;
 
 use super::plan::Connect;
 use crate::world;
@@ -35,7 +35,7 @@ pub struct Line {
 
 /// A QUIC transport for a node. Its certificate is renewed as long as it runs.
 pub fn over_quic(line: Line) -> Connect {
-    with_certificates(line, CERTIFICATE_LASTING)
+    with_certificates(line, CERTIFICATE_TTL)
 }
 
 /// A QUIC transport whose certificates are valid for `ttl`.
@@ -141,7 +141,7 @@ mod tests {
         let [one, two] = sockets;
         let mut old = Node::start(1, one, places, TTL);
         sleep(2 * TTL).await;
-        let mut late = Node::start(2, two, places, CERTIFICATE_LASTING);
+        let mut late = Node::start(2, two, places, CERTIFICATE_TTL);
         late.reaches(1, &mut old).await;
         old.reaches(2, &mut late).await;
     }

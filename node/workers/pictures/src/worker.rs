@@ -55,7 +55,7 @@ pub(crate) fn worker(storage: FileStorage, scanner: Option<Clamd>) -> Worker {
     let attempts_max = Some(ATTEMPTS_MAX);
     let settings = QueueSettings { attempts_max, backoff, ..QueueSettings::default() };
     let mut worker = Worker::new(queue(), run);
-    (worker.settings, worker.at_once, worker.lasting_max) = (settings, AT_ONCE, TIMEOUT);
+    (worker.settings, worker.at_once, worker.timeout) = (settings, AT_ONCE, TIMEOUT);
     worker
 }
 

@@ -126,7 +126,7 @@ impl Feeder {
         }
         let handle = JobHandle { partition, lease, client: self.client.clone() };
         let (worker, partition) = (Arc::clone(&self.worker), Arc::clone(&self.partition));
-        let time_limit = context.true_time(worker.lasting_max);
+        let time_limit = context.true_time(worker.timeout);
         let work = async move {
             let job = async { (worker.run)(Job::of(taken), handle).await };
             let ended = timeout(time_limit, AssertUnwindSafe(job).catch_unwind()).await;

@@ -31,7 +31,7 @@ pub struct Worker {
     /// How many jobs run at once on a node.
     pub at_once: u32,
     /// How long a job may run.
-    pub lasting_max: Duration,
+    pub timeout: Duration,
     pub(crate) run: Arc<Run>,
 }
 
@@ -45,7 +45,7 @@ impl Worker {
     {
         let run = Arc::new(move |job, handle| Box::pin(run(job, handle)) as Pin<Box<_>>);
         let settings = QueueSettings::default();
-        Self { queue, settings, at_once: AT_ONCE, lasting_max: TIMEOUT, run }
+        Self { queue, settings, at_once: AT_ONCE, timeout: TIMEOUT, run }
     }
 }
 

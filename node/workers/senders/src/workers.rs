@@ -48,7 +48,7 @@ pub fn workers(senders: &Senders) -> Vec<Worker> {
         let backoff = Backoff { first_seconds: 5, max_seconds: 600 };
         let settings = QueueSettings { attempts_max: None, backoff, ..QueueSettings::default() };
         let mut worker = Worker::new(channel.queue(), run);
-        (worker.settings, worker.at_once, worker.lasting_max) = (settings, at_once, TIMEOUT);
+        (worker.settings, worker.at_once, worker.timeout) = (settings, at_once, TIMEOUT);
         worker
     };
     CHANNELS.map(worker).into()

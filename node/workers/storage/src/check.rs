@@ -78,7 +78,7 @@ pub(crate) fn worker(objects: ObjectClient) -> Worker {
         async move { check(&objects).await }
     };
     let mut worker = Worker::new(QueueId::system(QUEUE), run);
-    (worker.at_once, worker.lasting_max) = (1, Duration::from_hours(12));
+    (worker.at_once, worker.timeout) = (1, Duration::from_hours(12));
     worker
 }
 

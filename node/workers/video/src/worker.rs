@@ -69,7 +69,7 @@ pub(crate) fn worker(videos: VideoWorker, at_once: u32) -> Worker {
     let settings = QueueSettings { backoff, ..QueueSettings::default() };
     let mut worker = Worker::new(queue(), run);
     (worker.settings, worker.at_once) = (settings, at_once);
-    worker.lasting_max = COPYING_MAX + TIMEOUT_MAX;
+    worker.timeout = COPYING_MAX + TIMEOUT_MAX;
     worker
 }
 
