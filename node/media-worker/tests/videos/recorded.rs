@@ -1,6 +1,5 @@
 //! Clips that cameras have recorded: the samples of imageio, in the folder that `ROOST_TEST_CLIPS` names.
 
-use std::io::{Write as _, stderr};
 use std::path::{Path, PathBuf};
 
 use transcode::{Order, Report, SoundOrder};
@@ -13,12 +12,8 @@ const PIXELS: usize = 256;
 /// How far the brightness of a frame may be from that of the file, on average, of 255.
 const DIFFERENCE_MAX: usize = 3;
 
-#[expect(clippy::disallowed_methods, reason = "it tells a test what is there to test with")]
 fn recorded(name: &str) -> Option<PathBuf> {
-    let Ok(folder) = std::env::var("ROOST_TEST_CLIPS") else {
-        writeln!(stderr(), "SKIP {name}: ROOST_TEST_CLIPS names no folder").ok();
-        return None;
-    };
+    let folder = testkit::tool("ROOST_TEST_CLIPS")?;
     Some(Path::new(&folder).join(name))
 }
 

@@ -62,7 +62,7 @@ pub(crate) fn output<'a>(
     let mut command = Command::new(program);
     command.args(["-v", "error"]).args(arguments).stdin(Stdio::null());
     let Ok(output) = command.output() else {
-        eprintln!("skipped: {program} is not installed");
+        testkit::skip(&format!("{program} is not installed"));
         return None;
     };
     assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));

@@ -1,6 +1,5 @@
 //! Channels that send to a service on this machine.
 
-use std::io::{Write as _, stderr};
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -119,11 +118,7 @@ pub(crate) fn outcome(sent: &Result<Sent, NotSent>) -> (&'static str, Option<u64
 
 /// A command that runs one of our programs with libraries of others; none, with a reason, where there are none.
 pub(crate) fn python(script: &str) -> Option<Command> {
-    #[expect(clippy::disallowed_methods, reason = "it tells a test what is there to test with")]
-    let Ok(python) = std::env::var("ROOST_TEST_SENDERS_PYTHON") else {
-        writeln!(stderr(), "SKIP {script}: ROOST_TEST_SENDERS_PYTHON names no Python for it").ok();
-        return None;
-    };
+    let python = testkit::tool("ROOST_TEST_SENDERS_PYTHON")?;
     let mut command = Command::new(python);
     command.arg(format!("{}/tests/channels/clients/{script}", env!("CARGO_MANIFEST_DIR")));
     command.kill_on_drop(true).stdin(Stdio::piped()).stdout(Stdio::piped());
