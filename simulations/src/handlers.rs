@@ -183,20 +183,21 @@ fn arbitrary_stored_bytes_are_decoded_or_refused() {
             let head = live.head(Release::NEWEST);
             assert_eq!((family.load)(Some(&head)).unwrap().head(Release::NEWEST), head);
         }
-        (family.show_head)(body);
+        family.head.text(body);
         if (family.is_key)(key) {
             let text = (family.show_key)(key);
             assert_eq!((family.key_of)(&text).as_deref(), Some(key), "{text}");
         }
         for table in &family.tables {
-            (table.show)(key, Some(row));
+            (table.show_key)(key);
+            table.row.text(row);
         }
         for entry in family.commands.iter().chain(&family.queries) {
-            (entry.show)(body);
-            (entry.show_outcome)(&Outcome::Reply(Bytes::copy_from_slice(body)));
+            entry.show(body);
+            entry.layouts.show_outcome(&Outcome::Reply(Bytes::copy_from_slice(body)));
             (entry.problem)(body).ok();
             if let Ok(text) = str::from_utf8(body) {
-                (entry.encode)(text).ok();
+                entry.layouts.request.encode(text).ok();
             }
         }
     });

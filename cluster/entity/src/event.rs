@@ -13,7 +13,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::kind::{Form, Kind};
+#[cfg(feature = "simulated")]
 use crate::layout::Layout;
+use crate::registry::{Show, show};
 use crate::transaction::Transaction;
 use crate::{Command, Data, Key};
 
@@ -64,14 +66,23 @@ pub struct EventType {
     pub name: &'static str,
     /// [`Event::TAG`]
     pub tag: u16,
+    /// The JSON of an encoded one.
+    pub show: Show,
     /// What it is stored as.
-    pub layout: fn() -> Layout,
+    #[cfg(feature = "simulated")]
+    pub layout: Layout,
 }
 
 impl EventType {
     /// An event as it is declared.
     pub fn of<V: Event>() -> Self {
-        Self { name: V::NAME, tag: V::TAG, layout: Layout::of::<V> }
+        Self {
+            name: V::NAME,
+            tag: V::TAG,
+            show: show::<V>,
+            #[cfg(feature = "simulated")]
+            layout: Layout::of::<V>(),
+        }
     }
 }
 

@@ -1,11 +1,16 @@
 //! Type-erased data layouts, for tests that compare stored and sent bytes with golden files.
+//!
+//! A layout instantiates the JSON reader, writer and schema of its type, so nothing that ships has them.
+
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use schemars::{Schema, SchemaGenerator};
+use serde_json::Value;
 
 use crate::kind::Form;
-use crate::registry::type_name;
-use crate::{Data, DataError, Release};
+use crate::registry::{Family, Outcome, Show, show, type_name};
+use crate::{Data, Key, Refusal, Release};
 
 /// A type that is stored or sent by itself.
 #[derive(Clone, Copy, Debug)]
@@ -16,10 +21,10 @@ pub struct Layout {
     pub version: u16,
     /// Its JSON form.
     pub schema: fn(&mut SchemaGenerator) -> Schema,
-    /// Encodes a value from its JSON, in the newest layout.
-    pub encode: fn(&str) -> Result<Bytes, String>,
     /// The JSON of encoded bytes, in this layout or any before it.
-    pub show: fn(&[u8]) -> Result<String, DataError>,
+    pub show: Show,
+    /// Takes a value, not a text: routes have instantiated that deserializer already.
+    encode: fn(&Value) -> serde_json::Result<Bytes>,
 }
 
 impl Layout {
@@ -29,17 +34,68 @@ impl Layout {
             name: type_name::<D>(),
             version: D::VERSION,
             schema: D::json_schema,
-            encode: encode::<D>,
-            show: |bytes| {
-                let value = D::decode(bytes)?;
-                Ok(serde_json::to_string(&value).expect("data has a JSON form"))
-            },
+            show: show::<D>,
+            encode: |json| D::deserialize(json).map(|it| it.encoded(Release::NEWEST)),
+        }
+    }
+
+    /// Encodes a value from its JSON, in the newest layout.
+    ///
+    /// # Errors
+    ///
+    /// Why the text is not a value of the type.
+    pub fn encode(&self, json: &str) -> Result<Bytes, String> {
+        let encoded = serde_json::from_str(json).and_then(|it| (self.encode)(&it));
+        encoded.map_err(|error| error.to_string())
+    }
+
+    /// The JSON of encoded bytes, or why there is none.
+    pub fn text(&self, bytes: &[u8]) -> String {
+        (self.show)(bytes).unwrap_or_else(|error| error.to_string())
+    }
+}
+
+/// The layouts of a command or query.
+#[derive(Clone, Copy, Debug)]
+pub struct Layouts {
+    /// The command or query itself.
+    pub request: Layout,
+    /// Its reply.
+    pub reply: Layout,
+    /// Its refusal.
+    pub refusal: Layout,
+}
+
+impl Layouts {
+    pub(crate) fn of<R: Data + Form, Reply: Data + Form, Error: Refusal>() -> Self {
+        Self {
+            request: Layout::of::<R>(),
+            reply: Layout::of::<Reply>(),
+            refusal: Layout::of::<Error>(),
+        }
+    }
+
+    /// An encoded outcome as text.
+    pub fn show_outcome(&self, outcome: &Outcome) -> String {
+        match outcome {
+            Outcome::Reply(bytes) => format!("ok {}", self.reply.text(bytes)),
+            Outcome::Refusal(bytes) => format!("refused {}", self.refusal.text(bytes)),
         }
     }
 }
 
-/// Encodes a value from its JSON, in the newest layout.
-pub(crate) fn encode<D: Data + Form>(json: &str) -> Result<Bytes, String> {
-    let value: D = serde_json::from_str(json).map_err(|error| error.to_string())?;
-    Ok(value.encoded(Release::NEWEST))
+impl Family {
+    /// Everything that is stored or sent of this kind, once each, in the order of names.
+    pub fn layouts(&self) -> Vec<Layout> {
+        let entries = self.commands.iter().chain(&self.queries).map(|it| it.layouts);
+        let sent = entries.flat_map(|it| [it.request, it.reply, it.refusal]);
+        let all = sent.chain([self.head]).chain(self.tables.iter().map(|it| it.row));
+        let by_name: BTreeMap<_, _> = all.map(|it| (it.name, it)).collect();
+        by_name.into_values().collect()
+    }
+}
+
+/// The text of a row's key; its bytes if they are not a key.
+pub(crate) fn show_key<K: Key>(key: &[u8]) -> String {
+    K::from_bytes(key).map_or_else(|| format!("{key:02x?}"), |key| format!("{key:?}"))
 }

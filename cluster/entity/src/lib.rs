@@ -17,7 +17,7 @@
 //! | [`header`]       | header of records, envelopes and snapshots                                                  |
 //! | [`transaction`]  | one run of a handler, type-erased: reads, effects, limits                                   |
 //! | [`registry`]     | registry of kinds, type-erased for the executor                                             |
-//! | [`layout`]       | data layouts, for tests that compare them with golden files                                 |
+//! | `layout`         | data layouts, for golden files; only with the feature `simulated`                           |
 //! | [`operation`]    | operations: requests from outside over many entities, run again until all answers are there |
 //! | [`gather`]       | mergeable commands, such as counted visits                                                  |
 //! | [`reply`]        | replies other than JSON: redirects and files                                                |
@@ -42,6 +42,7 @@ pub mod header;
 pub mod id;
 pub mod key;
 pub mod kind;
+#[cfg(feature = "simulated")]
 pub mod layout;
 pub mod limits;
 pub mod operation;

@@ -8,7 +8,8 @@ use bytes::Bytes;
 
 use crate::event::Events;
 use crate::kind::{Answer, Command, Durability, Entity, Form, Handle, Kind, Query, Stream, Table};
-use crate::layout::{Layout, encode};
+#[cfg(feature = "simulated")]
+use crate::layout::{Layout, Layouts};
 use crate::limits::{ANSWER_BYTES_MAX, HEAD_BYTES_MAX, REPLY_BYTES_MAX};
 use crate::setting::Settings;
 use crate::transaction::{Effects, Halt, Limit, Scope, Transaction, Want};
@@ -88,12 +89,11 @@ pub struct Family {
     pub show_key: fn(&[u8]) -> String,
     /// The key that has a text.
     pub key_of: fn(&str) -> Option<Vec<u8>>,
-    /// A head for people.
-    pub show_head: fn(&[u8]) -> String,
     /// Brings an entity into memory, from its committed head, if it has one.
     pub load: Load,
     /// What a head is stored as.
-    pub head: fn() -> Layout,
+    #[cfg(feature = "simulated")]
+    pub head: Layout,
 }
 
 /// Brings an entity into memory.
@@ -108,17 +108,23 @@ pub struct Entry {
     pub name: &'static str,
     /// Whether it makes room, or takes none.
     pub frees_space: bool,
-    /// Encodes it from JSON.
-    pub encode: fn(&str) -> Result<Bytes, String>,
-    /// The encoded request, for people.
-    pub show: fn(&[u8]) -> String,
-    /// The encoded outcome, for people.
-    pub show_outcome: fn(&Outcome) -> String,
     /// What the caller is told of an encoded refusal.
     pub problem: fn(&[u8]) -> Result<Problem, DataError>,
     /// What it, its reply and its refusal are sent as.
-    pub layouts: fn() -> [Layout; 3],
+    #[cfg(feature = "simulated")]
+    pub layouts: Layouts,
+    show: Show,
 }
+
+impl Entry {
+    /// The JSON of an encoded request, or why there is none.
+    pub fn show(&self, body: &[u8]) -> String {
+        (self.show)(body).unwrap_or_else(|error| error.to_string())
+    }
+}
+
+/// Turns an encoded value into its JSON.
+pub type Show = fn(&[u8]) -> Result<String, DataError>;
 
 /// A table or a stream.
 #[derive(Debug)]
@@ -127,10 +133,12 @@ pub struct TableEntry {
     pub tag: u8,
     /// Its name.
     pub name: &'static str,
-    /// Key and row for people. A row without bytes is a key alone.
-    pub show: fn(&[u8], Option<&[u8]>) -> String,
+    /// The text of a row's key.
+    #[cfg(feature = "simulated")]
+    pub show_key: fn(&[u8]) -> String,
     /// What a row is stored as.
-    pub row: fn() -> Layout,
+    #[cfg(feature = "simulated")]
+    pub row: Layout,
 }
 
 /// What a command or query came to, encoded.
@@ -313,8 +321,10 @@ impl<T: Table> TableLike for Rows<T> {
         TableEntry {
             tag: T::TAG,
             name: T::NAME,
-            show: show_row::<T::Key, T::Row>,
-            row: Layout::of::<T::Row>,
+            #[cfg(feature = "simulated")]
+            show_key: crate::layout::show_key::<T::Key>,
+            #[cfg(feature = "simulated")]
+            row: Layout::of::<T::Row>(),
         }
     }
 }
@@ -324,8 +334,10 @@ impl<S: Stream> TableLike for Items<S> {
         TableEntry {
             tag: S::TAG,
             name: S::NAME,
-            show: show_row::<crate::Offset, S::Item>,
-            row: Layout::of::<S::Item>,
+            #[cfg(feature = "simulated")]
+            show_key: crate::layout::show_key::<crate::Offset>,
+            #[cfg(feature = "simulated")]
+            row: Layout::of::<S::Item>(),
         }
     }
 }
@@ -421,22 +433,13 @@ impl Family {
                 key.map_or_else(|| format!("{bytes:02x?}"), |key| key.to_string())
             },
             key_of: |text| text.parse::<<E::Kind as Kind>::Key>().ok().map(|key| key.to_bytes()),
-            show_head: show::<E>,
             load: |head| {
                 let head = head.map(E::decode).transpose()?.unwrap_or_default();
                 Ok(Box::new(Active { head }))
             },
-            head: Layout::of::<E>,
+            #[cfg(feature = "simulated")]
+            head: Layout::of::<E>(),
         }
-    }
-
-    /// Everything that is stored or sent of this kind, once each, in the order of names.
-    pub fn layouts(&self) -> Vec<Layout> {
-        let of_tables = self.tables.iter().map(|it| (it.row)());
-        let entries = self.commands.iter().chain(&self.queries);
-        let all = entries.flat_map(|it| (it.layouts)()).chain([(self.head)()]).chain(of_tables);
-        let by_name: BTreeMap<_, _> = all.map(|it| (it.name, it)).collect();
-        by_name.into_values().collect()
     }
 
     /// Finds a command by its tag.
@@ -450,25 +453,28 @@ impl Family {
     }
 }
 
+#[cfg_attr(
+    not(feature = "simulated"),
+    expect(clippy::extra_unused_type_parameters, reason = "only layouts need the reply")
+)]
 fn entry<R: Data + Form, Reply: Data + Form, Error: Refusal>(tag: u16, frees_space: bool) -> Entry {
     Entry {
         tag,
         name: type_name::<R>(),
         frees_space,
-        encode: encode::<R>,
-        show: show::<R>,
-        show_outcome: |outcome| match outcome {
-            Outcome::Reply(bytes) => format!("ok {}", show::<Reply>(bytes)),
-            Outcome::Refusal(bytes) => format!("refused {}", show::<Error>(bytes)),
-        },
         problem: |bytes| Error::decode(bytes).map(|error| error.problem()),
-        layouts: || [Layout::of::<R>(), Layout::of::<Reply>(), Layout::of::<Error>()],
+        #[cfg(feature = "simulated")]
+        layouts: Layouts::of::<R, Reply, Error>(),
+        show: show::<R>,
     }
 }
 
 /// The last part of a type's path.
 pub(crate) fn type_name<T>() -> &'static str {
-    let path = std::any::type_name::<T>();
+    last_part(std::any::type_name::<T>())
+}
+
+fn last_part(path: &str) -> &str {
     path.rsplit("::").next().unwrap_or(path)
 }
 
@@ -477,15 +483,11 @@ pub(crate) fn folder_name<T>() -> &'static str {
     std::any::type_name::<T>().split("::").nth(1).unwrap_or_default()
 }
 
-/// A stored value for people: its JSON.
-fn show<D: Data + serde::Serialize>(bytes: &[u8]) -> String {
-    match D::decode(bytes) {
-        Ok(value) => serde_json::to_string(&value).unwrap_or_else(|error| error.to_string()),
-        Err(error) => error.to_string(),
-    }
+/// The JSON of an encoded value.
+pub(crate) fn show<D: Data + Form>(bytes: &[u8]) -> Result<String, DataError> {
+    D::decode(bytes).map(|value| text(serde_json::to_string(&value)))
 }
 
-fn show_row<K: Key, D: Data + serde::Serialize>(key: &[u8], row: Option<&[u8]>) -> String {
-    let key = K::from_bytes(key).map_or_else(|| format!("{key:02x?}"), |key| format!("{key:?}"));
-    row.map_or_else(|| key.clone(), |row| format!("{key} = {}", show::<D>(row)))
+fn text(json: serde_json::Result<String>) -> String {
+    json.unwrap_or_else(|error| error.to_string())
 }

@@ -169,7 +169,7 @@ impl Executor {
             to: self.show(&letter.to),
             command: command
                 .map_or_else(|| letter.command.to_string(), |entry| entry.name.to_owned()),
-            body: command.map_or_else(String::new, |entry| (entry.show)(&letter.body)),
+            body: command.map_or_else(String::new, |entry| entry.show(&letter.body)),
             at: letter.at,
             code: letter.code,
             detail: letter.detail,
@@ -234,8 +234,7 @@ impl Executor {
         let Published { at, event, from, body } = published;
         let known = self.setup.registry.events.get(event);
         // A body that cannot be read says why, as those of dead letters do.
-        let show =
-            |it: &EventType| ((it.layout)().show)(&body).unwrap_or_else(|error| error.to_string());
+        let show = |it: &EventType| (it.show)(&body).unwrap_or_else(|error| error.to_string());
         EventView {
             offset,
             at,

@@ -103,7 +103,7 @@ impl Stage {
             Answer::Outcome(outcome) => outcome,
             Answer::Failure(failure) => return Ok(format!("failure {}", failure.class().code)),
         };
-        let text = (entry(&self.registry, &names)?.1.show_outcome)(&outcome);
+        let text = entry(&self.registry, &names)?.1.layouts.show_outcome(&outcome);
         if let Some(binding) = &asked.binding {
             let reply = text.strip_prefix("ok ").ok_or("a refusal has nothing to be named")?;
             self.names.bind(&binding.name, &bound(binding, reply)?);
@@ -132,7 +132,7 @@ impl Stage {
                 acknowledged: 0,
             }),
         };
-        let body = (entry.encode)(&self.names.replace(&asked.json)?)?;
+        let body = entry.layouts.request.encode(&self.names.replace(&asked.json)?)?;
         let to = Address { kind: family.tag, key };
         let trace = Trace::default();
         Ok(Request { to, caller, verb, tag: entry.tag, body, trace })

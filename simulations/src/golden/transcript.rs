@@ -133,7 +133,7 @@ impl Rows<'_> {
         let Published { event, body, .. } = published;
         let event =
             self.registry.events.get(event).ok_or(format!("no event has the tag {event}"))?;
-        let shown = ((event.layout)().show)(&body).map_err(|error| error.to_string())?;
+        let shown = (event.show)(&body).map_err(|error| error.to_string())?;
         Ok(Some(format!("event {offset} {} {shown}", event.name)))
     }
 
@@ -179,7 +179,7 @@ impl Rows<'_> {
         let command = self.registry.kind(kind).and_then(|family| family.command(tag));
         command.map_or_else(
             || format!("command {tag}"),
-            |entry| format!("{} {}", entry.name, (entry.show)(body)),
+            |entry| format!("{} {}", entry.name, entry.show(body)),
         )
     }
 }
@@ -189,7 +189,7 @@ fn part(family: &Family, key: &[u8], value: Option<&[u8]>) -> Result<String, Str
     let strange = || format!("{}: a part of another layout: {key:02x?}", family.name);
     let (part, rest) = key.split_first().ok_or_else(strange)?;
     if *part == Part::Head as u8 {
-        return Ok(value.map_or("head".to_owned(), |it| format!("= {}", (family.show_head)(it))));
+        return Ok(value.map_or("head".to_owned(), |it| format!("= {}", family.head.text(it))));
     }
     let (tag, rest) = rest.split_first().ok_or_else(strange)?;
     let table = family.tables.iter().find(|it| it.tag == *tag).ok_or_else(|| {
@@ -200,7 +200,8 @@ fn part(family: &Family, key: &[u8], value: Option<&[u8]>) -> Result<String, Str
         return Ok(format!("{} ends at {last}", table.name));
     }
     let is_row = [Part::Row as u8, Part::Item as u8].contains(part);
-    is_row.then(|| format!("{} {}", table.name, (table.show)(rest, value))).ok_or_else(strange)
+    let row = value.map(|it| format!(" = {}", table.row.text(it))).unwrap_or_default();
+    is_row.then(|| format!("{} {}{row}", table.name, (table.show_key)(rest))).ok_or_else(strange)
 }
 
 /// The value of a row, if it is written and not removed.

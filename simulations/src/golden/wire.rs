@@ -31,7 +31,7 @@ pub struct Compared {
 /// A type whose schema yields no value: it needs an example.
 pub fn compare(service: &Service, golden: &str) -> Result<Compared, String> {
     let registry = registry(std::slice::from_ref(service));
-    let events = service.events.iter().map(|it| (it.layout)());
+    let events = service.events.iter().map(|it| it.layout);
     let layouts = registry.kinds().flat_map(entity::registry::Family::layouts).chain(events);
     let mut layouts: BTreeMap<_, _> = layouts.map(|it| (it.name, it)).collect();
     layouts.retain(|name, _| !OF_THE_MODEL.contains(name));
@@ -76,8 +76,7 @@ fn read<'a>(line: &'a str, layouts: &BTreeMap<&str, Layout>) -> Result<Read<'a>,
     let bytes = unhex(bytes).ok_or("the bytes are not hexadecimal")?;
     let shown = (layout.show)(&bytes).map_err(|error| format!("no longer readable ({error})"))?;
     if version == layout.version {
-        let written =
-            (layout.encode)(json).map_err(|error| format!("no longer taken ({error})"))?;
+        let written = layout.encode(json).map_err(|error| format!("no longer taken ({error})"))?;
         if written != bytes || shown != json {
             return Err("written otherwise now; add a new layout instead".to_owned());
         }
@@ -88,7 +87,7 @@ fn read<'a>(line: &'a str, layouts: &BTreeMap<&str, Layout>) -> Result<Read<'a>,
 
 fn line(layout: &Layout, json: &str) -> Result<String, String> {
     let name = layout.name;
-    let bytes = (layout.encode)(json);
+    let bytes = layout.encode(json);
     let bytes =
         bytes.map_err(|error| format!("{name} needs an example, {json} is none: {error}"))?;
     let shown = (layout.show)(&bytes).map_err(|error| format!("{name}: {error}"))?;
