@@ -1,5 +1,6 @@
 //! Handler context: reads and writes of rows, messages, time and ids.
 
+use std::iter::once;
 use std::marker::PhantomData;
 
 use bytes::Bytes;
@@ -148,7 +149,8 @@ impl<'a, E: Entity> Context<'a, E> {
     /// Sends `command` to another entity, if and once this transaction commits. It is handled exactly
     /// once, in the order of sending; a refusal makes it a dead letter.
     pub fn send<C: Command>(&mut self, to: &<C::Kind as Kind>::Key, command: &C) {
-        self.send_many([to.clone()], command);
+        let body = encode(command, &self.transaction);
+        self.transaction.send(C::Kind::TAG, C::TAG, body, &mut once(to.to_bytes()), None);
     }
 
     /// Sends the same `command` to many entities: one envelope for each shard among them.
@@ -158,8 +160,8 @@ impl<'a, E: Entity> Context<'a, E> {
         command: &C,
     ) {
         let body = encode(command, &self.transaction);
-        let targets = to.into_iter().map(|key| key.to_bytes());
-        self.transaction.send(C::Kind::TAG, C::TAG, body, targets, None);
+        let mut targets = to.into_iter().map(|key| key.to_bytes());
+        self.transaction.send(C::Kind::TAG, C::TAG, body, &mut targets, None);
     }
 
     /// As [`Context::send`]; when `command` is refused, `refused` comes back to this entity, and no
@@ -172,20 +174,14 @@ impl<'a, E: Entity> Context<'a, E> {
     ) {
         let body = encode(command, &self.transaction);
         let refused = (R::TAG, encode(refused, &self.transaction));
-        self.transaction.send(
-            C::Kind::TAG,
-            C::TAG,
-            body,
-            [to.to_bytes()].into_iter(),
-            Some(refused),
-        );
+        self.transaction.send(C::Kind::TAG, C::TAG, body, &mut once(to.to_bytes()), Some(refused));
     }
 
     /// As [`Context::send_or`], for a command that was stored with its address and encoded.
     pub fn send_request_or<R: Command<Kind = E::Kind>>(&mut self, request: Request, refused: &R) {
         let Request { to, tag, body } = request;
         let refused = (R::TAG, encode(refused, &self.transaction));
-        self.transaction.send(to.kind, tag, body, [to.key].into_iter(), Some(refused));
+        self.transaction.send(to.kind, tag, body, &mut once(to.key), Some(refused));
     }
 
     /// Publishes an event: subscribed entities get their commands as messages of this transaction, and it is appended

@@ -6,9 +6,12 @@ use std::fmt::{self, Debug};
 use bytes::Bytes;
 use rkyv::api::high::{HighDeserializer, HighSerializer, HighValidator};
 use rkyv::bytecheck::CheckBytes;
-use rkyv::rancor::Failure;
+use rkyv::rancor::{Failure, Strategy};
+use rkyv::ser::Serializer;
 use rkyv::ser::allocator::ArenaHandle;
-use rkyv::{Archive, Deserialize, Portable, Serialize};
+use rkyv::ser::sharing::Share;
+use rkyv::util::with_arena;
+use rkyv::{Archive, Deserialize, Portable, Serialize, SerializeUnsized};
 
 /// A value with a stored form: two bytes of layout version, then the rkyv layout of that version.
 ///
@@ -50,16 +53,11 @@ pub trait Data: Clone + Debug + Eq + Send + Sized + 'static {
         self.write(to);
     }
 
-    /// The same in as much memory as it needs: heads and replies stay for long.
+    /// Encodes into an allocation of the exact size: heads and replies stay for long.
     fn encoded(&self, release: Release) -> Bytes {
-        let mut scratch = SCRATCH.take();
-        scratch.clear();
+        let mut scratch = take_scratch();
         self.encode(release, &mut scratch);
-        let bytes = Bytes::copy_from_slice(&scratch);
-        if scratch.capacity() <= SCRATCH_BYTES_MAX {
-            SCRATCH.set(scratch);
-        }
-        bytes
+        copy_scratch(scratch)
     }
 
     /// Reads a value in this layout or any before it.
@@ -69,7 +67,9 @@ pub trait Data: Clone + Debug + Eq + Send + Sized + 'static {
     /// [`DataError::Invalid`] when bytes are damaged, [`DataError::TooNew`] when the layout comes
     /// from a later release than this one.
     fn decode(bytes: &[u8]) -> Result<Self, DataError> {
-        let (version, layout) = bytes.split_first_chunk().ok_or(DataError::Invalid)?;
+        let Some((version, layout)) = bytes.split_first_chunk() else {
+            return Err(DataError::Invalid);
+        };
         Self::decode_version(u16::from_le_bytes(*version), layout)
     }
 
@@ -249,7 +249,18 @@ pub type Out<'a> = &'a mut Vec<u8>;
 
 /// Appends the rkyv layout of `value`.
 pub fn write<T: Writable>(value: &T, to: &mut Vec<u8>) {
-    rkyv::api::high::to_bytes_in::<_, Failure>(value, to).expect("memory is the only resource");
+    with_serializer(to, &|serializer| value.serialize_unsized(serializer));
+}
+
+type Serializing<'a> =
+    dyn Fn(&mut HighSerializer<Out<'_>, ArenaHandle<'_>, Failure>) -> Result<usize, Failure> + 'a;
+
+/// Does what `rkyv::api::high::to_bytes_in` does, without being instantiated for each of a thousand types.
+fn with_serializer(to: &mut Vec<u8>, serialize: &Serializing<'_>) {
+    let written = with_arena(|arena| {
+        serialize(Strategy::wrap(&mut Serializer::new(to, arena.acquire(), Share::new())))
+    });
+    written.expect("memory is the only resource");
 }
 
 /// Largest scratch that a thread keeps, in bytes: an envelope may take megabytes.
@@ -258,6 +269,21 @@ const SCRATCH_BYTES_MAX: usize = 64 * 1024;
 thread_local! {
     /// Where values are written before their length is known.
     static SCRATCH: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+}
+
+fn take_scratch() -> Vec<u8> {
+    let mut scratch = SCRATCH.take();
+    scratch.clear();
+    scratch
+}
+
+/// Copies what was written, and keeps the scratch for the next value.
+fn copy_scratch(scratch: Vec<u8>) -> Bytes {
+    let bytes = Bytes::copy_from_slice(&scratch);
+    if scratch.capacity() <= SCRATCH_BYTES_MAX {
+        SCRATCH.set(scratch);
+    }
+    bytes
 }
 
 /// Validates and reads an rkyv layout.

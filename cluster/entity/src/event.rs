@@ -10,6 +10,7 @@
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::iter::once;
 use std::sync::Arc;
 
 use crate::kind::{Form, Kind};
@@ -105,8 +106,7 @@ impl Subscription {
             let event = event.downcast_ref().expect("subscriptions are found by the event's tag");
             for (key, command) in receivers(event) {
                 let body = command.encoded(transaction.release());
-                let to = [key.to_bytes()].into_iter();
-                transaction.send(C::Kind::TAG, C::TAG, body, to, None);
+                transaction.send(C::Kind::TAG, C::TAG, body, &mut once(key.to_bytes()), None);
             }
         };
         Self { event: EventType::of::<V>(), deliver: Arc::new(deliver) }

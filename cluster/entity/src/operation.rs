@@ -191,8 +191,11 @@ impl<'a> Operating<'a> {
         of: &<Q::Kind as Kind>::Key,
         query: &Q,
     ) -> Result<Result<Q::Reply, Q::Error>, Stop> {
-        let mut answers = self.ask_many([(of.clone(), query.clone())])?;
-        Ok(answers.pop().expect("one answer for each question"))
+        self.ask_one(request::<Q::Kind, _>(of, Q::TAG, query)).map(decode)
+    }
+
+    fn ask_one(&mut self, request: Request) -> Result<&'a Outcome, Stop> {
+        Ok(self.answers(vec![request], Step::Ask)?.last().expect("one answer for each question"))
     }
 
     /// Asks many entities at once: one message for each shard among them.
@@ -245,15 +248,9 @@ impl<'a> Operating<'a> {
         let mut asked = requests(first);
         let middle = asked.len();
         asked.append(&mut requests(second));
-        if asked.is_empty() {
-            return Ok((Vec::new(), Vec::new()));
-        }
-        assert!(asked.len() <= ASKED_MAX, "{} questions in one step", asked.len());
-        let Done::Answers(answers) = self.step(|| Step::AskRecent(asked))? else {
-            unreachable!("{MISPLACED}")
-        };
-        let (first, second) = answers.split_at(middle);
-        Ok((first.iter().map(decode).collect(), second.iter().map(decode).collect()))
+        check_count(&asked);
+        let (first, second) = self.answers(asked, Step::AskRecent)?.split_at(middle);
+        Ok((decode_all(first), decode_all(second)))
     }
 
     /// The same for overviews: an entity that does not answer within two seconds, because its shard has no leader,
@@ -285,14 +282,22 @@ impl<'a> Operating<'a> {
         questions: impl IntoIterator<Item = (<Q::Kind as Kind>::Key, Q)>,
         step: fn(Vec<Request>) -> Step,
     ) -> Result<Answers<Q>, Stop> {
-        let asked = requests(questions);
+        self.answers(requests(questions), step).map(decode_all)
+    }
+
+    /// The encoded answers to questions. No questions take no step.
+    fn answers(
+        &mut self,
+        asked: Vec<Request>,
+        step: fn(Vec<Request>) -> Step,
+    ) -> Result<&'a [Outcome], Stop> {
         if asked.is_empty() {
-            return Ok(Vec::new());
+            return Ok(&[]);
         }
         let Done::Answers(answers) = self.step(|| step(asked))? else {
             unreachable!("{MISPLACED}")
         };
-        Ok(answers.iter().map(decode).collect())
+        Ok(answers)
     }
 
     /// Sends a command to one entity. A retry of the whole request does not repeat its effect.
@@ -305,12 +310,14 @@ impl<'a> Operating<'a> {
         to: &<C::Kind as Kind>::Key,
         command: &C,
     ) -> Result<Result<C::Reply, C::Error>, Stop> {
-        let Done::Outcome(outcome) =
-            self.step(|| Step::Call(request::<C::Kind, _>(to, C::TAG, command)))?
-        else {
+        self.call_one(&|| request::<C::Kind, _>(to, C::TAG, command)).map(decode)
+    }
+
+    fn call_one(&mut self, request: &dyn Fn() -> Request) -> Result<&'a Outcome, Stop> {
+        let Done::Outcome(outcome) = self.step(|| Step::Call(request()))? else {
             unreachable!("{MISPLACED}")
         };
-        Ok(decode(outcome))
+        Ok(outcome)
     }
 
     /// Sends a command within a second, made one with others to the same entity. There is no answer, and a crash of
@@ -404,15 +411,27 @@ pub const NO_ACCOUNT: ProblemClass = ProblemClass { status: 401, code: "unauthen
 fn requests<Q: Query>(
     questions: impl IntoIterator<Item = (<Q::Kind as Kind>::Key, Q)>,
 ) -> Vec<Request> {
-    let asked = questions.into_iter().map(|(of, query)| request::<Q::Kind, _>(&of, Q::TAG, &query));
-    let asked: Vec<_> = asked.collect();
-    assert!(asked.len() <= ASKED_MAX, "{} questions in one step", asked.len());
+    // Not `collect`, which would instantiate hundreds of lines for every caller.
+    let questions = questions.into_iter();
+    let mut asked = Vec::with_capacity(questions.size_hint().0);
+    for (of, query) in questions {
+        asked.push(request::<Q::Kind, _>(&of, Q::TAG, &query));
+    }
+    check_count(&asked);
     asked
+}
+
+fn check_count(asked: &[Request]) {
+    assert!(asked.len() <= ASKED_MAX, "{} questions in one step", asked.len());
 }
 
 fn request<K: Kind, D: Data>(to: &K::Key, tag: u16, request: &D) -> Request {
     let body = request.encoded(Release::NEWEST);
     Request { to: Address { kind: K::TAG, key: to.to_bytes() }, tag, body }
+}
+
+fn decode_all<R: Data, E: Data>(outcomes: &[Outcome]) -> Vec<Result<R, E>> {
+    outcomes.iter().map(decode).collect()
 }
 
 fn decode<R: Data, E: Data>(outcome: &Outcome) -> Result<R, E> {

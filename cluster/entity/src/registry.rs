@@ -37,7 +37,10 @@ impl Registry {
         <E::Kind as Kind>::Commands: CommandSet<E>,
         <E::Kind as Kind>::Queries: QuerySet<E>,
     {
-        let family = Family::of::<E>();
+        self.insert(Family::of::<E>());
+    }
+
+    fn insert(&mut self, family: Family) {
         assert_ne!(family.tag, 0, "{}: tag 0 is reserved for the shard itself", family.name);
         let unique = |tags: Vec<u16>| {
             let mut sorted = tags.clone();
@@ -211,7 +214,7 @@ where
 {
     fn run(&self, scope: &Scope<'_>, effects: &mut Effects, command: u16, body: &[u8]) -> Ran {
         let mut next = self.head.clone();
-        let ran = caught(REPLY_BYTES_MAX, || {
+        let ran = caught(REPLY_BYTES_MAX, &mut || {
             let mut cx = Context::new(Transaction::new(scope, effects));
             <E::Kind as Kind>::Commands::run(&mut next, &mut cx, command, body)
         });
@@ -230,7 +233,7 @@ where
 
     fn ask(&self, scope: &Scope<'_>, query: u16, body: &[u8]) -> Ran {
         let mut effects = Effects::default();
-        caught(ANSWER_BYTES_MAX, || {
+        caught(ANSWER_BYTES_MAX, &mut || {
             let cx = Context::new(Transaction::new(scope, &mut effects));
             <E::Kind as Kind>::Queries::run(&self.head, &cx, query, body)
         })
@@ -242,7 +245,7 @@ where
 }
 
 /// Runs a handler to its end, whichever way it ends.
-fn caught(bytes_max: usize, run: impl FnOnce() -> Result<Outcome, NotInContract>) -> Ran {
+fn caught(bytes_max: usize, run: &mut dyn FnMut() -> Result<Outcome, NotInContract>) -> Ran {
     // What the handler may leave half changed is a clone or is thrown away by the caller.
     match catch_unwind(AssertUnwindSafe(run)) {
         Ok(Ok(outcome)) if outcome.bytes().len() > bytes_max => Ran::Limit(Limit::ReplyBytes),

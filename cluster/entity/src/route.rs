@@ -3,6 +3,7 @@
 //! Services declare routes in their `service.rs`; the gateway serves them and describes them in `OpenAPI`.
 //! A route that is one command to one entity, or one query, needs no code at all.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
@@ -259,28 +260,44 @@ impl Route {
 }
 
 fn parse<K: FromStr, F: Form>(of: Of, input: &Input, cx: &Operating<'_>) -> Result<(K, F), Stop> {
-    let (name, text) = match of {
-        Of::Caller => ("account", cx.account()?.to_string()),
-        Of::Path(name) => (name, input.path.get(name).expect("declared in the path").clone()),
-        Of::Only(key) => ("entity", key.to_owned()),
-    };
-    let nothing = |_| NOT_FOUND.because(format!("There is no {name} called {text:?}."));
-    let key = text.parse().map_err(nothing).map_err(Stop::Refused)?;
+    let (name, text) = key_text(of, input, cx)?;
+    let Ok(key) = text.parse() else { return Err(not_found(name, &text)) };
     Ok((key, fields(input, Some(name))?))
 }
 
-/// All fields, parts of the path among them but for one, as what they should be.
-fn fields<F: Form>(input: &Input, but: Option<&str>) -> Result<F, Stop> {
-    let mut parts = input.path.iter().filter(|(name, _)| Some(&name[..]) != but).peekable();
-    let fields = if parts.peek().is_none() {
-        F::deserialize(&input.fields)
-    } else {
-        let parts = parts.map(|(name, text)| (name.clone(), Value::String(text.clone())));
-        F::deserialize(Value::Object(input.fields.clone().into_iter().chain(parts).collect()))
-    };
-    fields.map_err(|error| {
-        Stop::Refused(INVALID_INPUT.because(format!("The input does not fit: {error}.")))
+/// What the key of the entity is called in a request, and its text.
+fn key_text(of: Of, input: &Input, cx: &Operating<'_>) -> Result<(&'static str, String), Stop> {
+    Ok(match of {
+        Of::Caller => ("account", cx.account()?.to_string()),
+        Of::Path(name) => (name, input.path.get(name).expect("declared in the path").clone()),
+        Of::Only(key) => ("entity", key.to_owned()),
     })
+}
+
+fn not_found(name: &str, text: &str) -> Stop {
+    Stop::Refused(NOT_FOUND.because(format!("There is no {name} called {text:?}.")))
+}
+
+/// Deserializes the fields of a request. It is instantiated for every route: keep it small.
+fn fields<F: Form>(input: &Input, but: Option<&str>) -> Result<F, Stop> {
+    F::deserialize(&*merged(input, but)).map_err(invalid)
+}
+
+/// All fields, with the parts of the path among them, except the part `but`.
+fn merged<'a>(input: &'a Input, but: Option<&str>) -> Cow<'a, Map<String, Value>> {
+    let mut fields = Cow::Borrowed(&input.fields);
+    for (name, text) in input.path.iter().filter(|(name, _)| Some(&name[..]) != but) {
+        fields.to_mut().insert(name.clone(), Value::String(text.clone()));
+    }
+    fields
+}
+
+#[expect(
+    clippy::needless_pass_by_value,
+    reason = "a closure would be instantiated for every route"
+)]
+fn invalid(error: serde_json::Error) -> Stop {
+    Stop::Refused(INVALID_INPUT.because(format!("The input does not fit: {error}.")))
 }
 
 fn json<R: Form>(reply: &R) -> Reply {

@@ -326,7 +326,7 @@ impl<'a> Transaction<'a> {
         kind: u16,
         command: u16,
         body: Bytes,
-        targets: impl Iterator<Item = Vec<u8>>,
+        targets: &mut dyn Iterator<Item = Vec<u8>>,
         refused: Option<(u16, Bytes)>,
     ) {
         stop_above(BODY_BYTES_MAX, body.len(), Limit::BodyBytes);

@@ -87,6 +87,7 @@ fn attributes(shape: &str, layout: &Layout) -> String {
     )
 }
 
+/// `write` and `read` are `#[inline]` so that no code is generated for types that are only ever part of others.
 fn implementation(name: &str, layout: &Layout) -> String {
     let Layout { version, release, previous, is_secret } = layout;
     let (before, up, down) = match previous {
@@ -104,7 +105,9 @@ fn implementation(name: &str, layout: &Layout) -> String {
             const VERSION: u16 = {version};
             const RELEASE: ::entity::Release = ::entity::Release({release});
             type Previous = {before};
+            #[inline]
             fn write(&self, to: &mut Vec<u8>) {{ ::entity::export::write(self, to); }}
+            #[inline]
             fn read(bytes: &[u8]) -> Result<Self, ::entity::DataError> {{
                 ::entity::export::read::<Self>(bytes)
             }}
