@@ -149,9 +149,10 @@ const PURE: [&str; 8] =
     ["actors", "base", "chat", "entity", "files", "links", "social", "workload"];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
-const PURE_DEPENDENCIES: [&str; 10] = [
+const PURE_DEPENDENCIES: [&str; 11] = [
     "bytes",
     "crc32c",
+    "ipnet",
     "jiff",
     "qrcodegen",
     "rkyv",

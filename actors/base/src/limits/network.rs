@@ -6,13 +6,11 @@ use std::fmt;
 use std::str::FromStr;
 
 use entity::data;
+use ipnet::Ipv6Net;
 
 use crate::text::text;
 
-/// Bits of an address. Those of IPv4 are the last 32 of one of IPv6 (`::ffff:a.b.c.d`).
-const BITS: u8 = 128;
-
-/// Bits before those of IPv4.
+/// Prefix of the IPv6 addresses that those of IPv4 are stored as (`::ffff:a.b.c.d`), in bits.
 const BITS_BEFORE_IPV4: u8 = 96;
 
 /// Bits of an IPv6 address that name a client's network: the others it may choose as it likes.
@@ -46,19 +44,18 @@ impl FromStr for Network {
     type Err = NoNetwork;
 
     fn from_str(text: &str) -> Result<Self, NoNetwork> {
+        // Not the parser of ipnet: it refuses an address alone, and takes octets with leading zeros.
         let (address, prefix) = text.split_once('/').map_or((text, None), |(it, n)| (it, Some(n)));
         let address: IpAddr = address.parse().or(Err(NoNetwork))?;
         let before = if address.is_ipv4() { BITS_BEFORE_IPV4 } else { 0 };
-        let prefix = match prefix {
-            None => BITS,
+        let net = match prefix {
+            None => Ipv6Net::from(mapped(address)),
             Some(text) => {
                 let prefix: u8 = text.parse().or(Err(NoNetwork))?;
-                prefix.checked_add(before).filter(|it| *it <= BITS).ok_or(NoNetwork)?
+                Ipv6Net::new(mapped(address), prefix.saturating_add(before)).or(Err(NoNetwork))?
             }
         };
-        let first = bits(address);
-        let is_first = first & mask(prefix) == first;
-        is_first.then_some(Self { first, prefix }).ok_or(NoNetwork)
+        (net == net.trunc()).then(|| Self::of(net)).ok_or(NoNetwork)
     }
 }
 
@@ -77,15 +74,20 @@ text!(Network);
 impl Network {
     /// The network that a client is counted as: its address, of IPv6 the first 64 bits.
     pub fn of_client(address: IpAddr) -> Self {
-        let bits = bits(address);
-        let is_ipv4 = Ipv6Addr::from_bits(bits).to_ipv4_mapped().is_some();
-        let prefix = if is_ipv4 { BITS } else { CLIENT_BITS };
-        Self { first: bits & mask(prefix), prefix }
+        let address = mapped(address);
+        match address.to_ipv4_mapped() {
+            Some(_) => Self::of(address.into()),
+            None => Self::of(Ipv6Net::new_assert(address, CLIENT_BITS)),
+        }
+    }
+
+    fn of(net: Ipv6Net) -> Self {
+        Self { first: net.network().to_bits(), prefix: net.prefix_len() }
     }
 
     /// Whether an address belongs to it.
     pub fn contains(&self, address: IpAddr) -> bool {
-        bits(address) & mask(self.prefix) == self.first
+        Ipv6Net::new(self.first.into(), self.prefix).is_ok_and(|it| it.contains(&mapped(address)))
     }
 
     /// Its first address as bytes.
@@ -94,15 +96,11 @@ impl Network {
     }
 }
 
-fn bits(address: IpAddr) -> u128 {
+fn mapped(address: IpAddr) -> Ipv6Addr {
     match address {
-        IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
-        IpAddr::V6(address) => address.to_bits(),
+        IpAddr::V4(address) => address.to_ipv6_mapped(),
+        IpAddr::V6(address) => address,
     }
-}
-
-fn mask(prefix: u8) -> u128 {
-    u128::MAX.checked_shl(u32::from(BITS - prefix)).unwrap_or_default()
 }
 
 #[cfg(test)]
