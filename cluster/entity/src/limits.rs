@@ -6,9 +6,6 @@ pub const ENTITY_KEY_BYTES_MAX: usize = 255;
 /// Longest head, in bytes. A head is read and written whole; collections belong into tables.
 pub const HEAD_BYTES_MAX: usize = 64 * 1024;
 
-/// A head above this many bytes is counted and reported, as the sign of a collection in a head.
-pub const HEAD_BYTES_GOOD: usize = 4 * 1024;
-
 /// Longest row or stream item, in bytes.
 pub const ROW_BYTES_MAX: usize = 64_000;
 

@@ -128,7 +128,7 @@ pub struct LeaderList {
 pub struct Leader {
     /// What it is.
     pub subject: Subject,
-    /// Its score now: 100 for each vote, half of it after each [`HALF_LIFE`](crate::trends::score::HALF_LIFE).
+    /// Its score now: 100 for each vote, halved every eight hours.
     pub score: u32,
     /// [`Standing::posts`]
     pub posts: u32,

@@ -1,11 +1,6 @@
 //! Scores: votes that lose weight as they age.
 
-use std::time::Duration;
-
 use entity::{Time, data};
-
-/// The time in which a vote loses half of its weight: what an evening talks of has a quarter left at noon.
-pub const HALF_LIFE: Duration = Duration::from_hours(HALF_LIFE_HOURS as u64);
 
 /// Weight of a new vote. Leaves room for votes that have lost most of theirs.
 pub const VOTE_POINTS: u32 = 100;
@@ -13,6 +8,7 @@ pub const VOTE_POINTS: u32 = 100;
 /// Least score that trends: two votes within some hours. One account alone never has so many.
 pub const TREND_POINTS_MIN: u32 = 150;
 
+/// Hours in which a vote loses half of its weight: what an evening talks of has a quarter left at noon.
 const HALF_LIFE_HOURS: u32 = 8;
 
 /// What is left after 0 to 7 hours, in parts of 65,536: 2^(-hours / 8).
@@ -62,6 +58,8 @@ fn hour(time: Time) -> u32 {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     fn after(hours: u64) -> Time {
