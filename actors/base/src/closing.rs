@@ -10,10 +10,10 @@ use crate::accounts::api::CLOSED_SETTLES_AFTER;
 /// posts of an author who once had many followers.
 pub const PAUSE: Duration = Duration::from_secs(1);
 
-/// Has an entity go on with its removal: with the next page if it `had_some`, otherwise with a last look after
+/// Has an entity go on with its removal: with the next page if it `had_some`, otherwise with a final pass after
 /// [`CLOSED_SETTLES_AFTER`].
 ///
-/// `next` makes the command that removes a page. It is told whether this is the last look.
+/// `next` makes the command that removes a page. Its argument says whether this is the final pass.
 pub fn go_on<E: Entity, C: Command<Kind = E::Kind>>(
     had_some: bool,
     is_last: bool,

@@ -62,6 +62,10 @@ macro_rules! text_form {
 pub use text_form as text;
 
 /// Writes bytes as hexadecimal digits in lower case.
+///
+/// # Errors
+///
+/// When the formatter fails.
 pub fn write_hex(bytes: &[u8], to: &mut fmt::Formatter<'_>) -> fmt::Result {
     bytes.iter().try_for_each(|byte| write!(to, "{byte:02x}"))
 }

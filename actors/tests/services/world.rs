@@ -157,8 +157,8 @@ impl World {
     }
 
     /// Lets time pass; what should wake up meanwhile does.
-    pub(crate) fn pass(&mut self, lasting: Duration) {
-        let end = self.now + lasting;
+    pub(crate) fn pass(&mut self, duration: Duration) {
+        let end = self.now + duration;
         self.settle();
         while let Some(next) = self.next_wake_up(end) {
             let (at, sent) = self.wake_ups.remove(next);

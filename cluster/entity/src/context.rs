@@ -109,11 +109,12 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.append(S::TAG, S::ITEMS_MAX, bytes, None)
     }
 
-    /// The same, but followers get `told`: the item with what they would have to ask for to show it. They cannot
-    /// count on that: a follower that was away reads the item as it is stored.
-    pub fn append_telling<S: Stream>(&mut self, item: &S::Item, told: &S::Item) -> Offset {
-        let (item, told) = (encode(item, &self.transaction), encode(told, &self.transaction));
-        self.transaction.append(S::TAG, S::ITEMS_MAX, item, Some(told))
+    /// Appends `item`, and sends live followers `enriched`: the item with the data that they need to show it. A follower
+    /// that was away reads the item as it is stored.
+    pub fn append_enriched<S: Stream>(&mut self, item: &S::Item, enriched: &S::Item) -> Offset {
+        let (item, enriched) =
+            (encode(item, &self.transaction), encode(enriched, &self.transaction));
+        self.transaction.append(S::TAG, S::ITEMS_MAX, item, Some(enriched))
     }
 
     /// Position of a stream's last item, 0 when nothing was ever appended.

@@ -69,7 +69,7 @@ pub struct Request {
 pub enum Step {
     /// Answers to queries, in this order.
     Ask(Vec<Request>),
-    /// The same, but each answer may be a second old.
+    /// Answers to queries, each at most a second old.
     AskRecent(Vec<Request>),
     /// Answers to queries, as far as there are some soon.
     AskReachable(Vec<Request>),
@@ -123,7 +123,7 @@ const MISPLACED: &str = "every step is done in its own way";
 /// What each of many entities answered.
 pub type Answers<Q> = Vec<Result<<Q as Query>::Reply, <Q as Query>::Error>>;
 
-/// The same, with none for each that did not answer in time.
+/// Answers of many entities, with `None` for each that timed out.
 pub type ReachableAnswers<Q> = Vec<Option<Result<<Q as Query>::Reply, <Q as Query>::Error>>>;
 
 /// What an operation may know and do.
@@ -214,7 +214,7 @@ impl<'a> Operating<'a> {
         self.questions(questions, Step::Ask)
     }
 
-    /// The same for what is shown again and again: an answer may be as old as a second, and mostly costs
+    /// Asks many entities through the read cache: an answer may be as old as a second, and mostly costs
     /// nothing.
     ///
     /// # Errors
@@ -253,7 +253,7 @@ impl<'a> Operating<'a> {
         Ok((decode_all(first), decode_all(second)))
     }
 
-    /// The same for overviews: an entity that does not answer within two seconds, because its shard has no leader,
+    /// Asks many entities for an overview: an entity that does not answer within two seconds, because its shard has no leader,
     /// is `None`, and does not end the operation.
     ///
     /// # Errors
@@ -388,8 +388,10 @@ impl<'a> Operating<'a> {
     /// # Errors
     ///
     /// [`Stop::Suspended`]
-    pub fn pause(&mut self, lasting: Duration) -> Result<(), Stop> {
-        let Done::Paused = self.step(|| Step::Pause(lasting))? else { unreachable!("{MISPLACED}") };
+    pub fn pause(&mut self, duration: Duration) -> Result<(), Stop> {
+        let Done::Paused = self.step(|| Step::Pause(duration))? else {
+            unreachable!("{MISPLACED}")
+        };
         Ok(())
     }
 

@@ -46,8 +46,8 @@ impl Add<Duration> for Time {
     type Output = Self;
 
     /// Ends at [`Time::MAX`].
-    fn add(self, lasting: Duration) -> Self {
-        let micros = u64::try_from(lasting.as_micros()).unwrap_or(u64::MAX);
+    fn add(self, duration: Duration) -> Self {
+        let micros = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
         Self(self.0.saturating_add(micros)).min(Self::MAX)
     }
 }
@@ -56,8 +56,8 @@ impl Sub<Duration> for Time {
     type Output = Self;
 
     /// Ends at zero.
-    fn sub(self, lasting: Duration) -> Self {
-        let micros = u64::try_from(lasting.as_micros()).unwrap_or(u64::MAX);
+    fn sub(self, duration: Duration) -> Self {
+        let micros = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
         Self(self.0.saturating_sub(micros))
     }
 }

@@ -1,4 +1,4 @@
-//! One run of a handler with its types forgotten: what it reads, what it did, where it must stop.
+//! One run of a handler, type-erased: its reads, effects and limits.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -116,7 +116,7 @@ pub enum Limit {
 }
 
 impl Limit {
-    /// What the caller is told.
+    /// What the caller is enriched.
     pub fn class(self) -> ProblemClass {
         let code = match self {
             Self::HeadBytes => "head_too_large",
@@ -304,12 +304,12 @@ impl<'a> Transaction<'a> {
         stream: u8,
         items_max: u64,
         item: Bytes,
-        told: Option<Bytes>,
+        enriched: Option<Bytes>,
     ) -> Offset {
         self.stop_if_ephemeral();
-        if let Some(told) = &told {
-            stop_above(ROW_BYTES_MAX, told.len(), Limit::RowBytes);
-            self.charge(told.len());
+        if let Some(enriched) = &enriched {
+            stop_above(ROW_BYTES_MAX, enriched.len(), Limit::RowBytes);
+            self.charge(enriched.len());
         }
         let offset = Offset(self.last(stream).0 + 1);
         self.put(vec![Part::Stream as u8, stream], Some(offset.to_bytes().into()));
@@ -317,7 +317,7 @@ impl<'a> Transaction<'a> {
         if let Some(oldest) = offset.0.checked_sub(items_max).filter(|oldest| *oldest > 0) {
             self.put(item_key(stream, Offset(oldest)), None);
         }
-        self.effects.appended.push((stream, offset, told.unwrap_or(item)));
+        self.effects.appended.push((stream, offset, enriched.unwrap_or(item)));
         offset
     }
 

@@ -78,7 +78,7 @@ impl Stage {
                 self.names.bind(name, &Id(self.users).to_string());
             }
             Act::Request(asked) => return self.request(asked).map(Some),
-            Act::Pass(lasting) => self.pass(*lasting),
+            Act::Pass(duration) => self.pass(*duration),
             Act::Crash => {
                 self.executor = executor(&self.registry);
                 self.seat += 1;
@@ -139,8 +139,8 @@ impl Stage {
     }
 
     /// Lets time pass; what should happen meanwhile does, each at its moment.
-    fn pass(&mut self, lasting: Duration) {
-        let end = self.now + lasting;
+    fn pass(&mut self, duration: Duration) {
+        let end = self.now + duration;
         while let Some(next) = self.executor.next_step().filter(|it| *it <= end) {
             self.now = self.now.max(next);
             self.settle();

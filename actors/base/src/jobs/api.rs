@@ -310,7 +310,8 @@ pub enum Ending {
     /// It failed, and is tried again unless this was its last attempt.
     Failed(FailedAttempt),
     /// It can never succeed, for this reason: it is a dead letter at once. The first [`ERROR_BYTES_MAX`] bytes are kept.
-    Hopeless(String),
+    #[serde(rename = "hopeless")]
+    Permanent(String),
     /// The worker gives it back, and it costs no attempt: the node is drained.
     Returned,
 }
@@ -392,7 +393,7 @@ pub enum Sweep {
     DiscardDead,
 }
 
-/// Looks what is due: delayed jobs, leases, sweeps. A partition tells itself so.
+/// Timer tick of a partition: handles the delayed jobs, leases and sweeps that are due.
 #[data]
 pub struct Look {}
 

@@ -1,4 +1,4 @@
-//! Times of a partition: delays, leases, windows and retention end when it looks.
+//! Timers of a partition: delays, leases, deduplication windows and retention.
 //!
 //! There is one wake-up for the earliest of them, not one for each job.
 
@@ -7,9 +7,9 @@ use std::time::Duration;
 use entity::{Handle, Never, Time};
 
 use crate::jobs::api::{JobId, Look};
-use crate::jobs::endings::Whereabouts;
+use crate::jobs::endings::JobState;
 use crate::jobs::partition::{
-    Cx, Due, Jobs, Partition, Past, Running, RunningJob, Uniques, UniquesDue,
+    Attempts, Cx, Due, Jobs, Partition, Running, RunningJob, Uniques, UniquesDue,
 };
 
 /// Most windows of deduplication keys that one [`Look`] ends.
@@ -37,7 +37,7 @@ impl Handle<Look> for Partition {
         self.sweep_on(cx);
         self.announce(was, cx);
         if let Some(next) = self.next_due(cx) {
-            self.look_at(next.max(cx.now() + PACE), cx);
+            self.schedule_wake_up(next.max(cx.now() + PACE), cx);
         }
         Ok(())
     }
@@ -48,7 +48,7 @@ impl Partition {
     ///
     /// Wake-ups are never cancelled. So one for a time far away only leads half the way there: however many jobs come,
     /// each due before the others, few wake-ups wait.
-    pub(super) fn look_at(&mut self, due: Time, cx: &mut Cx<'_>) {
+    pub(super) fn schedule_wake_up(&mut self, due: Time, cx: &mut Cx<'_>) {
         if self.looks_at.is_some_and(|it| it <= due) {
             return;
         }
@@ -62,7 +62,7 @@ impl Partition {
     pub(super) fn set_due(&mut self, id: JobId, at: Time, cx: &mut Cx<'_>) {
         self.due_from = self.due_from.min(at);
         cx.put::<Due>(&(at, id), &());
-        self.look_at(at, cx);
+        self.schedule_wake_up(at, cx);
     }
 
     fn handle_due(&mut self, cx: &mut Cx<'_>) {
@@ -76,22 +76,22 @@ impl Partition {
             }
             cx.remove::<Due>(&(at, id));
             match Self::find(id, cx) {
-                Whereabouts::Running(running) if running.until > cx.now() => {
+                JobState::Running(running) if running.until > cx.now() => {
                     let until = running.until;
                     cx.put::<Running>(&id, &RunningJob { due_at: until, ..running });
                     self.set_due(id, until, cx);
                 }
-                Whereabouts::Running(running) => self.expire(id, running, cx),
-                Whereabouts::Delayed(waiting) => {
+                JobState::Running(running) => self.expire(id, running, cx),
+                JobState::Delayed(waiting) => {
                     let job = cx.get::<Jobs>(&id).expect("a delayed job is there");
                     self.undelay(id, &waiting, cx);
-                    if waiting.past == Past::default() {
+                    if waiting.past == Attempts::default() {
                         self.offer(id, &job, cx);
                     } else {
                         self.requeue(id, &job, waiting.past, cx);
                     }
                 }
-                Whereabouts::Queued(_) | Whereabouts::Dead(_) => {
+                JobState::Queued(_) | JobState::Dead(_) => {
                     unreachable!("only what waits for a time is due")
                 }
             }
@@ -112,11 +112,11 @@ impl Partition {
     }
 
     fn delete_aged(&mut self, cx: &mut Cx<'_>) {
-        let Some(lasting) = self.retention() else { return };
+        let Some(retention) = self.retention() else { return };
         let rows = cx.scan::<Jobs>(&self.jobs_from, AGED_MAX);
         self.jobs_from = behind(&rows, AGED_MAX, JobId::MAX, |it| *it);
         for (id, job) in rows {
-            if job.enqueued_at + lasting > cx.now() {
+            if job.enqueued_at + retention > cx.now() {
                 self.jobs_from = self.jobs_from.min(id);
                 return;
             }
@@ -133,9 +133,9 @@ impl Partition {
     fn next_due(&self, cx: &Cx<'_>) -> Option<Time> {
         let job = cx.scan::<Due>(&(self.due_from, JobId::MIN), 1).pop();
         let unique = cx.scan::<UniquesDue>(&(self.uniques_from, String::new()), 1).pop();
-        let aged = self.retention().and_then(|lasting| {
+        let aged = self.retention().and_then(|retention| {
             let (_, job) = cx.scan::<Jobs>(&self.jobs_from, 1).pop()?;
-            Some(job.enqueued_at + lasting + GATHERED)
+            Some(job.enqueued_at + retention + GATHERED)
         });
         let job = job.map(|((at, _), ())| at);
         let unique = unique.map(|((until, _), ())| until + GATHERED);

@@ -10,7 +10,7 @@ use crate::jobs::api::{
 };
 use crate::jobs::leases::check_leases;
 use crate::jobs::partition::{
-    Blocked, Cx, Dead, DeadJob, Due, Events, Groups, Job, Jobs, Partition, Past, Running,
+    Attempts, Blocked, Cx, Dead, DeadJob, Due, Events, Groups, Job, Jobs, Partition, Running,
     RunningJob, Waiting, WaitingJob,
 };
 
@@ -20,13 +20,13 @@ const LEASE_ENDED: &str = "the lease ended: the worker is gone, or did not exten
 /// Most jobs of which one command moves all that is known: its effects have to fit into half a record.
 const MOVED_MAX: usize = 40;
 
-/// The same when their payloads move, too, each with a copy that may come back.
+/// Most jobs per command when their payloads move too, each with a copy that may come back.
 const SENT_MAX: usize = 4;
 
-/// Where a job is.
-pub(super) enum Whereabouts {
-    /// Ready or blocked, with what there is of its past.
-    Queued(Past),
+/// State of a job in its partition.
+pub(super) enum JobState {
+    /// Ready or blocked, with its attempts so far.
+    Queued(Attempts),
     /// It waits for its time.
     Delayed(WaitingJob),
     Running(RunningJob),
@@ -93,20 +93,20 @@ impl Partition {
         match it.ending {
             Ending::Done => unreachable!("see above"),
             Ending::Returned => {
-                past.attempts -= 1;
+                past.count -= 1;
                 self.requeue(id, &job, past, cx);
             }
-            Ending::Hopeless(error) => self.give_up(id, &job, failed(past, error), cx),
+            Ending::Permanent(error) => self.give_up(id, &job, failed(past, error), cx),
             Ending::Failed(FailedAttempt { error, retry_seconds }) => {
                 self.counts.failed += 1;
                 let past = failed(past, error);
-                if self.is_last(past.attempts) {
+                if self.is_last(past.count) {
                     self.give_up(id, &job, past, cx);
                     return true;
                 }
                 let pause = match retry_seconds {
                     Some(seconds) => Duration::from_secs(seconds.into()),
-                    None => self.settings.backoff.after(past.attempts, cx.entropy()),
+                    None => self.settings.backoff.after(past.count, cx.entropy()),
                 };
                 // Its group goes on waiting for it: the order of the group is a promise.
                 self.delay(id, past, cx.now() + pause, cx);
@@ -118,10 +118,10 @@ impl Partition {
     /// The lease had ended, but no other was given since: what is done need not be done again.
     fn finish_late(&mut self, fence: u64, id: JobId, job: &Job, cx: &mut Cx<'_>) -> bool {
         let past = match Self::find(id, cx) {
-            Whereabouts::Queued(past) => past,
-            Whereabouts::Delayed(waiting) => waiting.past,
-            Whereabouts::Dead(dead) => dead.past,
-            Whereabouts::Running(_) => return false,
+            JobState::Queued(past) => past,
+            JobState::Delayed(waiting) => waiting.past,
+            JobState::Dead(dead) => dead.past,
+            JobState::Running(_) => return false,
         };
         if past.fence != fence {
             return false;
@@ -148,9 +148,9 @@ impl Partition {
         self.counts.failed += 1;
         let mut past = failed(self.stop(id, running, cx), LEASE_ENDED.to_owned());
         if probe::mutant!(CrashUncounted) {
-            past.attempts -= 1;
+            past.count -= 1;
         }
-        if self.is_last(past.attempts) {
+        if self.is_last(past.count) {
             self.give_up(id, &job, past, cx);
         } else {
             self.requeue(id, &job, past, cx);
@@ -158,7 +158,7 @@ impl Partition {
     }
 
     /// Ends a lease. The job is nowhere then, and still has its place in its group.
-    fn stop(&mut self, id: JobId, running: RunningJob, cx: &mut Cx<'_>) -> Past {
+    fn stop(&mut self, id: JobId, running: RunningJob, cx: &mut Cx<'_>) -> Attempts {
         self.counts.running -= 1;
         cx.remove::<Running>(&id);
         cx.remove::<Due>(&(running.due_at, id));
@@ -166,14 +166,14 @@ impl Partition {
     }
 
     /// Offers a job again that had a place in its group.
-    pub(super) fn requeue(&mut self, id: JobId, job: &Job, past: Past, cx: &mut Cx<'_>) {
+    pub(super) fn requeue(&mut self, id: JobId, job: &Job, past: Attempts, cx: &mut Cx<'_>) {
         Self::count_in_group(job, cx, |it| it.running -= 1);
         cx.put::<Waiting>(&id, &WaitingJob { past, until: None });
         self.offer(id, job, cx);
     }
 
     /// Makes a job that had a place in its group a dead letter, here or in another queue.
-    fn give_up(&mut self, id: JobId, job: &Job, past: Past, cx: &mut Cx<'_>) {
+    fn give_up(&mut self, id: JobId, job: &Job, past: Attempts, cx: &mut Cx<'_>) {
         Self::count_in_group(job, cx, |it| it.running -= 1);
         self.follow(job, cx);
         match self.settings.dead_letters.clone() {
@@ -183,7 +183,7 @@ impl Partition {
     }
 
     /// Keeps a job as a dead letter of this queue.
-    pub(super) fn bury(&mut self, id: JobId, past: Past, cx: &mut Cx<'_>) {
+    pub(super) fn bury(&mut self, id: JobId, past: Attempts, cx: &mut Cx<'_>) {
         self.counts.dead += 1;
         cx.put::<Dead>(&id, &DeadJob { past, since: cx.now() });
     }
@@ -192,45 +192,45 @@ impl Partition {
     pub(super) fn revive(&mut self, id: JobId, job: &Job, dead: DeadJob, cx: &mut Cx<'_>) {
         self.counts.dead -= 1;
         cx.remove::<Dead>(&id);
-        let past = Past { attempts: 0, ..dead.past };
+        let past = Attempts { count: 0, ..dead.past };
         cx.put::<Waiting>(&id, &WaitingJob { past, until: None });
         self.offer(id, job, cx);
     }
 
     /// Finds a job that is there.
-    pub(super) fn find(id: JobId, cx: &Cx<'_>) -> Whereabouts {
+    pub(super) fn find(id: JobId, cx: &Cx<'_>) -> JobState {
         if let Some(running) = cx.get::<Running>(&id) {
-            return Whereabouts::Running(running);
+            return JobState::Running(running);
         }
         if let Some(dead) = cx.get::<Dead>(&id) {
-            return Whereabouts::Dead(dead);
+            return JobState::Dead(dead);
         }
         match cx.get::<Waiting>(&id) {
-            None => Whereabouts::Queued(Past::default()),
-            Some(WaitingJob { past, until: None }) => Whereabouts::Queued(past),
-            Some(waiting) => Whereabouts::Delayed(waiting),
+            None => JobState::Queued(Attempts::default()),
+            Some(WaitingJob { past, until: None }) => JobState::Queued(past),
+            Some(waiting) => JobState::Delayed(waiting),
         }
     }
 
     /// Takes a job away from wherever it is. Only its row in [`Jobs`] is left.
     pub(super) fn withdraw(&mut self, id: JobId, job: &Job, cx: &mut Cx<'_>) {
         match Self::find(id, cx) {
-            Whereabouts::Running(running) => {
+            JobState::Running(running) => {
                 self.stop(id, running, cx);
                 Self::count_in_group(job, cx, |it| it.running -= 1);
             }
-            Whereabouts::Dead(_) => {
+            JobState::Dead(_) => {
                 self.counts.dead -= 1;
                 return cx.remove::<Dead>(&id);
             }
-            Whereabouts::Delayed(waiting) => {
+            JobState::Delayed(waiting) => {
                 self.undelay(id, &waiting, cx);
-                if waiting.past.attempts > 0 {
+                if waiting.past.count > 0 {
                     Self::count_in_group(job, cx, |it| it.running -= 1);
                 }
             }
-            Whereabouts::Queued(past) => {
-                if past != Past::default() {
+            JobState::Queued(past) => {
+                if past != Attempts::default() {
                     cx.remove::<Waiting>(&id);
                 }
                 self.dequeue(job, cx);
@@ -263,8 +263,8 @@ impl Partition {
     }
 }
 
-/// The past of a job whose last attempt has failed.
-pub(super) fn failed(past: Past, mut error: String) -> Past {
+/// The attempts at a job, after the last one has failed.
+pub(super) fn failed(past: Attempts, mut error: String) -> Attempts {
     error.truncate(error.floor_char_boundary(ERROR_BYTES_MAX));
-    Past { error: Some(error), ..past }
+    Attempts { error: Some(error), ..past }
 }

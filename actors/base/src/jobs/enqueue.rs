@@ -10,7 +10,7 @@ use crate::jobs::api::{
 };
 use crate::jobs::due::GATHERED;
 use crate::jobs::partition::{
-    Cx, Job, Jobs, Partition, Past, UniqueJob, Uniques, UniquesDue, Waiting, WaitingJob,
+    Attempts, Cx, Job, Jobs, Partition, UniqueJob, Uniques, UniquesDue, Waiting, WaitingJob,
 };
 
 impl Handle<Enqueue> for Partition {
@@ -53,12 +53,12 @@ impl Partition {
         self.jobs_from = self.jobs_from.min(id);
         cx.put::<Jobs>(&id, &job);
         if start > cx.now() {
-            self.delay(id, Past::default(), start, cx);
+            self.delay(id, Attempts::default(), start, cx);
         } else {
             self.offer(id, &job, cx);
         }
         if let Some(seconds) = self.settings.retention_seconds {
-            self.look_at(enqueued_at + Duration::from_secs(seconds.into()) + GATHERED, cx);
+            self.schedule_wake_up(enqueued_at + Duration::from_secs(seconds.into()) + GATHERED, cx);
         }
         EnqueuedJob { job: id, sequence, is_duplicate: false }
     }
@@ -73,7 +73,7 @@ impl Partition {
     }
 
     /// Lets a job wait for its time.
-    pub(super) fn delay(&mut self, id: JobId, past: Past, until: Time, cx: &mut Cx<'_>) {
+    pub(super) fn delay(&mut self, id: JobId, past: Attempts, until: Time, cx: &mut Cx<'_>) {
         self.counts.delayed += 1;
         cx.put::<Waiting>(&id, &WaitingJob { past, until: Some(until) });
         self.set_due(id, until, cx);
@@ -88,7 +88,7 @@ impl Partition {
         cx.put::<Uniques>(&unique.key, &row);
         self.uniques_from = self.uniques_from.min(until);
         cx.put::<UniquesDue>(&(until, unique.key.clone()), &());
-        self.look_at(until + GATHERED, cx);
+        self.schedule_wake_up(until + GATHERED, cx);
     }
 }
 

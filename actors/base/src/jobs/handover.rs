@@ -8,7 +8,7 @@ use entity::{Handle, Never, data};
 use crate::jobs::api::{Enqueue, JobId, NewJob, QueueId, Start};
 use crate::jobs::due::GATHERED;
 use crate::jobs::endings::failed;
-use crate::jobs::partition::{Cx, Job, Jobs, Partition, Past};
+use crate::jobs::partition::{Attempts, Cx, Job, Jobs, Partition};
 
 impl Partition {
     /// Hands a job over to another queue. With a `past` it is a dead letter, and stays one if it comes back.
@@ -16,7 +16,7 @@ impl Partition {
         queue: &QueueId,
         id: JobId,
         job: &Job,
-        past: Option<Past>,
+        past: Option<Attempts>,
         cx: &mut Cx<'_>,
     ) {
         cx.remove::<Jobs>(&id);
@@ -36,7 +36,7 @@ pub struct TakeBack {
     /// The job as it was.
     pub job: Job,
     /// What is known of its attempts, if it is a dead letter. Otherwise it waits again.
-    pub past: Option<Past>,
+    pub past: Option<Attempts>,
 }
 
 impl Handle<TakeBack> for Partition {
@@ -58,7 +58,10 @@ impl Handle<TakeBack> for Partition {
             None => self.offer(id, &job, cx),
         }
         if let Some(seconds) = self.settings.retention_seconds {
-            self.look_at(job.enqueued_at + Duration::from_secs(seconds.into()) + GATHERED, cx);
+            self.schedule_wake_up(
+                job.enqueued_at + Duration::from_secs(seconds.into()) + GATHERED,
+                cx,
+            );
         }
         self.announce(was, cx);
         Ok(())

@@ -6,7 +6,7 @@ use crate::jobs::api::{
     Counts, JobError, JobId, JobList, JobStage, JobView, LeaseView, ListJobs, ListedJobs,
     PREVIEW_BYTES_MAX, PartitionView, QueueError, ReadJob, ReadPartition, SweepView,
 };
-use crate::jobs::endings::Whereabouts;
+use crate::jobs::endings::JobState;
 use crate::jobs::partition::{Blocked, Cx, Dead, Job, Jobs, Partition, Running, RunningJob};
 use crate::jobs::sweep::after;
 use crate::page::page;
@@ -59,22 +59,22 @@ fn ids<R>(rows: Vec<(JobId, R)>) -> Vec<(JobId, ())> {
 impl Partition {
     fn show(id: JobId, job: Job, view: &Cx<'_>) -> JobView {
         let (stage, past) = match Self::find(id, view) {
-            Whereabouts::Queued(past) => {
+            JobState::Queued(past) => {
                 let place = job.group.clone().map(|it| (it, job.sequence));
                 let is_blocked = place.is_some_and(|it| view.get::<Blocked>(&it).is_some());
                 (if is_blocked { JobStage::Blocked } else { JobStage::Ready }, past)
             }
-            Whereabouts::Delayed(it) => (JobStage::Delayed(it.until.unwrap_or_default()), it.past),
-            Whereabouts::Running(it) => {
+            JobState::Delayed(it) => (JobStage::Delayed(it.until.unwrap_or_default()), it.past),
+            JobState::Running(it) => {
                 let RunningJob { past, worker, since, until, is_cancelled, .. } = it;
                 (JobStage::Running(LeaseView { since, until, worker, is_cancelled }), past)
             }
-            Whereabouts::Dead(it) => (JobStage::Dead(it.since), it.past),
+            JobState::Dead(it) => (JobStage::Dead(it.since), it.past),
         };
         JobView {
             job: id,
             stage,
-            attempts: past.attempts,
+            attempts: past.count,
             payload: job.payload,
             priority: job.priority,
             group: job.group,

@@ -125,10 +125,10 @@ impl Partition {
             cx.remove::<Waiting>(&id);
         }
         let mut past = waiting.map(|it| it.past).unwrap_or_default();
-        if past.attempts == 0 {
+        if past.count == 0 {
             past.first_taken_at = now;
         }
-        past.attempts += 1;
+        past.count += 1;
         self.fence += 1;
         past.fence = self.fence;
         self.counts.running += 1;
@@ -137,8 +137,8 @@ impl Partition {
         let until = now + Duration::from_secs(seconds.min(LEASE_SECONDS_MAX).into());
         let taken = TakenJob {
             lease: Lease { job: id, fence: past.fence },
-            attempt: past.attempts,
-            is_last: self.is_last(past.attempts),
+            attempt: past.count,
+            is_last: self.is_last(past.count),
             payload: job.payload.clone(),
             checkpoint: past.checkpoint.clone(),
             group: job.group.clone(),

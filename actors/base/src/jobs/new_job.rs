@@ -106,7 +106,7 @@ impl NewJob {
         self.send(cx, partition)
     }
 
-    /// The same for a job without group and deduplication key, in one partition with all that have the same `key`:
+    /// Enqueues a job without group and deduplication key, in one partition with all that have the same `key`:
     /// priority and order hold among them.
     pub fn enqueue_with<E: Entity>(
         self,

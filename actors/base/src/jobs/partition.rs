@@ -31,7 +31,7 @@ pub struct Partition {
     pub(super) sequence: u64,
     /// The last lease.
     pub(super) fence: u64,
-    /// When it looks what is due.
+    /// Time of its next wake-up.
     pub(super) looks_at: Option<Time>,
     /// Nothing in [`Due`], [`UniquesDue`] and [`Jobs`] is before these. What was removed there need not be read again.
     pub(super) due_from: Time,
@@ -125,7 +125,7 @@ impl Table for Waiting {
 /// A job that waits for its time, or for another attempt.
 #[data]
 pub struct WaitingJob {
-    pub(super) past: Past,
+    pub(super) past: Attempts,
     /// Until when; none if its time has come.
     pub(super) until: Option<Time>,
 }
@@ -133,8 +133,9 @@ pub struct WaitingJob {
 /// What is known of the attempts at a job.
 #[data]
 #[derive(Default)]
-pub struct Past {
-    pub(super) attempts: u32,
+pub struct Attempts {
+    #[serde(rename = "attempts")]
+    pub(super) count: u32,
     /// The last lease.
     pub(super) fence: u64,
     pub(super) first_taken_at: Time,
@@ -156,7 +157,7 @@ impl Table for Running {
 /// A job with a lease.
 #[data]
 pub struct RunningJob {
-    pub(super) past: Past,
+    pub(super) past: Attempts,
     pub(super) worker: Option<WorkerId>,
     pub(super) since: Time,
     /// When the lease ends.
@@ -179,7 +180,7 @@ impl Table for Dead {
 /// A job that was given up.
 #[data]
 pub struct DeadJob {
-    pub(super) past: Past,
+    pub(super) past: Attempts,
     pub(super) since: Time,
 }
 

@@ -3,7 +3,7 @@
 use entity::{Handle, Id, Never, data};
 
 use crate::jobs::api::{Configure, JobId, Pause, QueueId, StartSweep, Sweep, SweepError};
-use crate::jobs::endings::Whereabouts;
+use crate::jobs::endings::JobState;
 use crate::jobs::partition::{Cx, Dead, Job, Jobs, Partition};
 
 /// Most jobs that one command sweeps. It has to read them whole.
@@ -39,7 +39,7 @@ impl Handle<StartSweep> for Partition {
             return Err(SweepError::Itself);
         }
         self.sweep = Some(RunningSweep::new(start.sweep, self.sequence));
-        self.look_at(cx.now(), cx);
+        self.schedule_wake_up(cx.now(), cx);
         Ok(())
     }
 }
@@ -56,7 +56,7 @@ impl Handle<Configure> for Partition {
             self.sweep = Some(RunningSweep::new(Sweep::Purge, self.sequence));
         }
         self.settings = configure.settings.unwrap_or_default();
-        self.look_at(cx.now(), cx);
+        self.schedule_wake_up(cx.now(), cx);
         self.announce(was, cx);
         Ok(())
     }
@@ -112,7 +112,7 @@ impl Partition {
 
     /// Hands a job that waits over to another queue. Yields whether it does.
     fn hand_over(&mut self, to: &QueueId, id: JobId, job: &Job, cx: &mut Cx<'_>) -> bool {
-        if matches!(Self::find(id, cx), Whereabouts::Running(_) | Whereabouts::Dead(_)) {
+        if matches!(Self::find(id, cx), JobState::Running(_) | JobState::Dead(_)) {
             return false;
         }
         self.withdraw(id, job, cx);

@@ -13,10 +13,10 @@ use crate::limits::api::{CounterId, PARTS, Settle, Settled};
 use crate::limits::meter::{Meter, Quota, Verdict};
 use crate::limits::rule::Algorithm;
 
-/// Between two reports about a counter that is nearly used up.
+/// Interval of reports about a counter that is nearly used up.
 pub const PERIOD: Duration = Duration::from_millis(100);
 
-/// Longest time that spending worth telling waits to be told.
+/// Longest delay before usage is reported.
 pub const PERIOD_MAX: Duration = Duration::from_secs(2);
 
 /// A report is urgent when this part of what is left may have been spent since the last one.

@@ -104,7 +104,7 @@ impl Quota {
         }
     }
 
-    /// The same within the limits that rules have. Reports of nodes are not checked otherwise.
+    /// Clamps the quota to the limits of rules. Reports of nodes are not checked otherwise.
     #[must_use]
     pub fn bounded(self) -> Self {
         let window_seconds = self.window_seconds.clamp(1, WINDOW_SECONDS_MAX);
@@ -276,7 +276,7 @@ impl Meter {
 }
 
 impl Windows {
-    /// The same when the later window is that of `now`.
+    /// Advances the windows until the later one is that of `now`.
     fn at(self, quota: &Quota, now: Time) -> Self {
         let number = now.micros() / quota.window_micros();
         match number.saturating_sub(self.number) {

@@ -54,8 +54,8 @@ struct Passed {
 impl Limited {
     /// Most units that may have passed.
     fn allowed(&self, passed: &Passed) -> u64 {
-        let lasting = passed.times.map_or(Duration::ZERO, |(first, last)| last.since(first));
-        let micros = u64::try_from(lasting.as_micros()).expect("a simulation is short");
+        let duration = passed.times.map_or(Duration::ZERO, |(first, last)| last.since(first));
+        let micros = u64::try_from(duration.as_micros()).expect("a simulation is short");
         let flowed = micros * u64::from(self.quota.limit) / 1_000_000;
         // Each node may use what is left before it learns that others do. Then there are debts.
         let at_once = self.quota.capacity() * self.nodes as u64;

@@ -60,7 +60,7 @@ impl Node {
         Id(u128::from(self.lease) << 64 | u128::from(number))
     }
 
-    /// The same until it is known to be done.
+    /// The next update; it stays unchanged until it is acknowledged.
     fn update(self, ttl_seconds: u32) -> UpdatePresence {
         let number = self.sequence + 1;
         let (client, user) = (self.client(number), (number % 2).to_string());

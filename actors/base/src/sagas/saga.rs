@@ -67,7 +67,7 @@ impl Saga {
         begin.saga
     }
 
-    /// The same; `refused` comes back to this entity when all of the saga is undone, or when it could not begin.
+    /// Begins the saga; `refused` comes back to this entity when all of the saga is undone, or when it could not begin.
     pub fn begin_or<E: Entity, R>(mut self, refused: &R, cx: &mut Context<'_, E>) -> SagaId
     where
         R: Command<Kind = E::Kind>,

@@ -1,4 +1,4 @@
-//! Steps of a saga: encoded commands, and what undoes them.
+//! Steps of a saga: encoded commands, and their compensations.
 
 use entity::operation::Request;
 use entity::{Address, data};

@@ -124,7 +124,7 @@ pub struct DeleteAllSchedules {
     pub is_last: bool,
 }
 
-/// Looks which schedules are due. Their owner tells itself so.
+/// Timer tick of an owner: runs the schedules that are due.
 #[data]
 pub struct Look {}
 

@@ -55,7 +55,7 @@ type Cx<'a> = Context<'a, ScheduleOwner>;
 #[derive(Default)]
 pub struct ScheduleOwner {
     count: u32,
-    /// When it looks what is due.
+    /// Time of its next wake-up.
     looks_at: Option<Time>,
 }
 
@@ -215,7 +215,7 @@ impl Handle<SetSchedule> for ScheduleOwner {
         };
         let view = schedule.view(NEXT_RUNS);
         keep(schedule, cx);
-        self.look_again(cx);
+        self.schedule_wake_up(cx);
         Ok(view)
     }
 }
@@ -230,7 +230,7 @@ impl Handle<PauseSchedule> for ScheduleOwner {
         if schedule.is_paused != pause.is_paused {
             let (is_paused, changed_at) = (pause.is_paused, cx.now());
             keep(Schedule { is_paused, changed_at, ..schedule }, cx);
-            self.look_again(cx);
+            self.schedule_wake_up(cx);
         }
         Ok(())
     }
@@ -278,7 +278,7 @@ impl Handle<Look> for ScheduleOwner {
             bytes += schedule.set.payload.len();
             run(schedule, cx);
         }
-        self.look_again(cx);
+        self.schedule_wake_up(cx);
         Ok(())
     }
 }
@@ -290,9 +290,9 @@ impl ScheduleOwner {
         displace(schedule, cx);
     }
 
-    /// Looks again when the first schedule is due. A wake-up for a time far away only leads half the way there: they
+    /// Sets a wake-up for when the first schedule is due. A wake-up for a time far away only leads half the way there: they
     /// are never cancelled, and few of them wait however often schedules are changed.
-    fn look_again(&mut self, cx: &mut Cx<'_>) {
+    fn schedule_wake_up(&mut self, cx: &mut Cx<'_>) {
         let first = cx.scan_all::<Due>(1).pop();
         let Some(((due_at, _), ())) = first else { return };
         let left = due_at.since(cx.now()).max(PACE);

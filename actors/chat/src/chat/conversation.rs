@@ -99,7 +99,7 @@ impl Handle<EditConversation> for Conversation {
         }
         self.is_read_only = edit.is_read_only.unwrap_or(self.is_read_only);
 
-        self.tell_all(&ChatChange::Settings, None, cx);
+        self.notify_all(&ChatChange::Settings, None, cx);
         Ok(())
     }
 }
@@ -108,7 +108,7 @@ impl Handle<MuteConversation> for Conversation {
     fn handle(&mut self, mute: MuteConversation, cx: &mut Cx<'_>) -> Result<(), NoMemberError> {
         let (user, member) = calling_member(cx)?;
         cx.put::<Members>(&user, &Member { is_muted: mute.is_muted, ..member });
-        self.tell(user, ChatChange::Settings, cx);
+        self.notify(user, ChatChange::Settings, cx);
         Ok(())
     }
 }

@@ -11,13 +11,18 @@ use crate::chat::tables::{Changes, Member, Members};
 const CARRIED_BYTES_MAX: usize = 1_024;
 
 impl Conversation {
-    /// Tells all members of a change.
-    pub(super) fn tell_all(&self, change: &ChatChange, new: Option<&ChatMessage>, cx: &mut Cx<'_>) {
+    /// Notifies all members of a change.
+    pub(super) fn notify_all(
+        &self,
+        change: &ChatChange,
+        new: Option<&ChatMessage>,
+        cx: &mut Cx<'_>,
+    ) {
         let message = new.filter(|it| it.encoded(cx.release()).len() <= CARRIED_BYTES_MAX).cloned();
         let (conversation, change) = (cx.key(), change.clone());
         let mut told = DeliverChange { conversation, change, reader: None, counts: None, message };
         if self.is_large {
-            cx.append_telling::<Changes>(&told.stored(), &told);
+            cx.append_enriched::<Changes>(&told.stored(), &told);
         }
         for (user, member) in self.members_if_small(cx) {
             (told.reader, told.counts) = (Some(user), Some(self.counts(&member, cx)));
@@ -25,19 +30,19 @@ impl Conversation {
         }
     }
 
-    /// Tells the devices of one user of a change.
-    pub(super) fn tell(&self, user: UserId, change: ChatChange, cx: &mut Cx<'_>) {
+    /// Notifies the devices of one user of a change.
+    pub(super) fn notify(&self, user: UserId, change: ChatChange, cx: &mut Cx<'_>) {
         let counts = cx.get::<Members>(&user).map(|it| self.counts(&it, cx));
         let (conversation, reader) = (cx.key(), Some(user));
         let told = DeliverChange { conversation, change, reader, counts, message: None };
         cx.send(&ChatInboxId(user), &told);
     }
 
-    /// Tells some members of a large conversation their counts. In a small one they come with each change.
-    pub(super) fn tell_counts(&self, users: impl IntoIterator<Item = UserId>, cx: &mut Cx<'_>) {
+    /// Sends some members of a large conversation their counts. In a small one they come with each change.
+    pub(super) fn report_counts(&self, users: impl IntoIterator<Item = UserId>, cx: &mut Cx<'_>) {
         for user in users {
             if self.is_large && cx.get::<Members>(&user).is_some() {
-                self.tell(user, ChatChange::Counts, cx);
+                self.notify(user, ChatChange::Counts, cx);
             }
         }
     }

@@ -72,7 +72,7 @@ impl Stream for Deliveries {
 
 impl Handle<DeliverChange> for ChatInbox {
     fn handle(&mut self, told: DeliverChange, cx: &mut Cx<'_>) -> Result<(), Never> {
-        cx.append_telling::<Deliveries>(&told.stored(), &told);
+        cx.append_enriched::<Deliveries>(&told.stored(), &told);
         Ok(())
     }
 }

@@ -47,7 +47,7 @@ impl Handle<Join> for Conversation {
         let role = if self.members == 0 { ChatRole::Owner } else { ChatRole::Member };
         self.set_role(user, Some(role), cx);
         if !self.is_large && u64::from(self.members) > cx.setting::<LargeAboveMembers>() {
-            self.tell_all(&ChatChange::Settings, None, cx);
+            self.notify_all(&ChatChange::Settings, None, cx);
             self.is_large = true;
         }
         Ok(())
@@ -216,10 +216,10 @@ impl Conversation {
         let change = ChatChange::Role(RoleChange { user, role });
         let is_announced = !self.is_large && self.kind != ConversationKind::Direct;
         if is_announced {
-            self.tell_all(&change, None, cx);
+            self.notify_all(&change, None, cx);
         }
         if !is_announced || inside.is_none() {
-            self.tell(user, change, cx);
+            self.notify(user, change, cx);
         }
     }
 }

@@ -41,8 +41,8 @@ impl Handle<Append> for Conversation {
         self.store(&mut message, cx);
         cx.put::<ClientIds>(&name, &seq);
 
-        self.tell_all(&ChatChange::Sent(seq), Some(&message), cx);
-        self.tell_counts(message.mentioned().chain([author]), cx);
+        self.notify_all(&ChatChange::Sent(seq), Some(&message), cx);
+        self.report_counts(message.mentioned().chain([author]), cx);
         self.remind_later(&message, cx);
         cx.send(&ChatInboxId(author), &NoteWritten { conversation, seq });
         cx.publish(&MessageWritten { conversation, seq, author, body: message.body });
@@ -75,8 +75,8 @@ impl Handle<Rewrite> for Conversation {
         count_mentions(&mut message, cx);
         self.store(&mut message, cx);
 
-        self.tell_all(&ChatChange::Changed(seq), None, cx);
-        self.tell_counts(before.mentioned().chain(message.mentioned()), cx);
+        self.notify_all(&ChatChange::Changed(seq), None, cx);
+        self.report_counts(before.mentioned().chain(message.mentioned()), cx);
         cx.publish(&MessageWritten { conversation: cx.key(), seq, author, body: message.body });
         Ok(())
     }
@@ -115,7 +115,7 @@ impl Handle<AddReaction> for Conversation {
         self.store(&mut message, cx);
 
         let change = ReactionChange { seq, user, emoji, is_given: true };
-        self.tell_all(&ChatChange::Reacted(change), None, cx);
+        self.notify_all(&ChatChange::Reacted(change), None, cx);
         Ok(())
     }
 }
@@ -142,7 +142,7 @@ impl Conversation {
         first.replies += 1;
         self.store(&mut first, cx);
         cx.put::<Threads>(&(first.seq, seq), &());
-        self.tell_all(&ChatChange::Changed(first.seq), None, cx);
+        self.notify_all(&ChatChange::Changed(first.seq), None, cx);
     }
 
     /// Leaves only the place of a message.
@@ -158,8 +158,8 @@ impl Conversation {
         self.count_deleted(seq, cx);
         discount_mentions(message, cx);
 
-        self.tell_all(&ChatChange::Changed(seq), None, cx);
-        self.tell_counts(message.mentioned(), cx);
+        self.notify_all(&ChatChange::Changed(seq), None, cx);
+        self.report_counts(message.mentioned(), cx);
         withdraw_notifications(seq, author, cx);
         cx.publish(&MessageDeleted { conversation: cx.key(), seq });
     }
@@ -188,7 +188,7 @@ impl Conversation {
         self.store(&mut message, cx);
 
         let change = ReactionChange { seq, user, emoji, is_given: false };
-        self.tell_all(&ChatChange::Reacted(change), None, cx);
+        self.notify_all(&ChatChange::Reacted(change), None, cx);
     }
 
     fn store(&mut self, message: &mut ChatMessage, cx: &mut Cx<'_>) {

@@ -30,7 +30,7 @@ impl Handle<MarkConversationRead> for Conversation {
         if seq > member.read {
             self.version += 1;
             read(user, &mut member, seq, cx);
-            self.tell(user, ChatChange::Counts, cx);
+            self.notify(user, ChatChange::Counts, cx);
             if !self.is_large {
                 cx.append::<Activities>(&ChatActivity::Read(ReadReceipt { user, seq }));
             }

@@ -121,7 +121,7 @@ impl Answer<MyPresence> for Presence {
 }
 
 impl Presence {
-    /// Tells the status if it has changed, and looks again when it ends.
+    /// Publishes the status if it has changed, and sets a wake-up for its end.
     fn unite(&mut self, cx: &mut Cx<'_>) {
         let now = cx.now();
         self.devices.retain(|it| it.until > now);

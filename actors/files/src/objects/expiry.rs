@@ -27,7 +27,7 @@ pub struct Expire {
 }
 
 /// An upload to which no part comes for so long is aborted.
-pub(super) fn upload_lasting(cx: &Cx<'_>) -> Duration {
+pub(super) fn upload_ttl(cx: &Cx<'_>) -> Duration {
     Duration::from_mins(cx.setting::<UploadMinutes>())
 }
 
@@ -40,12 +40,12 @@ impl Storage {
         }
     }
 
-    /// Aborts uploads that have expired, and looks again when the next one does.
+    /// Aborts uploads that have expired, and sets a wake-up for the next one.
     fn expire_uploads(&mut self, cx: &mut Cx<'_>) {
-        let lasting = upload_lasting(cx);
+        let ttl = upload_ttl(cx);
         let mut next = None::<Time>;
         for (upload, row) in cx.scan_all::<Uploads>(UPLOADS_MAX) {
-            let at = row.changed_at + lasting;
+            let at = row.changed_at + ttl;
             if at <= cx.now() {
                 self.abort(upload, cx);
             } else {

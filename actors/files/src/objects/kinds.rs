@@ -1,4 +1,4 @@
-//! Storage entity: what blobs are for.
+//! Storage entity: the purposes of blobs.
 
 use entity::{Answer, Never, Table, data};
 

@@ -1,4 +1,4 @@
-//! Objects as the contract has them: what is stored, and how it is asked for.
+//! Contract of objects: their stored form, commands and queries.
 
 use entity::{Id, Key, Time, data};
 

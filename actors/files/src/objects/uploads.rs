@@ -9,7 +9,7 @@ use crate::objects::api::{
 };
 use crate::objects::buckets::find_bucket;
 use crate::objects::content::find_blob;
-use crate::objects::expiry::upload_lasting;
+use crate::objects::expiry::upload_ttl;
 use crate::objects::parts::parts_of;
 use crate::objects::storage::{Cx, OverQuota, Storage};
 use crate::objects::tables::{Joined, ObjectKey, Objects, PartKey, Parts, Upload, Uploads};
@@ -53,7 +53,7 @@ impl Handle<BeginUpload> for Storage {
             changes,
         };
         cx.put::<Uploads>(&upload, &row);
-        self.expire_at(cx.now() + upload_lasting(cx), cx);
+        self.expire_at(cx.now() + upload_ttl(cx), cx);
         Ok(())
     }
 }
@@ -157,7 +157,7 @@ impl Answer<ListUploads> for Storage {
 impl Upload {
     fn view(self, upload: UploadId, cx: &Cx<'_>) -> UploadView {
         let Self { place, metadata, checksum, length, begun_at, offset, turn, changes, .. } = self;
-        let expires_at = self.changed_at + upload_lasting(cx);
+        let expires_at = self.changed_at + upload_ttl(cx);
         UploadView {
             upload,
             place,

@@ -127,7 +127,7 @@ impl Plan {
 }
 
 impl Source {
-    /// The same within the limits of videos.
+    /// Checks the source against the limits of videos.
     ///
     /// # Errors
     ///

@@ -29,7 +29,7 @@ impl Handle<CheckProgress> for Video {
         if !video.is_under_way() {
             return Ok(());
         }
-        if cx.now() < video.reported_at + patience(cx) {
+        if cx.now() < video.reported_at + stall_timeout(cx) {
             video.guard(cx);
             return Ok(());
         }
@@ -41,15 +41,15 @@ impl Handle<CheckProgress> for Video {
 }
 
 impl Details {
-    /// Has a wake-up look whether tasks are still reported, unless one does already.
+    /// Sets a wake-up that checks for stalled tasks, unless one is pending.
     pub(super) fn guard(&mut self, cx: &mut Cx<'_>) {
         if !self.is_guarded {
             self.is_guarded = true;
-            cx.wake_at(self.reported_at + patience(cx), &CheckProgress {});
+            cx.wake_at(self.reported_at + stall_timeout(cx), &CheckProgress {});
         }
     }
 }
 
-fn patience(cx: &Cx<'_>) -> Duration {
+fn stall_timeout(cx: &Cx<'_>) -> Duration {
     Duration::from_mins(cx.setting::<ReportMinutes>())
 }

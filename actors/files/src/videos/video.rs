@@ -299,18 +299,18 @@ impl Details {
             self.end(state, cx);
         } else {
             self.guard(cx);
-            self.tell(cx);
+            self.notify(cx);
         }
     }
 
     /// Nothing more is made of the video.
     pub(super) fn end(&mut self, state: VideoState, cx: &mut Cx<'_>) {
         self.state = state;
-        self.tell(cx);
+        self.notify(cx);
         cx.publish(&VideoEnded { owner: self.owner, video: cx.key(), state });
     }
 
-    fn tell(&self, cx: &mut Cx<'_>) {
+    fn notify(&self, cx: &mut Cx<'_>) {
         let Self { state, tasks_done, tasks, .. } = *self;
         let is_playable = self.is_playable();
         cx.append::<Changes>(&VideoProgress { state, is_playable, tasks_done, tasks });

@@ -34,7 +34,7 @@ impl Table for Positions {
     type Row = NotedPosition;
 }
 
-/// The same videos, in the order in which they were watched last.
+/// Watched videos, in the order in which they were watched last.
 pub enum ByTime {}
 
 impl Table for ByTime {

@@ -115,7 +115,7 @@ pub struct CountVisits {
     pub tally: Tally,
 }
 
-/// Looks whether a link has expired. It tells itself so when its time has come.
+/// Wake-up of a link: expires it if its time has come.
 #[data]
 pub struct Expire {}
 

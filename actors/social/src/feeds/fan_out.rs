@@ -124,7 +124,7 @@ impl Handle<FollowersPage> for FanOut {
             self.done += 1;
         }
 
-        tell(page.followers, task, shared_from, cx);
+        notify(page.followers, task, shared_from, cx);
         self.list(cx);
         Ok(())
     }
@@ -188,8 +188,8 @@ impl FanOut {
     }
 }
 
-/// Tells one page of followers.
-fn tell(
+/// Notifies one page of followers.
+fn notify(
     followers: Vec<UserId>,
     task: Task,
     shared_from: Option<UserId>,

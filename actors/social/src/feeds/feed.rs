@@ -150,7 +150,7 @@ impl Handle<Deliver> for Feed {
         }
 
         let item = |body| FeedItem::Post { author, post, body };
-        let offset = cx.append_telling::<Pushed>(&item(None), &item(body));
+        let offset = cx.append_enriched::<Pushed>(&item(None), &item(body));
         note_arrival(offset, cx);
         Ok(())
     }
@@ -167,7 +167,7 @@ impl Handle<DeliverShare> for Feed {
         let item = FeedItem::Post { author, post, body: None };
         let is_shown = !self.hides(of, cx);
         let told = if is_shown { item.clone() } else { FeedItem::Withdrawn { author, post } };
-        let offset = cx.append_telling::<Pushed>(&item, &told);
+        let offset = cx.append_enriched::<Pushed>(&item, &told);
         note_arrival(offset, cx);
         Ok(())
     }

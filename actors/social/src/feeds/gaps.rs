@@ -69,8 +69,7 @@ pub enum Gap {
     Pulled,
 }
 
-/// End of a gap that has none, although nothing is to be asked: behind every post, and before the ends of those who
-/// are to be asked.
+/// Sentinel for an open gap that needs no query. It sorts behind every post, and before the ends of gaps that need one.
 pub(super) const ENDLESS: PostId = PostId(Id(Id::MAX.0 - 1));
 
 impl Gap {

@@ -1,4 +1,4 @@
-//! Relationship operation: what there is between the caller and another user.
+//! Relationship operation: the relations between the caller and another user.
 
 use base::accounts::api::{Profile, ProfileError, UserId};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};

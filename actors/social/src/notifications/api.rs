@@ -378,7 +378,7 @@ pub struct NoteDelivery {
     pub outcome: Outcome,
 }
 
-/// Looks what is due: held notifications, digests, fallbacks. A dispatcher tells itself so.
+/// Timer tick of a dispatcher: sends the held notifications, digests and fallbacks that are due.
 #[data]
 pub struct Look {}
 

@@ -1,4 +1,4 @@
-//! Operations of operators that tell the users of a topic something, and show how far that is.
+//! Broadcasts: operators notify the subscribers of a topic, and read the progress.
 
 use base::text::is_blank;
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, data};

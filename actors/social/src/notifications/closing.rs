@@ -7,7 +7,7 @@ use entity::{Context, Handle, Never, data};
 use crate::notifications::api::{
     AUTHORS_MAX, DropAll, IgnoreAuthor, Leave, LeaveTopic, SubscriberId, TOPICS_MAX,
 };
-use crate::notifications::dispatcher::{Dispatcher, Preferences, ToldCategories};
+use crate::notifications::dispatcher::{Dispatcher, NotifiedCategories, Preferences};
 use crate::notifications::hidden_actors::HiddenActors;
 use crate::notifications::inbox::{Changes, Inbox, Items, KeyOrder, Keys};
 use crate::notifications::preferences::CATEGORIES_MAX;
@@ -84,8 +84,8 @@ impl Handle<CeaseToSend> for Dispatcher {
         }
         self.handle(DropAll {}, cx)?;
         self.cancel_deliveries(cx);
-        for (category, ()) in cx.scan_all::<ToldCategories>(CATEGORIES_MAX) {
-            cx.remove::<ToldCategories>(&category);
+        for (category, ()) in cx.scan_all::<NotifiedCategories>(CATEGORIES_MAX) {
+            cx.remove::<NotifiedCategories>(&category);
         }
         cx.remove::<Preferences>(&());
         *self = Self::default();

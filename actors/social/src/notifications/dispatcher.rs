@@ -7,7 +7,7 @@ use crate::notifications::api::{
     Amend, Category, Dispatch, Dispatchers, DropAll, Hide, InboxId, Line, Look, MailChoice,
     NotificationId, PreferencesError, ReadPreferences, SetPreferences, Urgency,
 };
-use crate::notifications::mediums::{Medium, MediumState};
+use crate::notifications::lanes::{DeliveryLane, LaneState};
 use crate::notifications::outcomes::{Awaited, Deliveries};
 use crate::notifications::preferences::{CATEGORIES, CATEGORIES_MAX, CategoryPreference};
 use crate::notifications::targets::{SentCodes, Targets};
@@ -18,14 +18,15 @@ pub(super) type Cx<'a> = Context<'a, Dispatcher>;
 #[data]
 #[derive(Default)]
 pub struct Dispatcher {
-    /// By [`Medium`].
-    pub(super) mediums: [MediumState; 4],
+    /// By [`DeliveryLane`].
+    #[serde(rename = "mediums")]
+    pub(super) lanes: [LaneState; 4],
     /// Rows of [`Awaited`].
     pub(super) awaited: u32,
     /// Rows of [`Deliveries`].
     pub(super) deliveries: u32,
     pub(super) codes: SentCodes,
-    /// When it looks what is due, the next time last. Wake-ups are never cancelled, so each is worth remembering.
+    /// Times of its wake-ups, the next one last. Wake-ups are never cancelled, so each is worth remembering.
     looks: Vec<Time>,
 }
 
@@ -33,7 +34,7 @@ impl Entity for Dispatcher {
     type Kind = Dispatchers;
     type Tables = (
         Rows<Preferences>,
-        Rows<ToldCategories>,
+        Rows<NotifiedCategories>,
         Rows<Targets>,
         Rows<Held>,
         Rows<Awaited>,
@@ -52,16 +53,16 @@ impl Table for Preferences {
 }
 
 /// The categories that the user was told something of: they are among the preferences.
-pub enum ToldCategories {}
+pub enum NotifiedCategories {}
 
-impl Table for ToldCategories {
+impl Table for NotifiedCategories {
     const NAME: &'static str = "told_categories";
     const TAG: u8 = 2;
     type Key = Category;
     type Row = ();
 }
 
-/// Notifications that wait for their medium.
+/// Notifications that wait for their lane.
 pub enum Held {}
 
 impl Table for Held {
@@ -80,22 +81,22 @@ impl Handle<Dispatch> for Dispatcher {
         match urgency {
             Urgency::Urgent => self.send_everywhere(&line, &preferences, cx),
             Urgency::Normal => {
-                if mail == MailChoice::Digest && Medium::Digest.has_targets(cx) {
-                    self.hold(Medium::Digest, &line, &preferences, cx);
+                if mail == MailChoice::Digest && DeliveryLane::Digest.has_targets(cx) {
+                    self.hold(DeliveryLane::Digest, &line, &preferences, cx);
                 }
                 self.pass_on(None, &line, &preferences, cx);
                 self.send_due(&preferences, cx);
             }
         }
-        self.look_again(cx);
+        self.schedule_wake_up(cx);
         Ok(())
     }
 }
 
 impl Handle<Amend> for Dispatcher {
     fn handle(&mut self, amend: Amend, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for medium in Medium::ALL {
-            self.amend(medium, amend.notification, amend.line.as_ref(), cx);
+        for lane in DeliveryLane::ALL {
+            self.amend(lane, amend.notification, amend.line.as_ref(), cx);
         }
         match (cx.get::<Awaited>(&amend.notification), amend.line) {
             (Some(awaited), Some(line)) => awaited.with(line).keep(cx),
@@ -108,8 +109,8 @@ impl Handle<Amend> for Dispatcher {
 
 impl Handle<DropAll> for Dispatcher {
     fn handle(&mut self, _: DropAll, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for medium in Medium::ALL {
-            self.take_held(medium, cx);
+        for lane in DeliveryLane::ALL {
+            self.take_held(lane, cx);
         }
         self.forget_all(cx);
         Ok(())
@@ -126,11 +127,11 @@ impl Handle<SetPreferences> for Dispatcher {
 
         cx.put::<Preferences>(&(), &set);
         // What is held goes out by the new hours.
-        for medium in Medium::ALL {
-            self.set_due(medium, &set, cx);
+        for lane in DeliveryLane::ALL {
+            self.set_due(lane, &set, cx);
         }
         self.send_due(&set, cx);
-        self.look_again(cx);
+        self.schedule_wake_up(cx);
 
         let hidden = set.categories.iter().filter(|it| !it.in_app);
         let categories = hidden.map(|it| it.category.clone()).collect();
@@ -146,7 +147,7 @@ impl Handle<Look> for Dispatcher {
         let preferences = preferences(cx);
         self.pass_on_unopened(&preferences, cx);
         self.send_due(&preferences, cx);
-        self.look_again(cx);
+        self.schedule_wake_up(cx);
         Ok(())
     }
 }
@@ -159,9 +160,9 @@ impl Answer<ReadPreferences> for Dispatcher {
 
 impl Dispatcher {
     /// Looks when the next thing is due, unless it looks before that anyway.
-    pub(super) fn look_again(&mut self, cx: &mut Cx<'_>) {
-        let mediums = self.mediums.iter().filter_map(|it| it.due);
-        let Some(due) = mediums.chain(self.next_unopened(cx)).min() else { return };
+    pub(super) fn schedule_wake_up(&mut self, cx: &mut Cx<'_>) {
+        let lanes = self.lanes.iter().filter_map(|it| it.due);
+        let Some(due) = lanes.chain(self.next_unopened(cx)).min() else { return };
         if self.looks.last().is_none_or(|it| *it > due) {
             self.looks.push(due);
             cx.wake_at(due, &Look {});
@@ -176,15 +177,15 @@ pub(super) fn preferences(cx: &Cx<'_>) -> SetPreferences {
 
 fn note_category(category: &Category, cx: &mut Cx<'_>) {
     let is_known = CATEGORIES.contains(&category.as_str());
-    let has_room = || cx.scan_all::<ToldCategories>(CATEGORIES_MAX).len() < CATEGORIES_MAX;
-    if !is_known && cx.get::<ToldCategories>(category).is_none() && has_room() {
-        cx.put::<ToldCategories>(category, &());
+    let has_room = || cx.scan_all::<NotifiedCategories>(CATEGORIES_MAX).len() < CATEGORIES_MAX;
+    if !is_known && cx.get::<NotifiedCategories>(category).is_none() && has_room() {
+        cx.put::<NotifiedCategories>(category, &());
     }
 }
 
 /// Preferences with every category that the user may want to change.
 fn complete(mut preferences: SetPreferences, cx: &Cx<'_>) -> SetPreferences {
-    let told = cx.scan_all::<ToldCategories>(CATEGORIES_MAX).into_iter().map(|it| it.0);
+    let told = cx.scan_all::<NotifiedCategories>(CATEGORIES_MAX).into_iter().map(|it| it.0);
     for category in CATEGORIES.into_iter().map(Category::new).chain(told) {
         if !preferences.categories.iter().any(|it| it.category == category) {
             preferences.categories.push(CategoryPreference::usual(category));

@@ -1,4 +1,4 @@
-//! Inbox entity: what one user was told, grouped, with counts of what is new.
+//! Inbox entity: the notifications of one user, grouped, with unread counts.
 
 use base::page::page;
 use entity::registry::{self, Rows};
@@ -181,7 +181,7 @@ impl Handle<MarkSeen> for Inbox {
         let later = cx.scan::<Items>(&Id(place.0.saturating_add(1)), ITEMS_MAX);
         let unseen = later.iter().filter(|(place, item)| !self.is_read(*place, item)).count();
         self.counts.unseen = u32::try_from(unseen).unwrap_or(u32::MAX);
-        self.tell_counts(cx);
+        self.report_counts(cx);
         Ok(())
     }
 }
@@ -200,7 +200,7 @@ impl Handle<MarkAllRead> for Inbox {
     fn handle(&mut self, _: MarkAllRead, cx: &mut Cx<'_>) -> Result<(), Never> {
         self.read_until = cx.id();
         self.counts = InboxCounts::default();
-        self.tell_counts(cx);
+        self.report_counts(cx);
         cx.send(&DispatcherId(cx.key().0), &DropAll {});
         Ok(())
     }
@@ -215,7 +215,7 @@ impl Handle<ArchiveNotification> for Inbox {
         let notification = archive.notification;
         let (place, item) = find(notification, cx).ok_or(NotificationError::Unknown)?;
         self.remove(place, &item, cx);
-        self.tell_gone(notification, cx);
+        self.report_gone(notification, cx);
         cx.send(&DispatcherId(cx.key().0), &Amend { notification, line: None });
         Ok(())
     }
@@ -299,8 +299,8 @@ impl Inbox {
                 cx.append::<Changes>(&InboxChange::Archived(oldest.notification));
             }
         }
-        self.tell_changed(place, item, cx);
-        self.tell_counts(cx);
+        self.report_changed(place, item, cx);
+        self.report_counts(cx);
     }
 
     pub(super) fn remove(&mut self, place: Id, item: &Item, cx: &mut Cx<'_>) {
@@ -320,11 +320,11 @@ impl Inbox {
     ) -> Option<Line> {
         let Some(left) = left else {
             self.remove(place, item, cx);
-            self.tell_gone(item.notification, cx);
+            self.report_gone(item.notification, cx);
             return None;
         };
         cx.put::<Items>(&place, &left);
-        self.tell_changed(place, &left, cx);
+        self.report_changed(place, &left, cx);
         Some(left.line()).filter(|_| !self.is_read(place, &left))
     }
 
@@ -335,8 +335,8 @@ impl Inbox {
         self.uncount(place, &item);
         item.is_read = true;
         cx.put::<Items>(&place, &item);
-        self.tell_changed(place, &item, cx);
-        self.tell_counts(cx);
+        self.report_changed(place, &item, cx);
+        self.report_counts(cx);
     }
 
     /// Takes an item out of the counts that it is in.
@@ -358,16 +358,16 @@ impl Inbox {
         ListedLine { line: item.line(), is_seen, is_read }
     }
 
-    fn tell_changed(&self, place: Id, item: &Item, cx: &mut Cx<'_>) {
+    fn report_changed(&self, place: Id, item: &Item, cx: &mut Cx<'_>) {
         cx.append::<Changes>(&InboxChange::Changed(self.listed(place, item)));
     }
 
-    fn tell_gone(&self, notification: NotificationId, cx: &mut Cx<'_>) {
+    fn report_gone(&self, notification: NotificationId, cx: &mut Cx<'_>) {
         cx.append::<Changes>(&InboxChange::Archived(notification));
-        self.tell_counts(cx);
+        self.report_counts(cx);
     }
 
-    fn tell_counts(&self, cx: &mut Cx<'_>) {
+    fn report_counts(&self, cx: &mut Cx<'_>) {
         cx.append::<Changes>(&InboxChange::Counts(self.counts));
     }
 }

@@ -3,7 +3,7 @@
 //! - [`api`]: contract of notifications, with all `refusals` and the `views` of lists
 //! - [`notice`]: what services tell; [`names`]: categories, languages, topics
 //! - `inbox`: what one user was told, as `item`s of a list, without `hidden_actors`; `channel`: its live channel
-//! - `dispatcher`: what is sent to one user, with its `mediums`, `outcomes` and `targets`; [`preferences`], `address`
+//! - `dispatcher`: what is sent to one user, with its `lanes`, `outcomes` and `targets`; [`preferences`], `address`
 //! - [`delivery`]: payload of a job; [`compose`]: the message that a worker makes of it
 //! - [`template`]: texts of operators, in a `template_book`; `texts`: built-in ones
 //! - `topic`: users who hear of an author or of broadcasts; `subscriber`: what one user hears of; `device`: its account
@@ -26,7 +26,7 @@ pub mod hear_of;
 mod hidden_actors;
 mod inbox;
 mod item;
-mod mediums;
+mod lanes;
 pub mod my_notifications;
 pub mod names;
 pub mod notice;
@@ -48,11 +48,11 @@ pub mod workload;
 
 pub use channel::{NotificationEvent, NotificationsChannel};
 pub use device::Device;
-pub use dispatcher::{Dispatcher, Held, Preferences, ToldCategories};
+pub use dispatcher::{Dispatcher, Held, NotifiedCategories, Preferences};
 pub use hidden_actors::HiddenActors;
 pub use inbox::{Changes, Inbox, InboxChange, Items, KeyOrder, Keys, Places, ToldKey};
 pub use item::{Actor, Item};
-pub use mediums::MediumState;
+pub use lanes::LaneState;
 pub use outcomes::{Awaited, Deliveries, SentDelivery, Unopened};
 pub use service::service;
 pub use subscriber::{Authors, JoinedTopics, Subscriber};

@@ -1,4 +1,4 @@
-//! Notices: what services tell users of.
+//! Notices: requests of services to notify a user.
 
 use base::accounts::api::UserId;
 use entity::data;

@@ -1,7 +1,7 @@
-//! Outcomes of deliveries: states that users see, and the fallback to the next medium.
+//! Outcomes of deliveries: states that users see, and the fallback to the next lane.
 //!
 //! A notification tries devices, then mail, then text messages, as far as the user wants them. It goes on when every
-//! delivery of a medium has failed for good, or was not opened for [`FALLBACK_AFTER`].
+//! delivery of a lane has failed for good, or was not opened for [`FALLBACK_AFTER`].
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use crate::notifications::api::{
     Urgency,
 };
 use crate::notifications::dispatcher::{Cx, Dispatcher, preferences};
-use crate::notifications::mediums::{Medium, Parcel, next_medium};
+use crate::notifications::lanes::{DeliveryLane, Parcel, next_lane};
 use crate::notifications::targets::remove_target;
 
-/// How long a notification may stay unopened before the next medium tells it.
+/// How long a notification may stay unopened before the next lane sends it.
 pub(super) const FALLBACK_AFTER: Duration = Duration::from_mins(30);
 
 /// Most notifications of which a dispatcher awaits that they are opened. Others stay where they were sent.
@@ -55,13 +55,14 @@ impl Table for Deliveries {
 pub struct SentDelivery {
     target: TargetId,
     channel: Channel,
-    medium: u8,
+    #[serde(rename = "medium")]
+    lane: u8,
     notifications: Vec<NotificationId>,
     state: DeliveryState,
     queued_at: Time,
 }
 
-/// Notifications that go to the next medium unless they are opened.
+/// Notifications that go to the next lane unless they are opened.
 pub enum Awaited {}
 
 impl Table for Awaited {
@@ -75,20 +76,21 @@ impl Table for Awaited {
 #[data]
 pub struct Unopened {
     line: Line,
-    /// The medium that has sent it.
-    medium: u8,
-    /// Deliveries of that medium that have not failed.
+    /// The lane that has sent it.
+    #[serde(rename = "medium")]
+    lane: u8,
+    /// Deliveries of that lane that have not failed.
     living: u32,
-    /// When the next medium sends it.
+    /// When the next lane sends it.
     due: Time,
 }
 
 impl SentDelivery {
-    fn new(delivery: &Delivery, medium: Medium) -> Self {
+    fn new(delivery: &Delivery, lane: DeliveryLane) -> Self {
         Self {
             target: delivery.target,
             channel: delivery.address.channel(),
-            medium: medium.number(),
+            lane: lane.number(),
             notifications: delivery.lines.iter().map(|it| it.notification).collect(),
             state: DeliveryState::Queued,
             queued_at: delivery.delivery.0.time(),
@@ -149,8 +151,8 @@ impl Handle<NoteOpened> for Dispatcher {
                 cx.put::<Deliveries>(&id, &SentDelivery { state: DeliveryState::Opened, ..sent });
             }
         }
-        for medium in Medium::ALL {
-            self.amend(medium, opened.notification, None, cx);
+        for lane in DeliveryLane::ALL {
+            self.amend(lane, opened.notification, None, cx);
         }
         self.forget(opened.notification, cx);
         Ok(())
@@ -166,8 +168,8 @@ impl Answer<ListDeliveries> for Dispatcher {
 
 impl Dispatcher {
     /// Keeps a delivery for the user to look up. The oldest one is forgotten if there are too many.
-    pub(super) fn note_sent(&mut self, delivery: &Delivery, medium: Medium, cx: &mut Cx<'_>) {
-        cx.put::<Deliveries>(&delivery.delivery, &SentDelivery::new(delivery, medium));
+    pub(super) fn note_sent(&mut self, delivery: &Delivery, lane: DeliveryLane, cx: &mut Cx<'_>) {
+        cx.put::<Deliveries>(&delivery.delivery, &SentDelivery::new(delivery, lane));
         self.deliveries += 1;
         if self.deliveries as usize > DELIVERIES_MAX {
             self.deliveries -= 1;
@@ -191,7 +193,7 @@ impl Dispatcher {
         self.deliveries = 0;
     }
 
-    /// Awaits that what a medium has sent is opened, if another medium could tell it.
+    /// Awaits that what a lane has sent is opened, if another lane could send it.
     pub(super) fn await_opening(
         &mut self,
         parcel: &Parcel,
@@ -205,11 +207,9 @@ impl Dispatcher {
         for line in &parcel.lines {
             let is_new = cx.get::<Awaited>(&line.notification).is_none();
             let has_room = !is_new || self.awaited < AWAITED_MAX;
-            let medium = parcel.medium;
-            if has_room && next_medium(Some(medium), line, preferences, cx).is_some() {
-                let (due, line, medium) =
-                    (cx.now() + FALLBACK_AFTER, line.clone(), medium.number());
-                Unopened { line, medium, living, due }.keep(cx);
+            if has_room && next_lane(Some(parcel.lane), line, preferences, cx).is_some() {
+                let due = cx.now() + FALLBACK_AFTER;
+                Unopened { line: line.clone(), lane: parcel.lane.number(), living, due }.keep(cx);
                 self.awaited += u32::from(is_new);
             }
         }
@@ -223,7 +223,7 @@ impl Dispatcher {
         cx.scan_all::<Awaited>(AWAITED_MAX as usize).iter().map(|(_, it)| it.due).min()
     }
 
-    /// Gives what has been unopened for too long to the next medium.
+    /// Gives what has been unopened for too long to the next lane.
     pub(super) fn pass_on_unopened(&mut self, preferences: &SetPreferences, cx: &mut Cx<'_>) {
         if self.awaited == 0 {
             return;
@@ -231,16 +231,16 @@ impl Dispatcher {
         for (id, unopened) in cx.scan_all::<Awaited>(AWAITED_MAX as usize) {
             if unopened.due <= cx.now() {
                 self.forget(id, cx);
-                let medium = Medium::numbered(unopened.medium);
-                self.pass_on(Some(medium), &unopened.line, preferences, cx);
+                let lane = DeliveryLane::numbered(unopened.lane);
+                self.pass_on(Some(lane), &unopened.line, preferences, cx);
             }
         }
     }
 
-    /// Gives the notifications of a failed delivery to the next medium, unless another device has them.
+    /// Gives the notifications of a failed delivery to the next lane, unless another device has them.
     fn note_failed(&mut self, sent: &SentDelivery, cx: &mut Cx<'_>) {
         for notification in &sent.notifications {
-            let unopened = cx.get::<Awaited>(notification).filter(|it| it.medium == sent.medium);
+            let unopened = cx.get::<Awaited>(notification).filter(|it| it.lane == sent.lane);
             if let Some(mut unopened) = unopened {
                 unopened.living = unopened.living.saturating_sub(1);
                 if unopened.living == 0 {
@@ -252,7 +252,7 @@ impl Dispatcher {
         let preferences = preferences(cx);
         self.pass_on_unopened(&preferences, cx);
         self.send_due(&preferences, cx);
-        self.look_again(cx);
+        self.schedule_wake_up(cx);
     }
 
     /// No longer awaits that a notification is opened.

@@ -13,7 +13,7 @@ use crate::notifications::api::{
 };
 use crate::notifications::dispatcher::{Cx, Dispatcher, preferences};
 use crate::notifications::item::Item;
-use crate::notifications::mediums::{Medium, Parcel};
+use crate::notifications::lanes::{DeliveryLane, Parcel};
 use crate::notifications::template::CODE;
 use crate::notifications::unsubscribe::{PATH, UnsubscribeToken};
 
@@ -188,9 +188,10 @@ impl Dispatcher {
     fn send_code(&mut self, target: &Target, cx: &mut Cx<'_>) {
         let notice = Notice { excerpt: target.code(), ..Notice::new(CODE, CODE) };
         let line = Item::new(notice, 0, cx.now()).line();
-        let delivery = Parcel::urgent(Medium::Mail, line).delivery(target, &preferences(cx), cx);
+        let delivery =
+            Parcel::urgent(DeliveryLane::Mail, line).delivery(target, &preferences(cx), cx);
         let delivery = Delivery { expires_at: cx.now() + CODE_LASTING, ..delivery };
-        self.enqueue(&delivery, Medium::Mail, cx);
+        self.enqueue(&delivery, DeliveryLane::Mail, cx);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Topic entity: tells many users the same, one page of them at a time.
+//! Topic entity: sends one notice to many subscribers, a page at a time.
 
 use base::accounts::api::UserId;
 use entity::registry::Rows;

@@ -14,7 +14,7 @@ use crate::posts::api::{
     POSTED_MAX, PostCommented, PostDeleted, PostId, PostRef, PublicFeed, Publish, PublishError,
     PublishPost, Published, PullAboveFollowers, RemoveFollower, UnknownPostError, Visibility,
 };
-use crate::posts::edit::{Revisions, forget_revisions, retag, tell_mentioned};
+use crate::posts::edit::{Revisions, forget_revisions, notify_mentioned, retag};
 use crate::posts::pins::Pins;
 use crate::posts::post::Post;
 use crate::posts::released::check_release;
@@ -253,7 +253,7 @@ impl Author {
         }
 
         cx.publish(&row.published(PostRef { author, post }));
-        tell_mentioned(PostRef { author, post }, row.mentioned(), &row, cx);
+        notify_mentioned(PostRef { author, post }, row.mentioned(), &row, cx);
         retag(PostRef { author, post }, "", row.public_body(), cx);
         if let Some(of) = reply_to {
             let is_read = row.is_read_by(of.author, cx);
@@ -291,7 +291,7 @@ impl Author {
         let author = cx.key().0;
         cx.send(&FeedId(author), deliver);
         match self.reach(cx) {
-            Reach::Inline => tell(deliver, cx),
+            Reach::Inline => notify(deliver, cx),
             Reach::Spread => {
                 self.spread = true;
                 cx.send(&FanOutId(author), spread);
@@ -308,7 +308,7 @@ impl Author {
             return;
         }
         match self.reach(cx) {
-            Reach::Inline => tell(&Withdraw { author, post }, cx),
+            Reach::Inline => notify(&Withdraw { author, post }, cx),
             // Behind its delivery, which may still be under way.
             Reach::Spread | Reach::Pull => cx.send(&FanOutId(author), &SpreadWithdrawn { post }),
         }
@@ -340,7 +340,7 @@ fn public_feed(post: &Post, cx: &Context<'_, Author>) -> Option<FeedId> {
 }
 
 /// Tells the feed of every follower.
-fn tell<C: Command<Kind = Feeds>>(what: &C, cx: &mut Context<'_, Author>) {
+fn notify<C: Command<Kind = Feeds>>(what: &C, cx: &mut Context<'_, Author>) {
     let followers = cx.scan_all::<Followers>(FOLLOWERS_INLINE_MAX as usize);
     cx.send_many(followers.into_iter().map(|(follower, ())| FeedId(follower)), what);
 }

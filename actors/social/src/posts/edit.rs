@@ -63,7 +63,7 @@ impl Handle<EditPost> for Author {
         let known: BTreeSet<UserId> = before.mentioned().into_iter().collect();
         let mut users = row.mentioned();
         users.retain(|it| !known.contains(it));
-        tell_mentioned(PostRef { author, post }, users, &row, cx);
+        notify_mentioned(PostRef { author, post }, users, &row, cx);
         retag(PostRef { author, post }, before.public_body(), row.public_body(), cx);
         if row.is_public() {
             cx.publish(&PostEdited { author, post, body: row.body });
@@ -106,7 +106,7 @@ fn revisions(post: PostId, cx: &Context<'_, Author>) -> Vec<((PostId, u32), Revi
 }
 
 /// Publishes which accounts a post mentions, if there are any.
-pub(super) fn tell_mentioned(
+pub(super) fn notify_mentioned(
     of: PostRef,
     users: Vec<UserId>,
     row: &Post,

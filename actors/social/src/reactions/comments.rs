@@ -58,7 +58,7 @@ impl Handle<OpenComment> for ReactedPost {
         let OpenComment { author, reply_to } = open;
         if self.place.is_none() {
             self.place = Some(CommentPlace { author, reply_to, told: CommentState::Gone });
-            self.tell_parent(cx);
+            self.report_to_parent(cx);
         }
         Ok(())
     }
@@ -97,7 +97,7 @@ impl Handle<PlaceComment> for ReactedPost {
             cx.append::<Changes>(&event);
             self.counted(cx);
         }
-        self.tell_parent(cx);
+        self.report_to_parent(cx);
         Ok(())
     }
 }
@@ -139,7 +139,7 @@ impl Below {
 
 impl ReactedPost {
     /// Tells the post that this one answers how it is shown there, if that has changed.
-    pub(super) fn tell_parent(&mut self, cx: &mut Context<'_, Self>) {
+    pub(super) fn report_to_parent(&mut self, cx: &mut Context<'_, Self>) {
         let state = match (self.is_deleted, self.comments == Below::default()) {
             (false, _) => CommentState::Shown,
             (true, false) => CommentState::Gap,

@@ -48,7 +48,7 @@ impl Table for Users {
     type Row = Place;
 }
 
-/// The same in the order of time.
+/// Reactions to the post, in the order of time.
 pub enum Latest {}
 
 impl Table for Latest {
@@ -145,7 +145,7 @@ impl Handle<CloseReactions> for ReactedPost {
 
         self.is_deleted = true;
         cx.append::<Changes>(&ThreadChange::Deleted);
-        self.tell_parent(cx);
+        self.report_to_parent(cx);
         self.go_on_clearing(cx);
         Ok(())
     }
@@ -172,7 +172,7 @@ impl Handle<TellCounts> for ReactedPost {
     fn handle(&mut self, _: TellCounts, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         self.is_telling = false;
         if !self.is_deleted {
-            self.tell_counts(cx);
+            self.report_counts(cx);
         }
         Ok(())
     }
@@ -221,14 +221,14 @@ impl ReactedPost {
         }
         let next = self.told_at + COUNTS_INTERVAL;
         if next <= cx.now() {
-            self.tell_counts(cx);
+            self.report_counts(cx);
         } else {
             self.is_telling = true;
             cx.wake_at(next, &TellCounts {});
         }
     }
 
-    fn tell_counts(&mut self, cx: &mut Context<'_, Self>) {
+    fn report_counts(&mut self, cx: &mut Context<'_, Self>) {
         self.told_at = cx.now();
         cx.append::<Changes>(&ThreadChange::Counted(self.counts()));
     }

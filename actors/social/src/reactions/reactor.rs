@@ -40,7 +40,7 @@ impl Table for Given {
     type Row = Place;
 }
 
-/// The same in the order of time, with whose post it is.
+/// The user's reactions in the order of time, each with the author of its post.
 pub enum GivenLatest {}
 
 impl Table for GivenLatest {

@@ -23,7 +23,7 @@ impl Totals {
         }
     }
 
-    /// The same, to be changed together with the rows that are counted.
+    /// The count of a reaction, to be changed together with the rows that are counted.
     pub(crate) fn of(&mut self, reaction: Reaction) -> &mut u32 {
         match reaction {
             Reaction::Like => &mut self.likes,

@@ -52,9 +52,9 @@ impl BoardId {
     pub const POSTS: Self = Self(Id(2));
 }
 
-/// Shortest time between two messages of a counter to its board. A tag that a million accounts use is told of as often
+/// Shortest time between two messages of a counter to its board. A tag that a million accounts use is reported as often
 /// as one that ten do.
-pub const TELL_INTERVAL: Duration = Duration::from_mins(1);
+pub const REPORT_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Most hashtags or posts on a board. More than a page shows, because some are not for every reader.
 pub const LEADERS_MAX: usize = 200;
@@ -78,7 +78,7 @@ pub struct RemoveVote {}
 #[data]
 pub struct Withdraw {}
 
-/// Tells the board how the counter stands. Counters send this to themselves, at most once per [`TELL_INTERVAL`].
+/// Tells the board how the counter stands. Counters send this to themselves, at most once per [`REPORT_INTERVAL`].
 #[data]
 pub struct TellStanding {}
 

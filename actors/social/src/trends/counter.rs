@@ -5,7 +5,7 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
 use crate::trends::api::{
-    AddVote, Counters, Rank, ReadStanding, RemoveVote, Standing, TELL_INTERVAL, TellStanding,
+    AddVote, Counters, REPORT_INTERVAL, Rank, ReadStanding, RemoveVote, Standing, TellStanding,
     Unrank, UseTag, Withdraw,
 };
 use crate::trends::score::{Score, TREND_POINTS_MIN, day};
@@ -85,7 +85,7 @@ impl Handle<RemoveVote> for Counter {
 impl Handle<TellStanding> for Counter {
     fn handle(&mut self, _: TellStanding, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         self.is_telling = false;
-        self.tell(cx);
+        self.report(cx);
         Ok(())
     }
 }
@@ -93,7 +93,7 @@ impl Handle<TellStanding> for Counter {
 impl Handle<Withdraw> for Counter {
     fn handle(&mut self, _: Withdraw, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         self.score = Score::default();
-        self.tell(cx);
+        self.report(cx);
         Ok(())
     }
 }
@@ -119,22 +119,22 @@ impl Counter {
         Standing { score: self.score, posts: self.posts_today + self.posts_yesterday }
     }
 
-    /// Has the board told how it stands: now, or once [`TELL_INTERVAL`] has passed since the last time.
+    /// Has the board told how it stands: now, or once [`REPORT_INTERVAL`] has passed since the last time.
     fn changed(&mut self, cx: &mut Context<'_, Self>) {
         let is_news = self.is_ranked || self.is_trending(cx.now());
         if self.is_telling || !is_news {
             return;
         }
-        let next = self.told_at + TELL_INTERVAL;
+        let next = self.told_at + REPORT_INTERVAL;
         if next <= cx.now() {
-            self.tell(cx);
+            self.report(cx);
         } else {
             self.is_telling = true;
             cx.wake_at(next, &TellStanding {});
         }
     }
 
-    fn tell(&mut self, cx: &mut Context<'_, Self>) {
+    fn report(&mut self, cx: &mut Context<'_, Self>) {
         let (subject, is_trending) = (cx.key(), self.is_trending(cx.now()));
         let board = subject.board();
         if is_trending {

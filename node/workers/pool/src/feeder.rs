@@ -164,7 +164,7 @@ fn failed(failure: Failure) -> Ending {
         error
     };
     match failure {
-        Failure::Permanent(error) => Ending::Hopeless(cut(error)),
+        Failure::Permanent(error) => Ending::Permanent(cut(error)),
         Failure::Retry { error, after } => {
             let seconds = |it: Duration| u32::try_from(it.as_secs()).unwrap_or(u32::MAX);
             Ending::Failed(FailedAttempt { error: cut(error), retry_seconds: after.map(seconds) })

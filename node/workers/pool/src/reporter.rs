@@ -61,7 +61,7 @@ async fn finish(client: &Client, partition: &Partition) {
             Ending::Done => 0,
             Ending::Returned => MOVED_BYTES,
             Ending::Failed(attempt) => MOVED_BYTES + attempt.error.len(),
-            Ending::Hopeless(error) => MOVED_BYTES + error.len(),
+            Ending::Permanent(error) => MOVED_BYTES + error.len(),
         };
         error + it.checkpoint.as_ref().map_or(0, String::len)
     };

@@ -1,6 +1,6 @@
-//! Mediums of a dispatcher: devices, mail, text messages, and the daily digest.
+//! Delivery lanes of a dispatcher: devices, mail, text messages, and the daily digest.
 //!
-//! A notification waits in its medium until that may send: at once, after the quiet hours, when the limit of an hour has
+//! A notification waits in its lane until that may send: at once, after the quiet hours, when the limit of an hour has
 //! passed, or at the time of the digest. Everything that waits goes out as one delivery.
 
 use std::cmp::Reverse;
@@ -29,14 +29,14 @@ pub(super) const TEXTS_PER_HOUR: u32 = 3;
 /// How long a delivery is worth sending: providers that are down may take it a day later.
 pub(super) const DELIVERY_LASTING: Duration = Duration::from_hours(24);
 
-/// Most notifications that wait in a medium with their texts. Others are only counted.
+/// Most notifications that wait in a lane with their texts. Others are only counted.
 const HELD_MAX: usize = 200;
 
 const HOUR: Duration = Duration::from_hours(1);
 
-/// A way to a user that waits and counts by itself.
+/// A way of delivery, with its own queue and hourly limit.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(super) enum Medium {
+pub(super) enum DeliveryLane {
     /// All devices.
     Push,
     /// Mail, one message each.
@@ -47,10 +47,10 @@ pub(super) enum Medium {
     Digest,
 }
 
-/// What waits in a medium, and what it has sent lately.
+/// What waits in a lane, and what it has sent lately.
 #[data]
 #[derive(Copy, Default)]
-pub struct MediumState {
+pub struct LaneState {
     /// When it sends what waits.
     pub(super) due: Option<Time>,
     /// Rows that wait.
@@ -63,13 +63,13 @@ pub struct MediumState {
     sent: u32,
 }
 
-impl Medium {
+impl DeliveryLane {
     pub(super) const ALL: [Self; 4] = [Self::Push, Self::Mail, Self::Sms, Self::Digest];
 
-    /// The mediums in the order in which a notification tries them.
+    /// The lanes in the order in which a notification tries them.
     pub(super) const CHAIN: [Self; 3] = [Self::Push, Self::Mail, Self::Sms];
 
-    /// The medium that has a number.
+    /// The lane that has a number.
     pub(super) fn numbered(number: u8) -> Self {
         Self::ALL[usize::from(number)]
     }
@@ -116,16 +116,16 @@ impl Medium {
     }
 }
 
-impl MediumState {
-    /// When a medium may send again.
-    fn opens_at(&self, medium: Medium, preferences: &SetPreferences, now: Time) -> Time {
-        if medium == Medium::Digest {
+impl LaneState {
+    /// When a lane may send again.
+    fn opens_at(&self, lane: DeliveryLane, preferences: &SetPreferences, now: Time) -> Time {
+        if lane == DeliveryLane::Digest {
             return self
                 .due
                 .filter(|it| *it <= now)
                 .unwrap_or_else(|| preferences.next_digest(now));
         }
-        let is_full = self.sent >= medium.per_hour() && now < self.hour + HOUR;
+        let is_full = self.sent >= lane.per_hour() && now < self.hour + HOUR;
         let open = if is_full { self.hour + HOUR } else { now };
         preferences.quiet_until(open).unwrap_or(open)
     }
@@ -139,7 +139,7 @@ impl MediumState {
 }
 
 impl Dispatcher {
-    /// Sends a notification on all mediums at once, whatever the hour.
+    /// Sends a notification on all lanes at once, whatever the hour.
     pub(super) fn send_everywhere(
         &mut self,
         line: &Line,
@@ -147,62 +147,67 @@ impl Dispatcher {
         cx: &mut Cx<'_>,
     ) {
         let preference = preferences.of(&line.category);
-        for medium in Medium::CHAIN {
-            if medium.is_wanted(&preference, Urgency::Urgent) {
-                let parcel = Parcel::urgent(medium, line.clone());
+        for lane in DeliveryLane::CHAIN {
+            if lane.is_wanted(&preference, Urgency::Urgent) {
+                let parcel = Parcel::urgent(lane, line.clone());
                 self.send(&parcel, preferences, cx);
             }
         }
     }
 
-    /// Gives a notification to the first medium behind `after` that the user wants and that leads anywhere.
+    /// Gives a notification to the first lane behind `after` that the user wants and that leads anywhere.
     pub(super) fn pass_on(
         &mut self,
-        after: Option<Medium>,
+        after: Option<DeliveryLane>,
         line: &Line,
         preferences: &SetPreferences,
         cx: &mut Cx<'_>,
     ) {
-        if let Some(medium) = next_medium(after, line, preferences, cx) {
-            self.hold(medium, line, preferences, cx);
+        if let Some(lane) = next_lane(after, line, preferences, cx) {
+            self.hold(lane, line, preferences, cx);
         }
     }
 
-    /// Lets a notification wait in a medium. What waits there already is replaced.
+    /// Lets a notification wait in a lane. What waits there already is replaced.
     pub(super) fn hold(
         &mut self,
-        medium: Medium,
+        via: DeliveryLane,
         line: &Line,
         preferences: &SetPreferences,
         cx: &mut Cx<'_>,
     ) {
-        let key = (medium.number(), line.notification);
+        let key = (via.number(), line.notification);
         let is_new = cx.get::<Held>(&key).is_none();
-        let state = &mut self.mediums[medium.index()];
+        let state = &mut self.lanes[via.index()];
         if is_new && state.held as usize == HELD_MAX {
             state.more += 1;
         } else {
             state.held += u32::from(is_new);
             cx.put::<Held>(&key, line);
         }
-        self.set_due(medium, preferences, cx);
+        self.set_due(via, preferences, cx);
     }
 
-    /// Sets when a medium sends what waits in it.
-    pub(super) fn set_due(&mut self, medium: Medium, preferences: &SetPreferences, cx: &Cx<'_>) {
-        let state = &mut self.mediums[medium.index()];
-        state.due = (state.held > 0).then(|| state.opens_at(medium, preferences, cx.now()));
+    /// Sets when a lane sends what waits in it.
+    pub(super) fn set_due(
+        &mut self,
+        lane: DeliveryLane,
+        preferences: &SetPreferences,
+        cx: &Cx<'_>,
+    ) {
+        let state = &mut self.lanes[lane.index()];
+        state.due = (state.held > 0).then(|| state.opens_at(lane, preferences, cx.now()));
     }
 
-    /// Changes what waits in a medium, or takes it out.
+    /// Changes what waits in a lane, or takes it out.
     pub(super) fn amend(
         &mut self,
-        medium: Medium,
+        via: DeliveryLane,
         notification: NotificationId,
         line: Option<&Line>,
         cx: &mut Cx<'_>,
     ) {
-        let key = (medium.number(), notification);
+        let key = (via.number(), notification);
         if cx.get::<Held>(&key).is_none() {
             return;
         }
@@ -211,37 +216,37 @@ impl Dispatcher {
             return;
         }
         cx.remove::<Held>(&key);
-        let state = &mut self.mediums[medium.index()];
+        let state = &mut self.lanes[via.index()];
         state.held -= 1;
         if state.held == 0 {
             (state.more, state.due) = (0, None);
         }
     }
 
-    /// Sends what waits in mediums whose time has come, each as one.
+    /// Sends what waits in lanes whose time has come, each as one.
     pub(super) fn send_due(&mut self, preferences: &SetPreferences, cx: &mut Cx<'_>) {
-        for medium in Medium::ALL {
-            if self.mediums[medium.index()].due.is_some_and(|it| it <= cx.now()) {
+        for lane in DeliveryLane::ALL {
+            if self.lanes[lane.index()].due.is_some_and(|it| it <= cx.now()) {
                 // The hours may have changed since, or something was sent.
-                self.set_due(medium, preferences, cx);
+                self.set_due(lane, preferences, cx);
             }
-            if self.mediums[medium.index()].due.is_some_and(|it| it <= cx.now()) {
-                let more = self.mediums[medium.index()].more;
-                let parcel = Parcel::of(medium, self.take_held(medium, cx), more);
+            if self.lanes[lane.index()].due.is_some_and(|it| it <= cx.now()) {
+                let more = self.lanes[lane.index()].more;
+                let parcel = Parcel::of(lane, self.take_held(lane, cx), more);
                 self.send(&parcel, preferences, cx);
             }
         }
     }
 
-    /// Takes everything out of a medium, the latest first.
-    pub(super) fn take_held(&mut self, medium: Medium, cx: &mut Cx<'_>) -> Vec<Line> {
-        let state = &mut self.mediums[medium.index()];
+    /// Takes everything out of a lane, the latest first.
+    pub(super) fn take_held(&mut self, lane: DeliveryLane, cx: &mut Cx<'_>) -> Vec<Line> {
+        let state = &mut self.lanes[lane.index()];
         if state.held == 0 {
             return Vec::new();
         }
         (state.held, state.more, state.due) = (0, 0, None);
-        let rows = cx.scan::<Held>(&(medium.number(), NotificationId::MIN), HELD_MAX);
-        let rows = rows.into_iter().take_while(|((number, _), _)| *number == medium.number());
+        let rows = cx.scan::<Held>(&(lane.number(), NotificationId::MIN), HELD_MAX);
+        let rows = rows.into_iter().take_while(|((number, _), _)| *number == lane.number());
         let mut lines = Vec::new();
         for (key, line) in rows {
             cx.remove::<Held>(&key);
@@ -251,36 +256,36 @@ impl Dispatcher {
         lines
     }
 
-    /// Enqueues a job for each device or address that a medium leads to.
+    /// Enqueues a job for each device or address that a lane leads to.
     fn send(&mut self, parcel: &Parcel, preferences: &SetPreferences, cx: &mut Cx<'_>) {
-        let targets = targets(cx).into_iter().filter(|(_, it)| parcel.medium.leads_to(it));
+        let targets = targets(cx).into_iter().filter(|(_, it)| parcel.lane.leads_to(it));
         let targets: Vec<_> = targets.collect();
         for (_, target) in &targets {
             let delivery = parcel.delivery(target, preferences, cx);
-            self.enqueue(&delivery, parcel.medium, cx);
+            self.enqueue(&delivery, parcel.lane, cx);
         }
         if !targets.is_empty() {
-            self.mediums[parcel.medium.index()].count(cx.now());
+            self.lanes[parcel.lane.index()].count(cx.now());
             let count = u32::try_from(targets.len()).unwrap_or(u32::MAX);
             self.await_opening(parcel, count, preferences, cx);
         }
     }
 
     /// Enqueues the job of a delivery, in the record that sends it.
-    pub(super) fn enqueue(&mut self, delivery: &Delivery, medium: Medium, cx: &mut Cx<'_>) {
+    pub(super) fn enqueue(&mut self, delivery: &Delivery, lane: DeliveryLane, cx: &mut Cx<'_>) {
         let priority = match delivery.urgency {
             Urgency::Normal => Priority::Normal,
             Urgency::Urgent => Priority::Urgent,
         };
         let job = NewJob { priority, ..NewJob::new(JobId(delivery.delivery.0), delivery) };
         job.enqueue(cx, &delivery.address.channel().queue());
-        self.note_sent(delivery, medium, cx);
+        self.note_sent(delivery, lane, cx);
     }
 }
 
-/// What a medium sends at once.
+/// What a lane sends at once.
 pub(super) struct Parcel {
-    pub(super) medium: Medium,
+    pub(super) lane: DeliveryLane,
     pub(super) lines: Vec<Line>,
     more: u32,
     pub(super) urgency: Urgency,
@@ -288,15 +293,15 @@ pub(super) struct Parcel {
 
 impl Parcel {
     /// As many notifications as fit into one delivery, the latest first. Others are counted.
-    fn of(medium: Medium, mut lines: Vec<Line>, more: u32) -> Self {
+    fn of(lane: DeliveryLane, mut lines: Vec<Line>, more: u32) -> Self {
         let left = u32::try_from(lines.len().saturating_sub(LINES_MAX)).unwrap_or(u32::MAX);
         lines.truncate(LINES_MAX);
-        Self { medium, lines, more: more.saturating_add(left), urgency: Urgency::Normal }
+        Self { lane, lines, more: more.saturating_add(left), urgency: Urgency::Normal }
     }
 
     /// One notification that does not wait.
-    pub(super) fn urgent(medium: Medium, line: Line) -> Self {
-        Self { medium, lines: vec![line], more: 0, urgency: Urgency::Urgent }
+    pub(super) fn urgent(via: DeliveryLane, line: Line) -> Self {
+        Self { lane: via, lines: vec![line], more: 0, urgency: Urgency::Urgent }
     }
 
     /// What is sent to one device or address.
@@ -327,15 +332,15 @@ impl Parcel {
     }
 }
 
-/// The medium behind `after` that a notification tries next.
-pub(super) fn next_medium(
-    after: Option<Medium>,
+/// The lane behind `after` that a notification tries next.
+pub(super) fn next_lane(
+    after: Option<DeliveryLane>,
     line: &Line,
     preferences: &SetPreferences,
     cx: &Cx<'_>,
-) -> Option<Medium> {
+) -> Option<DeliveryLane> {
     let preference = preferences.of(&line.category);
     let from = after.map_or(0, |it| it.index() + 1);
-    let mut rest = Medium::CHAIN.into_iter().skip(from);
+    let mut rest = DeliveryLane::CHAIN.into_iter().skip(from);
     rest.find(|it| it.is_wanted(&preference, Urgency::Normal) && it.has_targets(cx))
 }
