@@ -14,27 +14,27 @@ use crate::rig::{Rig, User, ask, rig};
 use crate::socket::Socket;
 
 /// A user who follows another, and a connection of hers that follows her feed.
-struct Reader {
-    user: User,
+pub(crate) struct Reader {
+    pub(crate) user: User,
     channel: String,
-    socket: Socket,
+    pub(crate) socket: Socket,
 }
 
-async fn publish(rig: &Rig, author: &User, body: &str) -> String {
+pub(crate) async fn publish(rig: &Rig, author: &User, body: &str) -> String {
     let post = json!({ "body": body }).to_string();
     let answer = rig.send(ask("POST /v1/me/feed").token(&author.token).json(post)).await;
     assert_eq!(answer.status, 201, "{answer:?}");
     answer.field("post")
 }
 
-async fn follow(rig: &Rig, reader: &User, author: &User) {
+pub(crate) async fn follow(rig: &Rig, reader: &User, author: &User) {
     let path = format!("PUT /v1/me/following/{}", author.id);
     let answer = rig.send(ask(&path).token(&reader.token).json("{}")).await;
     assert!(answer.status < 300, "{answer:?}");
 }
 
 impl Reader {
-    async fn new(rig: &Rig, handle: &str) -> Self {
+    pub(crate) async fn new(rig: &Rig, handle: &str) -> Self {
         let user = rig.register(handle).await;
         let channel = format!("feed:{}", user.id);
         let socket = Socket::connected(rig, &user.token).await;
@@ -42,7 +42,7 @@ impl Reader {
     }
 
     /// Follows the feed, from a position on if one is given.
-    async fn subscribe(&mut self, since: Option<(u64, &str)>) -> Value {
+    pub(crate) async fn subscribe(&mut self, since: Option<(u64, &str)>) -> Value {
         let mut subscribe = json!({ "channel": self.channel });
         if let Some((offset, epoch)) = since {
             subscribe["recover"] = json!(true);
@@ -56,7 +56,7 @@ impl Reader {
     }
 
     /// The next thing that is pushed: its offset and what it shows.
-    async fn pushed(&mut self) -> (u64, Value) {
+    pub(crate) async fn pushed(&mut self) -> (u64, Value) {
         let push = self.socket.hear().await;
         assert_eq!(push["push"]["channel"], self.channel.as_str(), "{push}");
         let publication = &push["push"]["pub"];

@@ -5,6 +5,11 @@
 //!
 //! Covers: `centrifugo`, `gateway`.
 
+use axum::body::Body;
+use axum::http::Request;
+use http_body_util::BodyExt;
+use hyper::client::conn::http2::handshake;
+use hyper_util::rt::{TokioExecutor, TokioIo};
 use std::iter::{once, repeat};
 use std::time::Duration;
 
@@ -200,5 +205,28 @@ async fn a_stream_that_is_not_read_is_cut() {
     // A ping, no answer to it, and some time to read the rest.
     assert_eq!(began.elapsed().as_secs(), 45);
     drop(stream);
+    rig.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_http2_connection_outlasts_its_event_stream_and_ends_when_it_is_idle() {
+    let rig = rig().await;
+    let mut door = Door::open(&rig);
+    let wire = TokioIo::new(door.connect().await);
+    let (mut client, connection) = handshake(TokioExecutor::new(), wire).await.unwrap();
+    let asking = async {
+        let request = Request::post("http://test/connection/sse").header("content-type", "application/json");
+        let events = client.send_request(request.body(Body::from(CONNECT)).unwrap()).await.unwrap();
+        // It answers no ping.
+        let events = events.into_body().collect().await.unwrap().to_bytes();
+        assert!(String::from_utf8_lossy(&events).contains("3012"), "{events:?}");
+        sleep(30 * SECOND).await;
+        let request = Request::get("http://test/livez").body(Body::empty()).unwrap();
+        assert_eq!(client.send_request(request).await.unwrap().status(), 200);
+        Instant::now()
+    };
+    let (asked_at, ended) = timeout(TIMEOUT, async { tokio::join!(asking, connection) }).await.unwrap();
+    ended.expect("it ends in order");
+    assert_eq!(asked_at.elapsed().as_secs(), quick().idle_timeout.as_secs());
     rig.stop().await;
 }

@@ -43,13 +43,13 @@ const INVALID_AGE: &str = "A value of Age that is no number is ignored (RFC 9111
 const ERROR_IS_CACHED: &str = "It takes the 502 of a gateway for a stored response.";
 
 /// A web server that sends one response again and again, and repeats the head of each request in it.
-struct Upstream {
+pub(crate) struct Upstream {
     address: SocketAddr,
     serving: JoinHandle<()>,
 }
 
 impl Upstream {
-    async fn start(head: &'static str) -> Self {
+    pub(crate) async fn start(head: &'static str) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a free port");
         let address = listener.local_addr().expect("it is bound");
         let serving = async move {
@@ -73,7 +73,7 @@ impl Upstream {
     }
 
     /// A node in front of it, for requests to `img.example`.
-    async fn node(&self) -> Rig {
+    pub(crate) async fn node(&self) -> Rig {
         let table = format!("host = \"img.example\"\nurl = \"http://{}\"", self.address);
         let trusted_proxies = vec!["127.0.0.0/8".parse().expect("a network")];
         Rig::start(&Config { trusted_proxies, ..quick() }.with_table("upstreams", &table)).await

@@ -1,6 +1,7 @@
 //! A node to test, and how tests speak with it.
 //!
 //! - `browser`: our programs that open pages in a browser
+//! - `curl`: requests by curl
 //! - `http`: requests and answers, byte by byte
 //! - `machine`: what tests get from the machine they run on
 //! - `node`: a node that is a cluster alone, on ports and in a folder of its own
@@ -8,6 +9,7 @@
 //! - `wire`: a WebSocket, byte by byte
 
 mod browser;
+mod curl;
 mod http;
 mod machine;
 mod node;
@@ -15,6 +17,7 @@ mod probe;
 mod wire;
 
 pub(crate) use browser::browse;
+pub(crate) use curl::{curl, curl_signed};
 pub(crate) use http::{Answer, Ask, ask};
 pub(crate) use machine::folder;
 pub(crate) use node::{Rig, User, quick, rig};

@@ -1,5 +1,6 @@
 //! A node that is a cluster alone, on ports and in a folder of its own.
 
+use gateway::part::{Part, PartType};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::{Builder, JoinHandle};
@@ -71,12 +72,22 @@ impl Rig {
 
     /// A node with other services.
     pub(crate) async fn serving(config: &Config, services: Vec<Service>) -> Self {
+        Self::assembled(config, services, PARTS.to_vec()).await
+    }
+
+    /// A node with the services, the probe, and one more protocol or worker.
+    pub(crate) async fn with_part<P: Part>(config: &Config) -> Self {
+        let services = actors::services().into_iter().chain([probe::service()]).collect();
+        Self::assembled(config, services, [PARTS, &[PartType::of::<P>()]].concat()).await
+    }
+
+    async fn assembled(config: &Config, services: Vec<Service>, parts: Vec<PartType>) -> Self {
         let number = STARTED.fetch_add(1, Ordering::Relaxed);
         let data = folder(&format!("node-{}-{number}", std::process::id()));
         let config = Config { data, ..config.clone() };
         let ((stop, stopped), (started, starting)) = (oneshot::channel(), oneshot::channel());
         let thread = Builder::new().name("rig".to_owned());
-        let thread = thread.spawn(move || run(&config, services, started, stopped));
+        let thread = thread.spawn(move || run(&config, services, &parts, started, stopped));
         let thread = thread.expect("the system has threads");
         let (address, operator, client) = starting.await.expect("it starts");
         Self { address, operator, client, stop: Some(stop), thread: Some(thread) }
@@ -141,6 +152,7 @@ impl Drop for Rig {
 fn run(
     config: &Config,
     services: Vec<Service>,
+    parts: &[PartType],
     started: oneshot::Sender<(SocketAddr, String, Client)>,
     stopped: oneshot::Receiver<()>,
 ) {
@@ -149,7 +161,7 @@ fn run(
     let server = runtime.block_on(Server::bind(config)).expect("it listens");
     let address = server.address().expect("it is bound");
     let serving =
-        Serving::start(config, &Secret::random(), services, PARTS, &|what| panic!("{what}"));
+        Serving::start(config, &Secret::random(), services, parts, &|what| panic!("{what}"));
     let serving = serving.expect("it starts");
     runtime.block_on(async {
         serving.ready().await;
