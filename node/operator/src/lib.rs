@@ -1,4 +1,4 @@
-//! What a node serves to operators and browsers: health checks, metrics, the console, and the web app.
+//! Pages for operators and browsers: health checks, metrics, the console, and the web app.
 //!
 //! In reading order:
 //!

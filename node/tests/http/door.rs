@@ -46,7 +46,8 @@ async fn check(what: &str, refusal: &str, mut request: impl AsyncFnMut() -> Stri
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rule_by_account_or_token_refuses_a_request_of_each_protocol() {
     for by in ["account", "token"] {
-        let config = limited(by).with_table("upstreams", "host = 'img.example'\nurl = 'http://127.0.0.1:1'");
+        let config =
+            limited(by).with_table("upstreams", "host = 'img.example'\nurl = 'http://127.0.0.1:1'");
         let trusted_proxies = vec!["127.0.0.1".parse().unwrap()];
         let rig = Rig::start(&Config { trusted_proxies, ..config }).await;
         let plain = [
@@ -59,23 +60,34 @@ async fn a_rule_by_account_or_token_refuses_a_request_of_each_protocol() {
         ];
         for (name, asked) in plain {
             let asked = asked.token(&rig.register(&format!("by_{name}")).await.token);
-            check(name, "too_many_requests", async || rig.send(asked.clone()).await.text().to_owned()).await;
+            check(name, "too_many_requests", async || {
+                rig.send(asked.clone()).await.text().to_owned()
+            })
+            .await;
         }
 
         let mut socket = Socket::connected(&rig, &rig.register("by_socket").await.token).await;
-        check("rpc", "too_many_requests", async || socket.rpc(2, "Me", json!({})).await.to_string()).await;
+        check("rpc", "too_many_requests", async || {
+            socket.rpc(2, "Me", json!({})).await.to_string()
+        })
+        .await;
 
         let (url, token) = (rig.url(), rig.register("by_sqs").await.token);
         let list = ["--header", "x-amz-target: AmazonSQS.ListQueues", "--data", "{}", &url];
-        check("sqs", "RequestThrottled", async || curl_signed("sqs", [&token; 2], &list).await).await;
+        check("sqs", "RequestThrottled", async || curl_signed("sqs", [&token; 2], &list).await)
+            .await;
 
         let token = rig.register("by_s3").await.token;
         check("s3", "SlowDown", async || curl_signed("s3", [&token; 2], &[&url]).await).await;
 
         let token = rig.register("by_key").await.token;
-        let key = rig.send(ask("POST /v1/me/access-keys").token(&token).json(r#"{"label":"a"}"#)).await;
+        let key =
+            rig.send(ask("POST /v1/me/access-keys").token(&token).json(r#"{"label":"a"}"#)).await;
         let (id, secret) = (key.field("access_key_id"), key.field("secret_access_key"));
-        check("s3 with a key", "SlowDown", async || curl_signed("s3", [&id, &secret], &[&url]).await).await;
+        check("s3 with a key", "SlowDown", async || {
+            curl_signed("s3", [&id, &secret], &[&url]).await
+        })
+        .await;
         rig.stop().await;
     }
 }
@@ -84,9 +96,14 @@ async fn a_rule_by_account_or_token_refuses_a_request_of_each_protocol() {
 async fn a_rule_by_token_refuses_the_server_api() {
     let file = folder("door-api").join("key");
     std::fs::write(&file, API_KEY).unwrap();
-    let rig = Rig::start(&limited("token").with("realtime", "api_key_file", file.display().to_string())).await;
+    let rig =
+        Rig::start(&limited("token").with("realtime", "api_key_file", file.display().to_string()))
+            .await;
     let asked = ask("POST /api/info").header(format!("X-API-Key: {API_KEY}")).json("{}");
-    check("server API", "too_many_requests", async || rig.send(asked.clone()).await.text().to_owned()).await;
+    check("server API", "too_many_requests", async || {
+        rig.send(asked.clone()).await.text().to_owned()
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -143,11 +160,18 @@ async fn answer(gateway: Arc<Gateway>, stream: TcpStream, from: IpAddr) {
 
 #[tokio::test]
 async fn a_protocol_with_a_port_of_its_own_enters_as_the_caller() {
-    let rig = Rig::with_part::<WhoAmI>(&limited("account").with("whoami", "listen", "127.0.0.1:0")).await;
+    let rig =
+        Rig::with_part::<WhoAmI>(&limited("account").with("whoami", "listen", "127.0.0.1:0")).await;
     let token = rig.register("ann").await.token;
-    let cases = [("wrong", "token_invalid"), (&token, "ann"), (&token, "ann"), (&token, "too_many_requests")];
+    let cases = [
+        ("wrong", "token_invalid"),
+        (&token, "ann"),
+        (&token, "ann"),
+        (&token, "too_many_requests"),
+    ];
     for (token, expected) in cases {
-        let (mut stream, mut line) = (TcpStream::connect(ADDRESS.get().unwrap()).await.unwrap(), String::new());
+        let (mut stream, mut line) =
+            (TcpStream::connect(ADDRESS.get().unwrap()).await.unwrap(), String::new());
         stream.write_all(format!("{token}\n").as_bytes()).await.unwrap();
         stream.read_to_string(&mut line).await.unwrap();
         assert_eq!(line, expected);

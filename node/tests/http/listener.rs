@@ -17,15 +17,20 @@ async fn http2_is_spoken_without_tls() {
     let token = rig.register("ann").await.token;
     let (url, bearer) = (rig.url(), format!("Authorization: Bearer {token}"));
     let post = json!({ "body": "hello" }).to_string();
-    let answer = curl(&[HTTP2, "--header", &bearer, "--json", &post, &format!("{url}/v1/me/feed")]).await;
+    let answer =
+        curl(&[HTTP2, "--header", &bearer, "--json", &post, &format!("{url}/v1/me/feed")]).await;
     assert!(answer.starts_with("HTTP/2 201") && answer.contains("x-request-id"), "{answer}");
 
     // Longer than the windows of a stream and of its connection.
     let (file, content) = (folder("http2").join("file"), "0123456789".repeat(500_000));
     std::fs::write(&file, &content).unwrap();
     let object = format!("{url}/photos/a");
-    let bucket = curl_signed("s3", [&token; 2], &[HTTP2, "--request", "PUT", &format!("{url}/photos")]).await;
-    let put = curl_signed("s3", [&token; 2], &[HTTP2, "--upload-file", file.to_str().unwrap(), &object]).await;
+    let bucket =
+        curl_signed("s3", [&token; 2], &[HTTP2, "--request", "PUT", &format!("{url}/photos")])
+            .await;
+    let put =
+        curl_signed("s3", [&token; 2], &[HTTP2, "--upload-file", file.to_str().unwrap(), &object])
+            .await;
     assert!([&bucket, &put].iter().all(|it| it.starts_with("HTTP/2 200")), "{bucket} {put}");
     assert!(curl_signed("s3", [&token; 2], &[HTTP2, &object]).await.ends_with(&content));
 
@@ -38,14 +43,19 @@ async fn http2_is_spoken_without_tls() {
 async fn an_upstream_gets_the_cookies_of_http2_in_one_header() {
     let upstream = Upstream::start("HTTP/1.1 200 OK\r\n").await;
     let node = upstream.node().await;
-    let headers = ["Host: img.example", "Cookie: a=1", "Cookie: b=2"].map(|it| ["--header", it]).concat();
+    let headers =
+        ["Host: img.example", "Cookie: a=1", "Cookie: b=2"].map(|it| ["--header", it]).concat();
     let answer = curl(&[&[HTTP2, &format!("{}/a?b", node.url())][..], &headers].concat()).await;
-    assert!(answer.contains("GET /a?b HTTP/1.1\r\n") && answer.contains("cookie: a=1; b=2\r\n"), "{answer}");
+    assert!(
+        answer.contains("GET /a?b HTTP/1.1\r\n") && answer.contains("cookie: a=1; b=2\r\n"),
+        "{answer}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn both_versions_of_tls_carry_both_versions_of_http() {
-    let (folder, made) = (folder("versions"), generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap());
+    let (folder, made) =
+        (folder("versions"), generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap());
     let (tls_cert_file, tls_key_file) = (folder.join("cert.pem"), folder.join("key.pem"));
     std::fs::write(&tls_cert_file, made.cert.pem()).unwrap();
     std::fs::write(&tls_key_file, made.signing_key.serialize_pem()).unwrap();
@@ -67,7 +77,10 @@ async fn long_answers_to_get_are_compressed_for_clients_that_accept_it() {
     let (url, text) = (rig.url(), "a".repeat(2_000));
     for path in [format!("/v1/test/echo/1?text={text}"), "/openapi.json".to_owned()] {
         let plain = rig.send(ask(&format!("GET {path}"))).await;
-        assert_eq!((plain.header("content-encoding"), plain.header("vary")), (None, Some("Accept-Encoding")));
+        assert_eq!(
+            (plain.header("content-encoding"), plain.header("vary")),
+            (None, Some("Accept-Encoding"))
+        );
         let answer = curl(&["--compressed", &format!("{url}{path}")]).await;
         let (head, body) = answer.split_once("\r\n\r\n").unwrap();
         assert!(head.contains("content-encoding: gzip") && body == plain.text(), "{head}");

@@ -215,7 +215,8 @@ async fn an_http2_connection_outlasts_its_event_stream_and_ends_when_it_is_idle(
     let wire = TokioIo::new(door.connect().await);
     let (mut client, connection) = handshake(TokioExecutor::new(), wire).await.unwrap();
     let asking = async {
-        let request = Request::post("http://test/connection/sse").header("content-type", "application/json");
+        let request =
+            Request::post("http://test/connection/sse").header("content-type", "application/json");
         let events = client.send_request(request.body(Body::from(CONNECT)).unwrap()).await.unwrap();
         // It answers no ping.
         let events = events.into_body().collect().await.unwrap().to_bytes();
@@ -225,7 +226,8 @@ async fn an_http2_connection_outlasts_its_event_stream_and_ends_when_it_is_idle(
         assert_eq!(client.send_request(request).await.unwrap().status(), 200);
         Instant::now()
     };
-    let (asked_at, ended) = timeout(TIMEOUT, async { tokio::join!(asking, connection) }).await.unwrap();
+    let (asked_at, ended) =
+        timeout(TIMEOUT, async { tokio::join!(asking, connection) }).await.unwrap();
     ended.expect("it ends in order");
     assert_eq!(asked_at.elapsed().as_secs(), quick().idle_timeout.as_secs());
     rig.stop().await;

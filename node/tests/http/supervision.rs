@@ -64,8 +64,14 @@ async fn a_session_that_panics_costs_its_client_one_reconnect_and_no_message() {
     publish(&rig, &alice, "before").await;
     assert_eq!((bob.pushed().await.0, cho.pushed().await.0), (1, 1));
 
-    bob.socket.say(&json!({ "id": 2, "subscribe": { "channel": format!("fuse:{}", alice.id) } })).await;
-    assert_eq!(bob.socket.rest().await, (Vec::new(), None), "clients reconnect after an end without a code");
+    bob.socket
+        .say(&json!({ "id": 2, "subscribe": { "channel": format!("fuse:{}", alice.id) } }))
+        .await;
+    assert_eq!(
+        bob.socket.rest().await,
+        (Vec::new(), None),
+        "clients reconnect after an end without a code"
+    );
     publish(&rig, &alice, "meanwhile").await;
     assert_eq!(cho.pushed().await.1["post"]["body"], "meanwhile", "other sessions go on");
 
@@ -105,7 +111,10 @@ impl Part for Flaky {
 async fn a_task_that_keeps_failing_makes_the_node_not_ready_until_it_recovers() {
     let rig = Rig::with_part::<Flaky>(&quick()).await;
     let readiness = async || rig.send(ask("GET /readyz")).await;
-    until("it is not ready", async || readiness().await.field("detail").contains("keep failing: flaky")).await;
+    until("it is not ready", async || {
+        readiness().await.field("detail").contains("keep failing: flaky")
+    })
+    .await;
     assert!(restarts(&rig, "flaky").await >= 5);
 
     IS_BROKEN.store(false, Ordering::Relaxed);

@@ -1,152 +1,66 @@
-//! Who may use whom.
+//! Layers: which crate may use which, and which service may use what of another.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fault::Fault;
 use crate::file::File;
 use crate::manifest;
 use crate::paths::{Path, paths};
 
-/// Our crates, and which of ours each is built with. A new edge is a decision.
-const LAYERS: [(&str, &[&str]); 44] = [
-    ("entity-derive", &[]),
-    ("entity", &["entity-derive"]),
-    ("config", &[]),
-    ("probe", &[]),
-    ("cluster", &["entity", "probe"]),
-    ("wal", &["probe"]),
-    ("engine", &["entity"]),
-    ("engine-fjall", &["engine", "entity"]),
-    ("tasks", &[]),
-    ("raft", &["cluster", "engine", "entity", "probe", "tasks", "wal"]),
-    // Tests only, and what those use is free.
-    ("replication", &[]),
-    ("quic", &["cluster", "entity", "tasks"]),
-    ("runtime", &["cluster", "engine", "entity", "probe", "raft", "tasks", "wal"]),
+/// What code that runs in a node is built with.
+const RUNTIME: &str = "cluster config entity probe runtime tasks";
+
+/// Folders of crates, and which of our crates those are built with: names, or folders. `a/*` stands for the crates
+/// directly in `a`. The first row that fits counts. A new edge is a decision; what tests use is free.
+const LAYERS: [(&str, &[&str]); 30] = [
+    ("cluster/entity", &["entity-derive"]),
+    ("cluster", &["entity probe"]),
+    ("cluster/wal", &["probe"]),
+    ("cluster/engine", &["entity"]),
+    ("cluster/engine/fjall", &["engine entity"]),
+    ("cluster/raft", &["cluster engine entity probe tasks wal"]),
+    ("cluster/quic", &["cluster entity tasks"]),
+    ("cluster/runtime", &["cluster engine entity probe raft tasks wal"]),
+    ("simulations/workload", &["chance entity"]),
     // What a service is simulated with is in its folder, and in nothing that ships.
-    ("workload", &["chance", "entity"]),
-    ("base", &["entity", "probe", "workload"]),
-    ("files", &["base", "entity", "probe", "workload"]),
-    ("links", &["base", "entity", "probe", "workload"]),
-    ("social", &["base", "entity", "files", "probe", "workload"]),
-    ("chat", &["base", "entity", "files", "probe", "social", "workload"]),
-    ("actors", &["base", "chat", "entity", "files", "links", "probe", "social", "workload"]),
-    // What its workers do to the world is theirs: what needs heavy libraries is in a leaf crate of its own.
-    ("pool", &["actors", "cluster", "entity", "runtime", "tasks"]),
-    // Protocols of others are pure functions to operations on services; the server has their sockets.
-    ("sqs", &["actors", "entity"]),
-    // What stores bytes and speaks HTTP with object storages stays here.
-    ("blobs", &["actors", "cluster", "entity", "runtime", "tasks", "pool"]),
-    ("s3", &["actors", "blobs", "entity"]),
-    ("http-cache", &[]),
-    ("images", &[]),
-    // What a node and the process that runs FFmpeg tell each other.
-    ("transcode", &[]),
-    // That process: FFmpeg stays here.
-    ("media-worker", &["transcode"]),
-    // The worker of uploaded files; decoders of pictures are behind `images`.
-    ("pictures", &["actors", "blobs", "entity", "images", "runtime", "pool"]),
-    // The worker of videos; it starts the process that runs FFmpeg, and links none of it.
+    ("actors/*", &["actors/* entity probe workload"]),
+    ("actors", &["actors/* entity probe workload"]),
+    ("node/boot", &["cluster cluster/* engine-fjall"]),
+    ("node/client", &[RUNTIME, "actors/* boot"]),
+    ("node/libs/*", &[RUNTIME, "actors/* node/libs/*"]),
+    ("node/workers/pool", &[RUNTIME, "base"]),
+    ("node/gateway", &[RUNTIME, "base boot pool"]),
+    ("node/operator", &[RUNTIME, "base boot client gateway pool web"]),
+    ("node/workers/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool"]),
+    // Protocols do not use each other, but for the cache and for responses with the bytes of a file.
+    ("node/protocols/streaming", &[RUNTIME, "files gateway node/libs/* proxy uploads"]),
+    ("node/protocols/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool proxy"]),
+    // FFmpeg stays in this process.
+    ("node/media-worker", &["transcode"]),
     (
-        "video",
+        "node/tools/*",
+        &[RUNTIME, "boot client cluster/* engine-fjall import node/libs/* node/workers/*"],
+    ),
+    // Only the server and the simulations are built with all services.
+    (
+        "node/server",
         &[
-            "actors",
-            "blobs",
-            "cluster",
-            "entity",
-            "pictures",
-            "runtime",
-            "tasks",
-            "transcode",
-            "pool",
+            RUNTIME,
+            "actors actors/* cluster/* engine-fjall node/* node/libs/* node/protocols/* node/workers/*",
         ],
     ),
-    // Libraries for mail, push services and their keys stay here.
-    ("senders", &["actors", "config", "entity", "runtime", "tasks", "pool"]),
-    (
-        "server",
-        &[
-            "actors",
-            "blobs",
-            "cluster",
-            "config",
-            "http-cache",
-            "engine",
-            "engine-fjall",
-            "entity",
-            "pictures",
-            "probe",
-            "quic",
-            "raft",
-            "runtime",
-            "s3",
-            "senders",
-            "sqs",
-            "tasks",
-            "video",
-            "wal",
-            "web",
-            "pool",
-        ],
-    ),
-    ("web", &[]),
-    ("tables", &[]),
-    ("import", &["entity", "server", "tables"]),
-    (
-        "bench",
-        &[
-            "blobs",
-            "cluster",
-            "engine",
-            "engine-fjall",
-            "entity",
-            "images",
-            "import",
-            "probe",
-            "quic",
-            "raft",
-            "runtime",
-            "senders",
-            "server",
-            "tasks",
-            "video",
-            "wal",
-        ],
-    ),
-    ("node", &["bench", "import", "probe", "server"]),
-    (
-        "simulations",
-        &[
-            "actors",
-            "chance",
-            "cluster",
-            "config",
-            "engine",
-            "entity",
-            "entity-derive",
-            "probe",
-            "raft",
-            "runtime",
-            "seeded-entropy",
-            "server",
-            "tasks",
-            "tidy",
-            "wal",
-            "workload",
-        ],
-    ),
+    ("node", &["client node/tools/* probe server"]),
+    ("simulations", &[RUNTIME, "actors boot centrifugo cluster/* gateway simulations/*"]),
     // It sees no node from within: processes are asked as their clients ask them.
-    ("chaos", &["chance", "cluster", "entity"]),
-    ("chance", &[]),
-    ("fuzz", &[]),
-    ("seeded-entropy", &[]),
-    ("testkit", &[]),
-    ("tidy", &[]),
+    ("simulations/chaos", &["chance cluster entity"]),
+    ("simulations/*", &[]),
+    ("cluster/*", &[]),
+    ("config", &[]),
+    ("node/web", &[]),
 ];
 
 /// The crates that must not see a runtime or I/O, so that a handler cannot either.
-const PURE: [&str; 8] =
-    ["actors", "base", "chat", "entity", "files", "links", "social", "workload"];
+const PURE: [&str; 4] = ["actors", "actors/*", "cluster/entity", "simulations/workload"];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
 const PURE_DEPENDENCIES: [&str; 11] = [
@@ -163,30 +77,67 @@ const PURE_DEPENDENCIES: [&str; 11] = [
     "unicode-normalization",
 ];
 
-/// Finds dependencies that the layers do not allow.
-pub fn edges(file: &File) -> Vec<Fault> {
-    let Some(package) = manifest::package(&file.text).filter(|_| file.name() == "Cargo.toml")
-    else {
-        return Vec::new();
-    };
-    let Some((_, allowed)) = LAYERS.iter().find(|it| it.0 == package) else {
-        let message = format!("`{package}` is not in the layer table of simulations/tidy");
-        return vec![Fault::new(&file.path, 1, "edges", message)];
-    };
+/// What would let a protocol act as another than the caller that the gateway's door has found.
+const BACK_DOORS: [[&str; 2]; 3] =
+    [["Caller", "Operator"], ["driver", "Drive"], ["runtime", "calls"]];
+
+/// The protocol that has work of its own as the operator: it renders channels, and keeps those of the operator's back ends.
+const WITH_OWN_WORK: &str = "node/protocols/centrifugo/";
+
+/// The folder of each of our crates, with its name and its manifest.
+pub fn crates(files: &[File]) -> impl Iterator<Item = (&str, &str, &File)> {
+    files.iter().filter_map(|file| {
+        Some((file.path.strip_suffix("/Cargo.toml")?, manifest::package(&file.text)?, file))
+    })
+}
+
+/// Finds dependencies that the layers do not allow. A crate without a row may use none of ours.
+pub fn edges(files: &[File]) -> Vec<Fault> {
+    let folders: BTreeMap<&str, &str> =
+        crates(files).map(|(folder, name, _)| (name, folder)).collect();
     let mut faults = Vec::new();
-    for dependency in manifest::dependencies(&file.text) {
-        let name = dependency.name.as_str();
-        let is_ours = LAYERS.iter().any(|it| it.0 == name);
-        let message = if is_ours && !allowed.contains(&name) {
-            format!("`{package}` must not see `{name}`")
-        } else if !is_ours && PURE.contains(&package) && !PURE_DEPENDENCIES.contains(&name) {
-            format!("`{package}` is pure; `{name}` is not among what it may be built with")
-        } else {
-            continue;
-        };
-        faults.push(Fault::new(&file.path, dependency.line, "edges", message));
+    for (folder, package, file) in crates(files) {
+        let row = LAYERS.iter().find(|it| fits(it.0, folder));
+        let allowed: Vec<&str> =
+            row.iter().flat_map(|it| it.1).flat_map(|it| it.split(' ')).collect();
+        let is_pure = PURE.iter().any(|it| fits(it, folder));
+        for dependency in manifest::dependencies(&file.text) {
+            let name = dependency.name.as_str();
+            let message = match folders.get(name) {
+                Some(folder) if !allowed.iter().any(|it| *it == name || fits(it, folder)) => {
+                    format!("`{package}` must not see `{name}`")
+                }
+                None if is_pure && !PURE_DEPENDENCIES.contains(&name) => {
+                    format!("`{package}` is pure; `{name}` is not among what it may be built with")
+                }
+                Some(_) | None => continue,
+            };
+            faults.push(Fault::new(&file.path, dependency.line, "edges", message));
+        }
     }
     faults
+}
+
+fn fits(pattern: &str, folder: &str) -> bool {
+    match pattern.strip_suffix("/*") {
+        Some(parent) => folder.rsplit_once('/').is_some_and(|it| it.0 == parent),
+        None => pattern == folder,
+    }
+}
+
+/// Finds protocols that go around the gateway's door.
+pub fn back_doors(file: &File) -> Vec<Fault> {
+    if !file.path.starts_with("node/protocols/") || file.path.starts_with(WITH_OWN_WORK) {
+        return Vec::new();
+    }
+    let is_back_door =
+        |path: &Path| path.parts.windows(2).any(|it| BACK_DOORS.iter().any(|door| it == door));
+    let message = "a protocol runs operations with the `Pass` of `Gateway::enter`";
+    paths(file)
+        .into_iter()
+        .filter(is_back_door)
+        .map(|it| Fault::new(&file.path, it.line, "door", message))
+        .collect()
 }
 
 /// Finds services that use more of another one than its `api`; workloads use each other as well.
@@ -240,20 +191,47 @@ mod tests {
     use super::*;
 
     #[track_caller]
-    fn check_edges(package: &str, dependencies: &str, expected: &[usize]) {
-        let text = format!("[package]\nname = \"{package}\"\n[dependencies]\n{dependencies}");
-        let faults = edges(&File::new("a/Cargo.toml", &text));
-        let lines: Vec<usize> = faults.iter().map(|it| it.line).collect();
-        assert_eq!(lines, expected, "{package}");
+    fn check_edges(folder: &str, dependencies: &str, expected: &[usize]) {
+        let manifest = |folder: &str, name: &str, dependencies: &str| {
+            let text = format!("[package]\nname = \"{name}\"\n[dependencies]\n{dependencies}");
+            File::new(&format!("{folder}/Cargo.toml"), &text)
+        };
+        let others = ["actors", "actors/base", "cluster", "node/gateway", "node/protocols/s3"];
+        let mut files =
+            Vec::from(others.map(|it| manifest(it, it.rsplit('/').next().unwrap_or(it), "")));
+        files.push(manifest(folder, "new", dependencies));
+        let lines: Vec<usize> = edges(&files).iter().map(|it| it.line).collect();
+        assert_eq!(lines, expected, "{folder}");
     }
 
     #[test]
     fn edges_are_checked() {
-        check_edges("actors", "serde = \"1\"\ntokio = \"1\"\ncluster.workspace = true\n", &[5, 6]);
-        check_edges("actors", "entity.workspace = true\n[dev-dependencies]\ntokio = \"1\"\n", &[]);
-        check_edges("cluster", "tokio = \"1\"\nnode.workspace = true\n", &[5]);
-        check_edges("simulations", "cluster.workspace = true\nserver.workspace = true\n", &[]);
-        check_edges("surprise", "", &[1]);
+        check_edges(
+            "actors/kv",
+            "serde = \"1\"\ntokio = \"1\"\ncluster.workspace = true\n",
+            &[5, 6],
+        );
+        check_edges("actors/kv", "base.workspace = true\n[dev-dependencies]\ntokio = \"1\"\n", &[]);
+        check_edges(
+            "node/protocols/resp",
+            "base.workspace = true\ngateway.workspace = true\n",
+            &[],
+        );
+        check_edges(
+            "node/protocols/resp",
+            "actors.workspace = true\ns3.workspace = true\n",
+            &[4, 5],
+        );
+        check_edges("node/libs/search", "gateway.workspace = true\n", &[4]);
+        check_edges("surprise", "cluster.workspace = true\n", &[4]);
+    }
+
+    #[test]
+    fn back_doors_are_found() {
+        let check = |path: &str, text: &str| back_doors(&File::new(path, text)).len();
+        let text = "use runtime::calls::call;\nconst A: Caller = Caller::Operator;\n";
+        assert_eq!(check("node/protocols/s3/src/a.rs", text), 2);
+        assert_eq!(check("node/workers/video/src/a.rs", text), 0);
     }
 
     #[track_caller]

@@ -18,7 +18,7 @@ const OF_FILE: [OfFile; 21] = [
     contents::code_in_contents,
     documents::documents,
     gates::gates,
-    layers::edges,
+    layers::back_doors,
     layers::raft_library,
     leftovers::machine_paths,
     leftovers::markers,
@@ -37,13 +37,15 @@ const OF_FILE: [OfFile; 21] = [
 ];
 
 /// Checks of all files together.
-const OF_TREE: [OfTree; 8] = [
+const OF_TREE: [OfTree; 10] = [
+    layers::edges,
     layers::insides,
     orphans::orphans,
     prose::unlinked_pages,
     quotes::quotations,
     services::incomplete_services,
     services::undocumented_settings,
+    size::long_crates,
     twins::twins,
     wording::messages,
 ];

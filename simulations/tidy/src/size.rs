@@ -1,8 +1,15 @@
-//! Files and functions are short.
+//! Crates, files and functions are short.
 
 use crate::fault::Fault;
 use crate::file::File;
 use crate::functions::functions;
+use crate::layers::crates;
+
+/// Largest crate with its tests, in lines: the compiler takes a crate as a whole, in one process.
+pub const CRATE_LINES_MAX: usize = 22_000;
+
+/// Largest `server`, in lines: it only wires.
+pub const SERVER_LINES_MAX: usize = 3_000;
 
 /// Longest file, in lines.
 pub const FILE_LINES_MAX: usize = 500;
@@ -15,6 +22,30 @@ pub const MAIN_LINES_MAX: usize = 60;
 
 /// Longest function, in lines from `fn` to the closing brace: what fits on a screen.
 pub const FUNCTION_LINES_MAX: usize = 70;
+
+/// Finds crates larger than their limit.
+pub fn long_crates(files: &[File]) -> Vec<Fault> {
+    let folders: Vec<String> = crates(files).map(|it| format!("{}/", it.0)).collect();
+    let home =
+        |file: &File| folders.iter().filter(|it| file.path.starts_with(*it)).map(String::len).max();
+    let mut faults = Vec::new();
+    for ((_, name, manifest), folder) in crates(files).zip(&folders) {
+        let is_own = |it: &&File| {
+            it.is_rust() && it.path.starts_with(folder) && home(it) == Some(folder.len())
+        };
+        let count: usize = files.iter().filter(is_own).map(|it| it.text.lines().count()).sum();
+        let limit = if name == "server" { SERVER_LINES_MAX } else { CRATE_LINES_MAX };
+        if count > limit {
+            faults.push(Fault::new(
+                &manifest.path,
+                1,
+                "crate-lines",
+                format!("{count} lines, at most {limit}"),
+            ));
+        }
+    }
+    faults
+}
 
 /// Finds files longer than their limit.
 pub fn long_file(file: &File) -> Vec<Fault> {
@@ -52,6 +83,20 @@ mod tests {
     fn check_file(path: &str, lines: usize, is_fault: bool) {
         let file = File::new(path, &"// x\n".repeat(lines));
         assert_eq!(!long_file(&file).is_empty(), is_fault, "{path} with {lines} lines");
+    }
+
+    #[test]
+    fn long_crates_are_found_without_the_crates_within_them() {
+        let manifest =
+            |path: &str, name: &str| File::new(path, &format!("[package]\nname = \"{name}\"\n"));
+        let files = [
+            manifest("node/Cargo.toml", "node"),
+            File::new("node/src/a.rs", &"\n".repeat(CRATE_LINES_MAX)),
+            manifest("node/server/Cargo.toml", "server"),
+            File::new("node/server/src/a.rs", &"\n".repeat(SERVER_LINES_MAX + 1)),
+        ];
+        let faults: Vec<_> = long_crates(&files).iter().map(ToString::to_string).collect();
+        assert_eq!(faults, ["node/server/Cargo.toml:1: 3001 lines, at most 3000 (crate-lines)"]);
     }
 
     #[test]

@@ -7,7 +7,9 @@ use tokio::task::spawn_blocking;
 /// Runs curl, and yields the heads and bodies of its responses.
 pub(crate) async fn curl(arguments: &[&str]) -> String {
     let mut command = Command::new("curl");
-    command.args(["--disable", "--silent", "--show-error", "--include", "--noproxy", "*"]).args(arguments);
+    command
+        .args(["--disable", "--silent", "--show-error", "--include", "--noproxy", "*"])
+        .args(arguments);
     let output = spawn_blocking(move || command.output()).await.expect("no panic");
     let output = output.expect("curl is installed");
     assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
