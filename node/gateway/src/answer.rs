@@ -55,8 +55,9 @@ pub fn respond(
 /// Says that a range is outside of a content, and how long that is.
 fn outside(problem: &Problem, trace: Trace, length: usize) -> Response {
     let mut response = problem::respond(problem, trace);
-    let told = HeaderValue::from_str(&format!("bytes */{length}")).expect("digits are ASCII");
-    response.headers_mut().insert(header::CONTENT_RANGE, told);
+    let content_range =
+        HeaderValue::from_str(&format!("bytes */{length}")).expect("digits are ASCII");
+    response.headers_mut().insert(header::CONTENT_RANGE, content_range);
     response
 }
 
@@ -119,9 +120,9 @@ fn partial(
     let place = |it: &u64| usize::try_from(*it).expect("within the content");
     let part = bytes.slice(place(range.start())..=place(range.end()));
     let mut response = with_status(StatusCode::PARTIAL_CONTENT, Body::from(part));
-    let told = format!("bytes {}-{}/{length}", range.start(), range.end());
-    let told = HeaderValue::from_str(&told).expect("digits are ASCII");
-    response.headers_mut().insert(header::CONTENT_RANGE, told);
+    let content_range = format!("bytes {}-{}/{length}", range.start(), range.end());
+    let content_range = HeaderValue::from_str(&content_range).expect("digits are ASCII");
+    response.headers_mut().insert(header::CONTENT_RANGE, content_range);
     Ok(response)
 }
 

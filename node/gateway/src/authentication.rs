@@ -17,7 +17,7 @@ use crate::problem::{NOT_FOUND, TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
 /// What is said of a path that leads nowhere, and of one that is not for everybody.
 pub const NOTHING: &str = "There is nothing at this path. See /openapi.json.";
 
-/// Decides who asks, and who may.
+/// Authenticates and authorizes callers.
 #[derive(Clone, Debug)]
 pub struct Authenticator {
     /// The client for entities.
@@ -55,7 +55,7 @@ impl Authenticator {
         }
     }
 
-    /// The one place that decides who asks.
+    /// The one place that determines the caller of a request.
     async fn authenticate(&self, headers: &HeaderMap, trace: Trace) -> Result<Caller, Problem> {
         match bearer_text(headers)?.or_else(|| cookie::token(headers)) {
             Some(token) => self.identify(token, trace).await,
@@ -74,8 +74,8 @@ impl Authenticator {
     }
 
     async fn verify(&self, token: &Token, trace: Trace) -> Result<(), Problem> {
-        // An answer that is kept changes with the account, and not with the time. Until when a session lasts can
-        // be read in its token: who is told learns nothing.
+        // A cached answer changes with the account, not with time. A session's expiry can be read from its
+        // token, so this error reveals nothing.
         if self.client.now() >= token.session.expires_at() {
             return Err(TOKEN_EXPIRED.because("The session of this token has ended. Log in again."));
         }

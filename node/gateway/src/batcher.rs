@@ -26,7 +26,7 @@ const SENT_AT_ONCE: usize = 64;
 /// An entity, and a command of its contract.
 type Place = (Address, u16);
 
-/// Gathers commands. Clones are the same.
+/// Gathers commands. Clones share state.
 #[derive(Clone)]
 pub struct CommandBatcher(Arc<Inner>);
 

@@ -49,7 +49,7 @@ struct Lines {
     /// What has come and is not a whole line yet.
     rest: BytesMut,
     bytes_max: usize,
-    patience: Duration,
+    read_timeout: Duration,
     count: u64,
     is_over: bool,
 }
@@ -96,7 +96,7 @@ impl Lines {
             return Err(BODY_TOO_LARGE.because(detail));
         }
         let late = || BODY_TIMEOUT.because("The next line did not arrive in time.");
-        let more = timeout(self.patience, self.body.next()).await.map_err(|_late| late())?;
+        let more = timeout(self.read_timeout, self.body.next()).await.map_err(|_late| late())?;
         let broken =
             |_| BODY_INCOMPLETE.because("The body is truncated, or its framing is malformed.");
         let more = more.transpose().map_err(broken)?;
@@ -112,7 +112,7 @@ impl Bulk {
             body: body.into_data_stream(),
             rest: BytesMut::new(),
             bytes_max: self.gateway.body_bytes_max,
-            patience: self.gateway.request_timeout,
+            read_timeout: self.gateway.request_timeout,
             count: 0,
             is_over: false,
         };

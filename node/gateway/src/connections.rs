@@ -27,7 +27,7 @@ pub(crate) const FINISH_MAX: Duration = Duration::from_secs(10);
 /// Most bytes of the head of a request. Longer ones are answered 431 without being read.
 pub(crate) const HEAD_BYTES_MAX: usize = 64 * 1024;
 
-/// Connections under way, up to a bound. Clones are the same.
+/// Connections under way, up to a bound. Clones share state.
 #[derive(Clone)]
 pub struct ConnectionTracker {
     http: http1::Builder,
@@ -129,7 +129,7 @@ impl ConnectionTracker {
         }
     }
 
-    /// Tells all connections that the server stops, and waits until they have gone, for at most [`DRAIN_MAX`].
+    /// Notifies all connections of the shutdown, and waits until they have closed, for at most [`DRAIN_MAX`].
     ///
     /// # Panics
     ///

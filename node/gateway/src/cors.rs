@@ -83,7 +83,7 @@ impl WebOrigin {
 }
 
 impl Origins {
-    /// Those that the setting `origins` names.
+    /// The origins that the setting `origins` names.
     pub(crate) fn new(named: &[String]) -> Self {
         let is_any = named.iter().any(|it| it == "*");
         Self { is_any, listed: named.iter().filter_map(|it| WebOrigin::read(it)).collect() }
@@ -206,8 +206,11 @@ mod tests {
             assert_eq!(found, expected, "{origin} at {host}, {is_secure}");
         }
         assert!(is_own(&HeaderMap::new(), &peer("a.example", false)), "programs name no origin");
-        let told = headers(&[("origin", "https://a.example"), (FETCH_SITE, "same-origin")]);
-        assert!(is_own(&told, &peer("upstream", false)), "the browser knows better than a proxy");
+        let same_origin = headers(&[("origin", "https://a.example"), (FETCH_SITE, "same-origin")]);
+        assert!(
+            is_own(&same_origin, &peer("upstream", false)),
+            "the browser knows better than a proxy"
+        );
     }
 
     #[test]

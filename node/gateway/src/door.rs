@@ -29,7 +29,7 @@ pub struct Entry<'a> {
     pub visitor: &'a Visitor,
     /// What the `routes` of rate limits are compared with.
     pub target: Target<'a>,
-    /// Who may make it.
+    /// Access rule of the request.
     pub access: Access,
     /// The rate limits that have not been applied to it yet.
     pub scope: Scope,

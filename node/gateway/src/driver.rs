@@ -41,7 +41,7 @@ pub struct Driver {
 /// For whom an operation is driven. A request gets one from the door; only a node's own work makes its own.
 #[derive(Clone, Debug)]
 pub struct Drive {
-    /// Who the entities see as its caller.
+    /// The caller that entities see.
     pub caller: Caller,
     /// Names its commands, so that a repeat has no second effect.
     pub key: Option<IdempotencyKey>,
@@ -100,11 +100,11 @@ impl Driver {
         Ok(match step {
             Step::Ask(requests) => {
                 let client = self.client.traced(drive.trace);
-                told(client.ask(drive.caller.clone(), requests).await)?
+                answered(client.ask(drive.caller.clone(), requests).await)?
             }
             Step::AskRecent(requests) => {
                 let client = self.client.traced(drive.trace);
-                told(client.ask_recent(drive.caller.clone(), requests).await)?
+                answered(client.ask_recent(drive.caller.clone(), requests).await)?
             }
             Step::AskReachable(requests) => {
                 let (client, caller) = (self.client.traced(drive.trace), drive.caller.clone());
@@ -128,8 +128,8 @@ impl Driver {
                 Some(key) => self.begin(drive, key, taken).await?,
             }),
             Step::Sign(text) => Done::Signature(self.signer.sign(&text)),
-            Step::Pause(lasting) => {
-                sleep(lasting).await;
+            Step::Pause(duration) => {
+                sleep(duration).await;
                 Done::Paused
             }
         })
@@ -204,8 +204,8 @@ fn too_late(may_have_happened: bool) -> Problem {
     )
 }
 
-/// What entities answered.
-fn told(answers: Vec<Answer>) -> Result<Done, Problem> {
+/// Converts the entities' answers into the result of a step.
+fn answered(answers: Vec<Answer>) -> Result<Done, Problem> {
     Ok(Done::Answers(answers.into_iter().map(outcome).collect::<Result<_, _>>()?))
 }
 
@@ -217,8 +217,8 @@ fn outcome(answer: Answer) -> Result<Outcome, Problem> {
     }
 }
 
-/// What the caller is told of a problem behind so many commands. It is not true any more that nothing happened, so a
-/// request that would be repeated because of it has an unknown outcome.
+/// The problem to report after `calls` commands. Those may have had an effect, so a problem that invites a
+/// retry becomes an unknown outcome.
 fn after(problem: Problem, calls: usize) -> Problem {
     if calls > 0 && is_repeated(problem.class) { Failure::Unknown.problem() } else { problem }
 }

@@ -69,7 +69,7 @@ pub(crate) fn shape(schema: &Value, definitions: &Map<String, Value>) -> Shape {
 }
 
 impl Shape {
-    /// What `text` is in this shape; what does not fit is told in words.
+    /// Parses `text` in this shape; a mismatch is described in words.
     pub(crate) fn value(self, text: &str) -> Result<Value, &'static str> {
         match self {
             Self::Text => Ok(Value::String(text.to_owned())),

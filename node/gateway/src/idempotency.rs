@@ -14,7 +14,7 @@ use crate::problem::IDEMPOTENCY_KEY_INVALID;
 /// Name of the header.
 pub(crate) const HEADER: &str = "idempotency-key";
 
-/// Longest key, in characters: what others who have this header allow.
+/// Longest key, in characters: the limit of other APIs with this header.
 pub(crate) const KEY_CHARS_MAX: usize = 255;
 
 /// An `Idempotency-Key` as a client has sent it.
@@ -53,7 +53,7 @@ impl IdempotencyKey {
     }
 
     /// The `n`th secret of the request, the same for a repeat: commands of the first attempt, which
-    /// are not executed again, were told its digest. `seed` never leaves the cluster.
+    /// are not executed again, were given its digest. `seed` never leaves the cluster.
     pub(crate) fn secret(&self, seed: &[u8; SECRET_BYTES], n: u64) -> [u8; SECRET_BYTES] {
         let scope = self.scope.to_bytes();
         let parts = [&seed[..], &scope, &self.fingerprint, &n.to_be_bytes(), self.text.as_bytes()];

@@ -23,7 +23,7 @@ pub struct Metrics {
     sources: Shared<Vec<Source>>,
     requests: IntCounterVec,
     seconds: HistogramVec,
-    /// What other nodes are told of it.
+    /// The counters that are reported to other nodes.
     counters: Arc<Counters>,
 }
 

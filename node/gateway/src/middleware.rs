@@ -27,7 +27,7 @@ pub const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 /// Longest value of one header, in bytes. A token has 122.
 pub(crate) const HEADER_BYTES_MAX: usize = 8 * 1024;
 
-/// A request that took so long is worth a line of the log.
+/// Threshold for logging a request as slow.
 const SLOW: Duration = Duration::from_secs(1);
 
 /// A request that has arrived.
@@ -109,7 +109,7 @@ pub async fn middleware(
     let trace = HeaderValue::from_str(&arrival.trace.to_string()).expect("digits are ASCII");
     let headers = response.headers_mut();
     headers.insert(REQUEST_ID, trace);
-    gateway.limiter.tell(&visitor, headers);
+    gateway.limiter.write_headers(&visitor, headers);
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     response

@@ -28,7 +28,7 @@ pub struct Page {
     pub path: &'static str,
     /// What it says, in a sentence.
     pub summary: &'static str,
-    /// Who may see it.
+    /// Access rule of the page.
     pub access: Access,
     /// Type of its body, unless the response names one.
     pub content_type: &'static str,

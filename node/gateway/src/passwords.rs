@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use crate::ports::Ports;
 use crate::problem::{NOT_READY, OVERLOADED};
 
-/// Longest wait for a processor that hashes. Who waits longer had better come again later.
+/// Longest wait for a hashing thread. Beyond it, the client had better retry later.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Length of a salt, in bytes. Source: RFC 9106, 3.1.

@@ -160,7 +160,7 @@ mod tests {
 
     use super::*;
 
-    /// Who the client is, for a connection from 10.0.0.1 where 10.0.0.0/8 is trusted.
+    /// Checks the client derived from `headers`, for a connection from 10.0.0.1 where 10.0.0.0/8 is trusted.
     #[track_caller]
     fn check(headers: &[(&str, &str)], expected: (&str, bool, &str)) {
         check_from("10.0.0.1", headers, expected);

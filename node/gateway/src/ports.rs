@@ -11,15 +11,14 @@ use runtime::clock::Clock;
 use rustix::process::nice;
 use tasks::{Offload, Work};
 
-/// How much nicer than others threads are that hash passwords and make pictures, as Linux counts it: each gets a tenth
-/// of what another one gets that wants its core. However many people log in, shards go on.
+/// Nice increment of the threads that hash passwords and resize pictures. On Linux each gets a tenth of the CPU
+/// time of a normal thread on the same core, so a burst of logins does not stall shards.
 const NICER: i32 = 10;
 
 /// Fills a buffer with bytes that cannot be guessed.
 pub type Entropy = Arc<dyn Fn(&mut [u8]) + Send + Sync>;
 
-/// What the gateway takes from the world around it: from the machine, or from a simulation. Clones are
-/// the same.
+/// The gateway's dependencies on its environment: the machine, or a simulation. Clones share state.
 #[derive(Clone)]
 pub struct Ports {
     /// What time it is.
@@ -33,7 +32,7 @@ pub struct Ports {
 }
 
 impl Ports {
-    /// Those of this machine, on which one password is hashed by each processor.
+    /// The ports of this machine, which hashes one password per CPU at a time.
     pub fn machine() -> Self {
         Self {
             clock: Arc::new(SystemClock),
@@ -67,7 +66,7 @@ impl Ports {
 /// Does work on a thread of its own that gives way to others.
 fn give_way(work: Work) {
     let work = || {
-        // Who must not be nicer works as well.
+        // Failing to lower the priority is harmless.
         nice(NICER).unwrap_or_default();
         work();
     };

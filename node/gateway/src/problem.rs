@@ -37,7 +37,7 @@ pub const MALFORMED_PROTOBUF: ProblemClass = class(400, "malformed_protobuf");
 pub(crate) const MALFORMED_QUERY: ProblemClass = class(400, "malformed_query");
 /// The session of the token has lasted as long as it may.
 pub const TOKEN_EXPIRED: ProblemClass = class(401, "token_expired");
-/// The token is none, or no longer valid, or not of this cluster. Which one is not told.
+/// The token is malformed, no longer valid, or of another cluster. The response does not say which.
 pub const TOKEN_INVALID: ProblemClass = class(401, "token_invalid");
 /// The route is for accounts and the request has no token.
 pub const UNAUTHENTICATED: ProblemClass = entity::operation::NO_ACCOUNT;
@@ -141,7 +141,7 @@ const OF_UNKNOWN_EFFECT: [&str; 4] =
     [INTERNAL.code, OUTCOME_UNKNOWN.code, "account_opening", "request_expired"];
 
 impl Effect {
-    /// That of a problem.
+    /// The effect of a request that ended with a problem of this class.
     pub fn of(class: ProblemClass) -> Self {
         if OF_UNKNOWN_EFFECT.contains(&class.code) { Self::Unknown } else { Self::None }
     }

@@ -20,7 +20,7 @@ use crate::tls::{Greeted, Tls};
 /// Pause after a failed accept, which is nearly always a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Between two looks whether the certificate for clients has been replaced.
+/// Poll interval for a replaced TLS certificate for clients.
 const RENEW_PERIOD: Duration = Duration::from_secs(10);
 
 /// Serves one listening socket.

@@ -9,7 +9,7 @@ use ring::hmac;
 /// Bytes of a signature: 128 bits cannot be guessed, and addresses stay short.
 const SIGNATURE_BYTES: usize = 16;
 
-/// Signs texts with a key that follows from the secret of the cluster. Clones are the same.
+/// Signs texts with a key that follows from the secret of the cluster. Clones share state.
 #[derive(Clone)]
 pub struct Signer(hmac::Key);
 

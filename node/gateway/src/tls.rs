@@ -185,10 +185,10 @@ mod tests {
             let greeted = tls.greet(server, from).await;
             assert_eq!(matches!(greeted, Ok(Greeted::Plain(_))), expected, "{from}");
             drop(greeted);
-            let mut told = String::new();
+            let mut received = String::new();
             // A server that goes without having read everything resets the connection.
-            client.read_to_string(&mut told).await.ok();
-            assert_eq!(told.contains("This port speaks TLS"), !expected, "{told}");
+            client.read_to_string(&mut received).await.ok();
+            assert_eq!(received.contains("This port speaks TLS"), !expected, "{received}");
         }
         assert!(trusts(made.cert.der(), &tls).await);
         for it in [cert, key] {

@@ -44,7 +44,7 @@ use crate::settings;
 /// Poll interval for readiness.
 const READY_PERIOD: Duration = Duration::from_millis(50);
 
-/// A node that is silent for so long holds nothing any more: others take its place.
+/// Silence after which a node's replicas are assigned to other nodes.
 const REPLACE_AFTER: Duration = Duration::from_mins(10);
 
 /// A node that runs, and serves clients.

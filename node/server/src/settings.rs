@@ -51,12 +51,13 @@ mod tests {
     #[test]
     fn sample_file_has_every_setting_with_its_default() {
         let file = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../config/roost.toml"));
-        let told = config::load(Some(file), &crate::parts::sections()).expect("it is one").settings;
+        let loaded =
+            config::load(Some(file), &crate::parts::sections()).expect("it is one").settings;
         let services = services();
         let defaults = services.iter().flat_map(|it| &it.settings);
         let defaults = defaults.map(|it| (it.name.to_owned(), it.default)).collect();
-        assert_eq!(told, defaults);
-        assert_eq!(apply(&told, &services, &mut Settings::default()), Ok(()));
+        assert_eq!(loaded, defaults);
+        assert_eq!(apply(&loaded, &services, &mut Settings::default()), Ok(()));
     }
 
     #[test]

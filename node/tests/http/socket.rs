@@ -38,7 +38,7 @@ impl Socket {
         socket
     }
 
-    /// The same, with a connection on which little waits that is not read.
+    /// Like [`Self::connected`], with a small receive buffer.
     pub(crate) async fn narrow(rig: &Rig, token: &str) -> Self {
         let stream = TcpSocket::new_v4().expect("the system has sockets");
         stream.set_recv_buffer_size(NARROW_BYTES).expect("it is not too small");

@@ -19,7 +19,7 @@ use super::tally::Clear;
 /// Bytes of the disk that all nodes share.
 const DISK: &str = "size=160m";
 
-/// The same disk, when somebody has made room.
+/// Mount options that enlarge the disk.
 const LARGER_DISK: &str = "remount,size=800m";
 
 /// Bytes that come with one command.

@@ -228,14 +228,14 @@ impl Nodes {
         self.on(node, join_all(adds));
     }
 
-    /// What somebody new is answered to one command.
+    /// Sends one command as a new client, and returns the answer.
     pub(crate) fn once<C: Command<Kind = Tallies>>(&self, tally: u64, command: &C) -> Answer {
         let client = self.running[&self.any()].client();
         let command = client.command(Caller::Anyone, None, request(tally, command));
         self.on(self.any(), command)
     }
 
-    /// The same, sent by a node whose clock is this one.
+    /// Like [`Self::once`], sent by a node with this clock.
     pub(crate) fn once_by<C: Command<Kind = Tallies>>(
         &self,
         clock: Arc<dyn Clock>,

@@ -29,7 +29,7 @@ impl Balancer {
         Self::late(urls, Duration::ZERO).await
     }
 
-    /// The same, but answers come so much later.
+    /// Like [`Self::start`], but answers are delayed by `late`.
     pub(crate) async fn late(urls: Vec<String>, late: Duration) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("the system has ports");
         let address = listener.local_addr().expect("it is bound");

@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 /// How long one attempt may take: above what a node allows itself.
 const ATTEMPT_MAX: Duration = Duration::from_secs(15);
 
-/// Between two attempts.
+/// Pause between attempts.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// What a node may answer while others are down, besides what was asked for: nothing has happened, or

@@ -33,7 +33,7 @@ const HANDLE: &str = "author0";
 /// Posts before anything happens to a node, and behind it.
 const POSTS: usize = 30;
 
-/// Between two posts.
+/// Pause between posts.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// How clients are told to go to another node, to come with another token, and to stay away.

@@ -21,7 +21,7 @@ fn case() -> Case {
     Case { mutant: Some(game.mutant), ..Case::new(Realm::Executors, seed) }
 }
 
-/// The same, as the command line takes it.
+/// The command line arguments for [`case`].
 fn failing() -> Vec<String> {
     let Case { seed, mutant, .. } = case();
     let (seed, name) = (seed.to_string(), format!("{:?}", mutant.unwrap()));

@@ -17,7 +17,7 @@ const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
 /// Seeds of each scenario by day.
 const SEEDS: u64 = 2;
 
-/// The same at night.
+/// Seeds of each scenario at night.
 const SEEDS_AT_NIGHT: u64 = 6;
 
 #[test]

@@ -23,15 +23,14 @@ use crate::door::Target;
 use crate::ports::Ports;
 use crate::problem::TOO_MANY_REQUESTS;
 
-/// Clients that are refused at the same time are told to come back at different times: up to this part of the wait
-/// later.
+/// Jitter for clients that are refused at the same time: their wait is extended by up to this part of it.
 const SPREAD_PART: u64 = 4;
 
 /// What is never counted: health checks, and the way to correct a wrong rule.
 const FREE: [&str; 5] =
     ["/livez", "/readyz", "/metrics", "/v1/operator/limits", "/v1/operator/limits/{name}"];
 
-/// Decides about requests. Clones are the same.
+/// Decides about requests. Clones share state.
 #[derive(Clone)]
 pub(crate) struct Limiter(pub(super) Arc<Inner>);
 
@@ -53,9 +52,9 @@ pub(super) struct Inner {
 /// Which rules are applied.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Scope {
-    /// Those that need to know address and route only.
+    /// Rules that need only address and route.
     Arrival,
-    /// Those that need to know account, token or input.
+    /// Rules that need account, token or input.
     Input,
     /// All: for commands and lines that are no HTTP requests of their own.
     All,
@@ -125,8 +124,8 @@ impl Limiter {
         self.0.rules.with(|rules| rules.iter().any(|it| is_counting(&it.rule)))
     }
 
-    /// Writes into a response how the client stands.
-    pub(crate) fn tell(&self, visitor: &Visitor, headers: &mut HeaderMap) {
+    /// Writes the client's rate limit headers into a response.
+    pub(crate) fn write_headers(&self, visitor: &Visitor, headers: &mut HeaderMap) {
         visitor.standings.write(headers, self.0.ports.clock.now());
     }
 
@@ -190,7 +189,7 @@ impl Limiter {
         time + (self.0.client.router().peers().context().now() - moment)
     }
 
-    /// Sees to it that the background work runs while requests come.
+    /// Keeps the background work running while requests come.
     fn wake(&self, now: Time) {
         self.0.asked_at.store(now.micros(), Ordering::Relaxed);
         let is_kept = &self.0.is_kept;

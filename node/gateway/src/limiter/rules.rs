@@ -86,7 +86,7 @@ impl Enforced {
         Self { rule, quota, source, needs_input, policy, passed, refused, would_refuse }
     }
 
-    /// Whether it is applied when so much is known of a request.
+    /// Whether the rule is applied in this scope.
     pub(super) fn is_due(&self, scope: Scope) -> bool {
         let is_in_scope = match scope {
             Scope::Arrival => !self.needs_input,

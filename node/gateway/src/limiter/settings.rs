@@ -54,8 +54,8 @@ mod tests {
         let file = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../config/roost.toml"));
         let config = config::load_common(Some(file)).expect("it is one");
         let whole = |it: &toml::Table| it.clone().try_into::<SetLimit>().expect("it is whole");
-        let told: Vec<_> = LIMITS.tables(&config).iter().map(whole).collect();
-        assert_eq!(told, defaults());
+        let documented: Vec<_> = LIMITS.tables(&config).iter().map(whole).collect();
+        assert_eq!(documented, defaults());
     }
 
     #[test]

@@ -27,12 +27,12 @@ pub(super) struct Standing {
     is_refused: bool,
 }
 
-/// How a client stands under all rules that were applied. Clones are the same.
+/// How a client stands under all rules that were applied. Clones share state.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Standings(Option<Arc<Shared<Vec<Standing>>>>);
 
 impl Standing {
-    /// As a decision says.
+    /// The standing after a verdict.
     pub(super) fn of(rule: &Arc<Enforced>, verdict: &Verdict) -> Self {
         let remaining = verdict.remaining.min(rule.rule.limit.into());
         let reset_seconds = seconds(verdict.reset.max(verdict.retry_after));
@@ -53,12 +53,12 @@ impl Standing {
 }
 
 impl Standings {
-    /// Those of a request whose response will tell them.
-    pub(super) fn told() -> Self {
+    /// Standings that the response will report in its headers.
+    pub(super) fn reported() -> Self {
         Self(Some(Arc::new(Shared::new(Vec::new()))))
     }
 
-    /// Notes one, if the client is told.
+    /// Records a standing, if the response reports them.
     pub(super) fn note(&self, standing: impl FnOnce() -> Standing) {
         if let Some(all) = &self.0 {
             all.with(|it| it.push(standing()));

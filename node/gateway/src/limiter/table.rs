@@ -18,7 +18,7 @@ pub(super) const KEYS_MAX: usize = 65_536;
 pub(super) struct Table {
     young: BTreeMap<CounterId, Entry>,
     old: BTreeMap<CounterId, Entry>,
-    /// When counters are to be told.
+    /// When the report to each counter is due.
     agenda: BTreeSet<(Time, CounterId)>,
 }
 
@@ -49,7 +49,7 @@ impl Table {
         self.change(id, now, Allowance::end);
     }
 
-    /// What to tell counters now, at most so many.
+    /// The reports to counters that are due now, at most `max`.
     pub(super) fn reports(&mut self, node: u32, now: Time, max: usize) -> Vec<(CounterId, Settle)> {
         let mut reports = Vec::new();
         while reports.len() < max
@@ -74,7 +74,7 @@ impl Table {
         self.change(id, now, |it| it.failed(now, is_without_effect));
     }
 
-    /// Whether no counter waits to be told anything.
+    /// Whether no report is pending.
     pub(super) fn is_settled(&self) -> bool {
         self.agenda.is_empty()
     }
@@ -101,7 +101,7 @@ impl Table {
     }
 }
 
-/// Sees to it that a counter is told in time.
+/// Schedules the next report to a counter.
 fn plan(
     agenda: &mut BTreeSet<(Time, CounterId)>,
     id: CounterId,
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn counters_are_told_once_and_in_time() {
+    fn reports_are_sent_once_and_in_time() {
         let (mut table, now) = (Table::default(), Time(1_000_000));
         let id = CounterId(Id(7));
         assert!(table.take(id, &QUOTA, now, 1).is_allowed);

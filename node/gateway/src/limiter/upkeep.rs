@@ -19,22 +19,22 @@ use tokio::time::timeout;
 use super::Limiter;
 use super::rules::Rules;
 
-/// Between two looks at what is to be done.
+/// Poll interval for due work.
 const TICK: Duration = Duration::from_millis(50);
 
-/// Most counters that are told in one tick. Others wait for the next one.
+/// Most reports to counters in one tick. Others wait for the next one.
 const REPORTS_MAX: usize = 256;
 
 /// How long a counter may take to answer. Until it does again, the node decides alone.
-const PATIENCE: Duration = Duration::from_secs(1);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Ticks between two looks whether operators have changed rules: a second.
+/// Poll interval for rules that operators have changed, in ticks: a second.
 const TICKS_OF_RULES: u64 = 20;
 
-/// Ticks between two reports to operators: five seconds.
+/// Interval of reports to operators, in ticks: five seconds.
 const TICKS_OF_FIGURES: u64 = 100;
 
-/// The work ends so long after the last request.
+/// Idle time since the last request after which the background work ends.
 const IDLE_MAX: Duration = Duration::from_secs(10);
 
 /// What the supervisor calls this work.
@@ -49,7 +49,7 @@ pub(super) async fn keep(limiter: Limiter) {
             supervisor.spawn(TASKS, follow_rules(limiter.clone()));
         }
         if tick.is_multiple_of(TICKS_OF_FIGURES) {
-            supervisor.spawn(TASKS, tell_operators(limiter.clone()));
+            supervisor.spawn(TASKS, report_to_operators(limiter.clone()));
         }
         let (node, now) = (limiter.0.client.node().router().peers().me().0, limiter.now());
         let reports = limiter.0.table.with(|it| it.reports(node, now, REPORTS_MAX));
@@ -62,14 +62,14 @@ pub(super) async fn keep(limiter: Limiter) {
         }
         let asked_at = Time(limiter.0.asked_at.load(Ordering::Relaxed));
         if now.since(asked_at) > IDLE_MAX && limiter.0.table.with(|it| it.is_settled()) {
-            // A request that comes right now is told with the next one.
+            // A request that arrives right now is reported with the next one.
             return limiter.0.is_kept.store(false, Ordering::Relaxed);
         }
         context.sleep(TICK).await;
     }
 }
 
-/// Tells a counter what was spent here, and learns what is left.
+/// Reports this node's usage to a counter, and learns the remaining quota.
 async fn settle(limiter: &Limiter, id: base::limits::api::CounterId, report: Settle) {
     let asked = limiter.now();
     let answer = command::<Counters, _>(limiter, &id, &report).await;
@@ -91,7 +91,7 @@ async fn follow_rules(limiter: Limiter) {
     let body = ListRules {}.encoded(Release::NEWEST);
     let request = Request { to, tag: ListRules::TAG, body };
     let asking = limiter.0.client.ask_recent(Caller::Operator, vec![request]);
-    let Ok(mut answers) = timeout(patience(&limiter), asking).await else { return };
+    let Ok(mut answers) = timeout(answer_timeout(&limiter), asking).await else { return };
     let Some(Answer::Outcome(Outcome::Reply(bytes))) = answers.pop() else { return };
     let Ok(RuleList { rules }) = RuleList::decode(&bytes) else { return };
     let known = limiter.0.rules.with(|it| Arc::clone(it));
@@ -102,14 +102,14 @@ async fn follow_rules(limiter: Limiter) {
     }
 }
 
-/// Tells operators how often each rule was applied.
-async fn tell_operators(limiter: Limiter) {
+/// Reports to operators how often each rule was applied.
+async fn report_to_operators(limiter: Limiter) {
     let node = limiter.0.client.router().peers().me().0;
     let rules = limiter.0.rules.with(|it| Arc::clone(it));
     for it in rules.iter() {
         let (rule, source, counts) = (it.rule.clone(), it.source, it.counts());
         let report = Report { node, rule, source, counts };
-        // Who does not hear it hears the next one.
+        // A lost report is harmless: the next one replaces it.
         command::<Tallies, _>(&limiter, &BookId::ONLY, &report).await;
     }
 }
@@ -122,9 +122,9 @@ async fn command<K: Kind, C: Command<Kind = K>>(
     let to = Address { kind: K::TAG, key: key.to_bytes() };
     let request = Request { to, tag: C::TAG, body: command.encoded(Release::NEWEST) };
     let asking = limiter.0.client.command(Caller::Anyone, None, request);
-    timeout(patience(limiter), asking).await.ok()
+    timeout(answer_timeout(limiter), asking).await.ok()
 }
 
-fn patience(limiter: &Limiter) -> Duration {
-    limiter.0.client.router().peers().context().true_time(PATIENCE)
+fn answer_timeout(limiter: &Limiter) -> Duration {
+    limiter.0.client.router().peers().context().true_time(ANSWER_TIMEOUT)
 }

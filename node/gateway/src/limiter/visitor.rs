@@ -34,10 +34,10 @@ impl Visitor {
     /// The client that has sent these headers from an address.
     pub(crate) fn new(address: IpAddr, headers: &HeaderMap) -> Self {
         let token = bearer_text(headers).ok().flatten().or_else(|| cookie::token(headers));
-        Self { address, token: token.map(Into::into), standings: Standings::told() }
+        Self { address, token: token.map(Into::into), standings: Standings::reported() }
     }
 
-    /// The client of a connection that is no HTTP request, which has not said any token yet. No response tells it how it stands.
+    /// The client of a connection that is no HTTP request and has sent no token yet. It gets no rate limit headers.
     pub fn of_socket(address: IpAddr) -> Self {
         Self { address, token: None, standings: Standings::default() }
     }
@@ -47,7 +47,7 @@ impl Visitor {
         head.extensions.get().expect("the middleware has put it there")
     }
 
-    /// The client of a line of a bulk request: no response tells how it stands.
+    /// The client of a line of a bulk request. It gets no rate limit headers.
     pub(crate) fn without_headers(&self) -> Self {
         Self { standings: Standings::default(), ..self.clone() }
     }

@@ -8,8 +8,8 @@ use serde::Serialize;
 
 use super::status::{CopyLine, NodeLine, ShardLine};
 
-/// A shard that was not served for so long is not on its way from one leader to the next: that takes
-/// some milliseconds, and may be what is seen. Less than between two looks.
+/// A shard that is unserved for this long is not just changing its leader: that takes some milliseconds,
+/// and a poll may happen to see it. Shorter than the poll interval.
 const UNSERVED_MAX: Duration = Duration::from_millis(900);
 
 /// Most nodes that the sentence names.

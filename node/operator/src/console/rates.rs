@@ -32,8 +32,8 @@ impl<K: Ord> Rates<K> {
 }
 
 #[expect(clippy::cast_precision_loss, reason = "a rate needs no more than 15 digits")]
-fn per_second(count: u64, lasting: Duration) -> Option<f64> {
-    let rate = count as f64 / lasting.as_secs_f64();
+fn per_second(count: u64, duration: Duration) -> Option<f64> {
+    let rate = count as f64 / duration.as_secs_f64();
     // Tenths are enough for people.
     rate.is_finite().then(|| (rate * 10.0).round() / 10.0)
 }

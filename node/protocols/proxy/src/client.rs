@@ -91,7 +91,7 @@ impl UpstreamClient {
         *request.version_mut() = Version::HTTP_11;
         match timeout(FIRST_BYTE_MAX, self.0.request(request)).await {
             Ok(Ok(response)) => {
-                Ok(response.map(|it| patient(it.map_err(Into::into).boxed_unsync())))
+                Ok(response.map(|it| with_read_timeout(it.map_err(Into::into).boxed_unsync())))
             }
             Ok(Err(error)) => Err(failure(&error)),
             Err(_elapsed) => Err(OriginError::Late),
@@ -109,7 +109,7 @@ fn failure(error: &(dyn Error + 'static)) -> OriginError {
 }
 
 /// A body that ends with an error when it pauses for too long.
-fn patient(body: Body) -> Body {
+fn with_read_timeout(body: Body) -> Body {
     let frames = try_unfold(body, |mut body| async {
         match timeout(PAUSE_MAX, body.frame()).await {
             Ok(None) => Ok(None),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use http_cache::Cache;
 use tasks::NodeContext;
 
-/// Between two looks.
+/// Poll interval for free disk space.
 const PERIOD: Duration = Duration::from_secs(1);
 
 /// What is left free above the minimum of the settings, as a part of it.

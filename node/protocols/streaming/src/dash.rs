@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_segments_are_told_once() {
+    fn equal_segments_are_listed_once() {
         let cases: [(&[u32], &str); 3] = [
             (&[2, 2, 2, 1, 2, 2], "<S t=\"7\" d=\"2\" r=\"2\"/><S d=\"1\"/><S d=\"2\" r=\"1\"/>"),
             (&[5], "<S t=\"7\" d=\"5\"/>"),

@@ -2,7 +2,7 @@
 
 use files::videos::api::SourceTrack;
 
-/// What files say of tracks whose language nobody has set. Source: ISO 639-2.
+/// Language code of tracks whose language is not set. Source: ISO 639-2.
 const UNDETERMINED: &str = "und";
 
 /// A track as players list it.

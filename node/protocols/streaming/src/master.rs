@@ -16,7 +16,7 @@ pub(crate) fn master(tracks: &TrackList) -> String {
     let mut text = "#EXTM3U\n#EXT-X-VERSION:7\n#EXT-X-INDEPENDENT-SEGMENTS\n".to_owned();
     let sounds = labels("Sound", tracks.sounds.iter().map(|it| &it.source));
     for (sound, label) in tracks.sounds.iter().zip(&sounds) {
-        // The first one is played unless somebody chooses another.
+        // The first sound track is played unless the viewer chooses another.
         let is_default = sound.number == tracks.sounds[0].number;
         let default = if is_default { "YES" } else { "NO" };
         let more = format!("DEFAULT={default},AUTOSELECT=YES");

@@ -47,7 +47,7 @@ pub(crate) fn silent() -> TrackList {
     }
 }
 
-/// The same in two sizes, with a sound track and captions.
+/// The video of [`silent`] in two sizes, with a sound track and captions.
 pub(crate) fn full() -> TrackList {
     let mut tracks = silent();
     let segments = [(150_000, 120_120), (160_000, 120_120), (30_000, 60_060)];

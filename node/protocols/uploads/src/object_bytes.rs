@@ -100,9 +100,9 @@ fn wanted(headers: &HeaderMap, tag: &str, bytes: u64) -> Wanted {
 
 fn part(body: Body, range: &Range<u64>, size: u64) -> Response {
     let mut response = with_status(StatusCode::PARTIAL_CONTENT, body);
-    let told = format!("bytes {}-{}/{size}", range.start, range.end - 1);
+    let content_range = format!("bytes {}-{}/{size}", range.start, range.end - 1);
     let headers = response.headers_mut();
-    headers.insert(header::CONTENT_RANGE, ascii(&told));
+    headers.insert(header::CONTENT_RANGE, ascii(&content_range));
     headers.insert(header::CONTENT_LENGTH, HeaderValue::from(range.end - range.start));
     response
 }

@@ -15,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 /// Pictures that a node makes at once. Each takes a processor, and up to 150 MB of memory.
 const AT_ONCE: usize = 2;
 
-/// Makes pictures in other sizes. Clones are the same.
+/// Makes pictures in other sizes. Clones share state.
 #[derive(Clone)]
 pub(crate) struct Resizer {
     ports: Ports,

@@ -35,7 +35,7 @@ pub(crate) const SHOW: Adapter =
 /// Names what the edge cache drops together.
 pub const CACHE_TAG: HeaderName = HeaderName::from_static("cache-tag");
 
-/// What clients are told whose address is not signed.
+/// The error for clients whose address is not signed.
 const UNSIGNED: &str = "The address is not signed, or was altered. Ask for it: GET /v1/users/{user}/files/{file}/address";
 
 /// What an address shows never changes.

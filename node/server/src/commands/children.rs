@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 /// Pause before a node that has ended is started again: long enough to see that the others go on.
 pub(super) const RESTART_PAUSE: Duration = Duration::from_secs(3);
 
-/// How long a node may take to end when it is told to.
+/// How long a node may take to end after a stop request.
 const STOP_MAX: Duration = Duration::from_secs(20);
 
 /// Bytes of its log that are shown of a node that does not start.
@@ -59,34 +59,34 @@ pub(super) async fn keep(
         let pid = child.id().unwrap_or_default();
         let served = tokio::select! {
             address = address(&mut said) => address?,
-            () = told_to_stop(&mut stop) => return end(child).await,
+            () = stop_requested(&mut stop) => return end(child).await,
         };
         let Some(address) = served else {
             child.wait().await?;
             let event = Event::Failed { name: name(), said: last_said(&spec.log) };
-            return told(events.send(event).await);
+            return check_sent(events.send(event).await);
         };
-        told(events.send(Event::Serves { name: name(), pid, address }).await)?;
+        check_sent(events.send(Event::Serves { name: name(), pid, address }).await)?;
         let how = tokio::select! {
             status = child.wait() => status?,
-            () = told_to_stop(&mut stop) => return end(child).await,
+            () = stop_requested(&mut stop) => return end(child).await,
         };
         drop(leash);
-        told(events.send(Event::Ended { name: name(), how: how.to_string() }).await)?;
+        check_sent(events.send(Event::Ended { name: name(), how: how.to_string() }).await)?;
         tokio::select! {
             () = sleep(RESTART_PAUSE) => {}
-            () = told_to_stop(&mut stop) => return Ok(()),
+            () = stop_requested(&mut stop) => return Ok(()),
         }
     }
 }
 
-async fn told_to_stop(stop: &mut watch::Receiver<bool>) {
-    // A sender that is gone says as much.
+async fn stop_requested(stop: &mut watch::Receiver<bool>) {
+    // A dropped sender counts as a stop request.
     stop.wait_for(|it| *it).await.map(drop).ok();
 }
 
-/// Without a receiver there is no need to tell.
-fn told(sent: Result<(), mpsc::error::SendError<Event>>) -> io::Result<()> {
+/// Converts a failed send of an event, whose receiver is gone, into an I/O error.
+fn check_sent(sent: Result<(), mpsc::error::SendError<Event>>) -> io::Result<()> {
     sent.map_err(io::Error::other)
 }
 

@@ -1,4 +1,4 @@
-//! People for trying roost out, who follow each other and have written something.
+//! Demo data for trying roost out: accounts that follow each other and have written something.
 
 use std::collections::BTreeMap;
 

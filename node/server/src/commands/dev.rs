@@ -149,7 +149,7 @@ impl Dev {
         (0..).zip(&places.nodes).map(spec).collect()
     }
 
-    /// Tells what happens to the nodes, until one of them does not start.
+    /// Reports the events of the nodes, until one of them does not start.
     async fn watch(
         &self,
         happens: &mut mpsc::Receiver<Event>,

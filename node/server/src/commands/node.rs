@@ -141,7 +141,7 @@ impl Node {
     }
 }
 
-/// Comes when the standard input ends, if that is to end the node.
+/// Resolves when the standard input ends, if that is to end the node.
 async fn leash(is_leashed: bool) -> io::Result<()> {
     if !is_leashed {
         return std::future::pending().await;

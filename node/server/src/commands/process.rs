@@ -27,7 +27,7 @@ pub(super) fn check(config: &Config) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Comes when the process is told to stop.
+/// Resolves when the process gets a signal to stop.
 pub(super) fn stop_signal() -> io::Result<impl Future<Output = ()>> {
     let mut interrupted = signal(SignalKind::interrupt())?;
     let mut terminated = signal(SignalKind::terminate())?;

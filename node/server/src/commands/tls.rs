@@ -16,7 +16,7 @@ pub(super) struct Files {
 }
 
 impl Files {
-    /// Those of the configuration; otherwise those in `folder`, which are made if they are not there.
+    /// The files of the configuration; otherwise those in `folder`, which are created if missing.
     pub(super) fn made(folder: &Path, config: &Config) -> io::Result<Self> {
         if !config.tls_cert_file.as_os_str().is_empty() {
             let (certificate, key) = (config.tls_cert_file.clone(), config.tls_key_file.clone());

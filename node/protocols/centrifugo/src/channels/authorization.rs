@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::hub::Refused;
 use super::topic::Topic;
 
-/// Between two reviews of the subscribers of a topic.
+/// Interval of the reviews of a topic's subscribers.
 const PERIOD: Duration = Duration::from_secs(1);
 
 /// How long the service may take for one subscriber, and for one review. The next review begins with those left over.
@@ -68,7 +68,7 @@ impl Authorizer {
                 return;
             }
             let verify = |(number, caller)| self.verify(&topic, number, caller);
-            // Those that it does not get to stay unverified.
+            // Members that are not reached before the timeout stay unverified.
             timeout(ASK_MAX, stream::iter(due).for_each_concurrent(AT_ONCE, verify)).await.ok();
             topic.remove_unverified(UNVERIFIED_MAX);
         }

@@ -18,7 +18,7 @@ pub(crate) const LIMIT_EXCEEDED: Code = (106, "limit exceeded");
 /// A publication is beyond its limits.
 pub(crate) const PUBLICATION_TOO_LARGE: Code =
     (106, "limit exceeded: a publication has at most 60,000 bytes and 32 tags");
-/// So much history, or so many subscribers, do not fit a reply.
+/// The history or the list of subscribers does not fit a reply.
 pub(crate) const REPLY_TOO_LARGE: Code = (106, "limit exceeded: a reply has at most 2 MiB");
 /// The fields of a request to the server API do not fit its method.
 pub(crate) const BAD_FIELDS: Code = (107, "bad request: a field is missing, or has the wrong type");
@@ -36,7 +36,7 @@ pub(crate) const NOT_AVAILABLE: Code = (108, "not available");
 pub(crate) const INTERNAL_ERROR: Code = (100, "internal server error");
 /// The session of the token is over: the client gets another one, and connects again.
 pub(crate) const TOKEN_EXPIRED: Code = (109, "token expired");
-/// So many requests of the connection are served that there is no room for one more now.
+/// The connection has reached its limit of concurrent requests.
 pub(crate) const TOO_MANY_REQUESTS: Code = (111, "too many requests");
 /// Items behind this position are not known.
 pub(crate) const UNRECOVERABLE: Code = (112, "unrecoverable position");

@@ -60,7 +60,7 @@ fn status_channel(status: &StatusChannel) -> Value {
     })
 }
 
-/// Who may follow a channel, for people.
+/// Describes the audience of a channel in prose.
 fn audience(audience: Audience) -> &'static str {
     match audience {
         Audience::Owner => "The account whose id is the key, and operators.",

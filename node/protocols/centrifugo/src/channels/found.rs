@@ -21,7 +21,7 @@ pub(crate) struct Found {
 /// What the items of a stream are.
 #[derive(Clone, Debug)]
 pub(super) enum Source {
-    /// Those of a service, which shows them.
+    /// Items of a service, which renders them.
     Service(Arc<ChannelType>),
     /// Publications of a channel in a namespace.
     Namespace(ChannelName),

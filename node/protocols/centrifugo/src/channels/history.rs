@@ -13,7 +13,7 @@ use super::publication::Publication;
 pub(crate) struct History {
     /// Most items. 0: only where the channel is. Below 0: as many as there may be.
     pub(crate) limit: i64,
-    /// Those behind this one.
+    /// Only publications past this position.
     pub(crate) since: Option<Position>,
     /// Newest first.
     pub(crate) is_reverse: bool,

@@ -68,14 +68,14 @@ pub(crate) struct Past {
 /// A connection that follows a channel.
 #[derive(Debug)]
 pub(crate) struct Followed {
-    /// As long as it is kept.
+    /// The subscription lasts as long as this is kept.
     pub(crate) membership: Membership,
     /// Items behind this position come to the outbox. None: the channel has no items, but says how
     /// something is now.
     pub(crate) position: Option<Offset>,
 }
 
-/// All channels. Clones are the same.
+/// All channels. Clones share state.
 #[derive(Clone, Debug)]
 pub(crate) struct Hub(Arc<Inner>);
 

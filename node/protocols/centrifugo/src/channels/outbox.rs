@@ -7,7 +7,7 @@ use tokio::sync::Notify;
 
 use super::publication::Line;
 
-/// Something for a connection that follows a channel.
+/// A push for a connection that follows a channel.
 #[derive(Clone, Debug)]
 pub(crate) enum Push {
     /// An item.
@@ -48,7 +48,7 @@ pub(crate) enum End {
     Ordered,
 }
 
-/// Pushes in order, up to so many bytes.
+/// Queue of pushes, bounded in bytes.
 #[derive(Debug)]
 pub(crate) struct Outbox {
     bytes_max: usize,
@@ -97,7 +97,7 @@ impl Waiting {
 }
 
 impl Outbox {
-    /// Nothing waits yet. A connection for which more than so many bytes gather gets no more.
+    /// An empty outbox. A connection whose backlog exceeds `bytes_max` gets no more pushes.
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self { bytes_max, waiting: Shared::default(), news: Notify::new() }
     }
@@ -186,7 +186,7 @@ mod tests {
         outbox.push(state("b", "one"));
         outbox.push(state("a", "four"));
         let taken = outbox.take().await.expect("it fits");
-        let told = taken.iter().filter_map(|it| match it {
+        let sent = taken.iter().filter_map(|it| match it {
             Push::State(line) => Some((&*line.channel, line.publication()?.data.text())),
             Push::Item(_) => Some(("item", "")),
             Push::Lost { .. }
@@ -195,7 +195,7 @@ mod tests {
             | Push::Unsubscribed { .. } => None,
         });
         let expected = [("item", ""), ("b", "\"one  \""), ("a", "\"four \"")];
-        assert_eq!(told.collect::<Vec<_>>(), expected);
+        assert_eq!(sent.collect::<Vec<_>>(), expected);
     }
 
     #[tokio::test]

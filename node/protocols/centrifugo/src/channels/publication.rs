@@ -36,8 +36,8 @@ pub(crate) enum Payload {
     Patch(Box<str>),
 }
 
-/// A push for the followers of a channel, written once for all of them: as JSON at once, in other forms for the
-/// first who wants them.
+/// A push for the followers of a channel, encoded once for all of them: as JSON at once, in other forms on
+/// first use.
 #[derive(Debug)]
 pub(crate) struct Line {
     /// Of which channel.
@@ -51,7 +51,7 @@ pub(crate) struct Line {
     as_patch: OnceLock<Arc<Line>>,
 }
 
-/// What a line tells.
+/// The content of a line.
 #[derive(Debug)]
 pub(crate) enum Content {
     Publication(Publication),
@@ -79,7 +79,7 @@ struct ClientJson<'a> {
 }
 
 impl Publication {
-    /// One with nothing but data.
+    /// A publication with nothing but data.
     pub(crate) fn new(offset: Offset, data: Box<RawValue>) -> Self {
         Self { offset, data: Payload::Json(data), tags: BTreeMap::new(), publisher: None }
     }
@@ -138,7 +138,7 @@ impl Line {
         Self { channel: Arc::clone(channel), offset, content, json, protobuf, as_text, as_patch }
     }
 
-    /// That of a state: it has no position.
+    /// The line for a state, which has no position.
     pub(crate) fn state(channel: &Arc<str>, data: &Value) -> Self {
         Publication::new(Offset(0), to_raw_value(data).expect("it is JSON")).line(channel)
     }
@@ -148,7 +148,7 @@ impl Line {
         &self.json
     }
 
-    /// As Protobuf, written by whoever is the first to want it.
+    /// The Protobuf encoding, written on first use.
     pub(crate) fn protobuf(&self, write: impl FnOnce(&Self) -> Vec<u8>) -> &[u8] {
         self.protobuf.get_or_init(|| write(self))
     }

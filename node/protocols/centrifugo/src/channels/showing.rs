@@ -41,7 +41,7 @@ pub(super) struct Showing {
 /// Items of one channel that are to be shown together with those of others.
 struct Waiting {
     items: Vec<Item>,
-    told: oneshot::Sender<Vec<Publication>>,
+    sender: oneshot::Sender<Vec<Publication>>,
 }
 
 impl Showing {
@@ -68,8 +68,8 @@ impl Showing {
         channel: &ChannelType,
         items: &[Item],
     ) -> Option<Vec<Publication>> {
-        let (told, shown) = oneshot::channel();
-        let waiting = Waiting { items: items.to_vec(), told };
+        let (sender, shown) = oneshot::channel();
+        let waiting = Waiting { items: items.to_vec(), sender };
         let is_first = self.waiting.with(|all| {
             let all = all.entry(channel.name).or_default();
             all.push(waiting);
@@ -97,11 +97,11 @@ impl Showing {
             let data = shown[&**item].clone();
             Publication::new(*offset, data)
         };
-        let told: Vec<Vec<_>> =
+        let results: Vec<Vec<_>> =
             all.iter().map(|it| it.items.iter().map(publication).collect()).collect();
-        for (waiting, publications) in all.into_iter().zip(told) {
+        for (waiting, publications) in all.into_iter().zip(results) {
             // The receiver may have gone.
-            waiting.told.send(publications).ok();
+            waiting.sender.send(publications).ok();
         }
     }
 
@@ -109,9 +109,9 @@ impl Showing {
         &self,
         channel: &ChannelType,
         items: &[&[u8]],
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<Vec<Box<RawValue>>, Problem> {
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + timeout;
         let (caller, key, trace) = (Caller::Operator, None, Trace::default());
         let drive = Drive { caller, key, deadline, trace, is_counted: false };
         let shown = self.driver.run(&drive, |cx| channel.show(items, cx)).await;

@@ -114,7 +114,7 @@ impl Topic {
         }
     }
 
-    /// Something was missed: members are told, and no connection joins any more.
+    /// Something was missed: members are notified, and no connection joins any more.
     pub(super) fn lose(&self) {
         self.state.with(|state| {
             state.is_over = true;
@@ -159,17 +159,17 @@ impl Topic {
         });
     }
 
-    /// A member is no longer authorized: it is told so, and gets nothing more.
+    /// A member is no longer authorized: it is notified, and gets nothing more.
     pub(super) fn deny(&self, number: u64) {
         let denied = Push::Denied { channel: Arc::clone(&self.name) };
         self.state.with(|state| state.remove(number, denied));
     }
 
-    /// Members that have not been verified for so long get nothing more, and have to subscribe again.
-    pub(super) fn remove_unverified(&self, lasting: Duration) {
+    /// Members that have not been verified within `ttl` get nothing more, and have to subscribe again.
+    pub(super) fn remove_unverified(&self, ttl: Duration) {
         let now = Instant::now();
         self.state.with(|state| {
-            let late = state.authorized.iter().filter(|(_, (at, _))| *at + lasting <= now);
+            let late = state.authorized.iter().filter(|(_, (at, _))| *at + ttl <= now);
             let late: Vec<u64> = late.map(|(number, _)| *number).collect();
             for number in late {
                 state.remove(number, Push::Lost { channel: Arc::clone(&self.name) });
@@ -237,17 +237,17 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn members_that_are_denied_or_unverified_get_nothing_more() {
-        let (topic, lasting) = (Arc::new(Topic::new("c")), Duration::from_secs(5));
+        let (topic, ttl) = (Arc::new(Topic::new("c")), Duration::from_secs(5));
         let [kept, denied, unverified] = [1, 2, 3].map(|account| {
             let outbox = Arc::new(Outbox::new(1_000));
             let membership = topic.join(&outbox).unwrap().membership;
             assert_eq!(membership.depend_on(Caller::Account(Id(account))).is_some(), account == 1);
             (membership, outbox)
         });
-        tokio::time::sleep(lasting).await;
+        tokio::time::sleep(ttl).await;
         topic.confirm(kept.0.number);
         topic.deny(denied.0.number);
-        topic.remove_unverified(lasting);
+        topic.remove_unverified(ttl);
         topic.show(&Value::Null);
         assert!(matches!(kept.1.take().await.unwrap()[..], [Push::State(_)]));
         assert!(matches!(denied.1.take().await.unwrap()[..], [Push::Denied { .. }]));

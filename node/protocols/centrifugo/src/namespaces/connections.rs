@@ -21,7 +21,7 @@ const MAILBOX: &str = "orders";
 /// A node that has been silent for so long is dead, or has ended the connections of its subscribers by itself.
 const GONE_AFTER: Duration = Duration::from_secs(10);
 
-/// The connections of this node. Clones are the same.
+/// The connections of this node. Clones share state.
 #[derive(Clone, Debug)]
 pub(crate) struct Connections(Arc<Inner>);
 
@@ -63,7 +63,7 @@ pub(super) enum Effect {
     Unsubscribe(Arc<str>),
 }
 
-/// What a client is told that is disconnected.
+/// The notice that a disconnected client gets.
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct Close {
     pub(crate) code: u16,
@@ -153,7 +153,7 @@ impl Registration {
         self.key.1
     }
 
-    /// What the client is to be told, if an order has ended its connection.
+    /// The notice for the client, if an order has ended its connection.
     pub(crate) fn closed(&self) -> Option<Arc<Close>> {
         self.connections.0.all.with(|all| all.get(&self.key)?.closed.clone())
     }

@@ -26,10 +26,10 @@ const UPDATE_MAX: Duration = Duration::from_secs(4);
 /// Before a failed update is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-/// An update with so many bytes of entries takes no more: it has to fit a command.
+/// Size of entries at which an update takes no more: it has to fit a command.
 const UPDATE_BYTES: usize = 48_000;
 
-/// The subscribers of this node, by channel. Clones are the same.
+/// The subscribers of this node, by channel. Clones share state.
 #[derive(Clone, Debug)]
 pub(super) struct Tracker(Arc<Inner>);
 
@@ -48,7 +48,7 @@ struct Subscribers {
     joined: BTreeSet<u64>,
     /// Leaves that are in no update yet.
     left: Vec<u64>,
-    /// Those that wait until they are entered.
+    /// Subscribers that wait until they are entered.
     waiting: BTreeMap<u64, oneshot::Sender<()>>,
     changed: Arc<Notify>,
 }

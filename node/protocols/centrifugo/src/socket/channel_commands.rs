@@ -204,7 +204,7 @@ impl Session {
         self.running.push(answering);
     }
 
-    /// Does something for the client once it is known who that is, and its rate limits let it.
+    /// Runs a command once the client is authenticated and its rate limits allow it.
     fn answer<W, F>(
         &mut self,
         ticket: Ticket,

@@ -13,7 +13,7 @@ use super::disconnect::{Disconnect, EXPIRED, INVALID_TOKEN, NOT_NOW, SILENT};
 use super::upgrade::TOKEN_VERIFIED;
 use crate::part::Realtime;
 
-/// Who it is, or why that is not known.
+/// The authenticated caller, or why authentication failed.
 pub(super) type Verified = Result<Caller, Unverified>;
 
 /// Why a client could not be authenticated.
@@ -23,7 +23,7 @@ pub(super) enum Unverified {
     Invalid,
     /// The session of the token has lasted as long as it may.
     Expired,
-    /// That cannot be found out now.
+    /// The token cannot be verified now.
     Later(Problem),
 }
 
@@ -37,7 +37,7 @@ impl From<Unverified> for Disconnect {
     }
 }
 
-/// Who is connected, as the token says.
+/// A connected client, identified by its token.
 pub(super) struct Client {
     token: String,
     verified: Shared<BoxFuture<'static, Verified>>,
@@ -50,8 +50,8 @@ impl Client {
         Self { token, verified, begun: Instant::now() }
     }
 
-    /// Who it is, asked anew now and then: all requests of that time wait for one answer, and no
-    /// others for theirs.
+    /// The caller. The token is verified again after a failure or after `TOKEN_VERIFIED`; all requests in
+    /// between share one verification.
     pub(super) fn verified(
         &mut self,
         realtime: &Arc<Realtime>,

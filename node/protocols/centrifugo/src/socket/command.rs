@@ -17,7 +17,7 @@ use crate::channels::{History, Position};
 pub(super) enum Command {
     /// It is still there.
     Pong,
-    /// Who it is.
+    /// Identifies the client.
     Connect {
         /// Names the reply.
         id: u64,
@@ -307,7 +307,7 @@ mod tests {
         ];
         fuzz::target("socket-command").seeds(seeds).run(|line| {
             match Command::read(line) {
-                // What an operation is told, it can say.
+                // The input of an operation survives a round trip through JSON.
                 Ok(Command::Rpc { data, .. }) => {
                     let text = serde_json::to_vec(&data).expect("it was JSON");
                     assert_eq!(json::object(&text), Ok(data));

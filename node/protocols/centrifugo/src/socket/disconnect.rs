@@ -39,7 +39,7 @@ impl Disconnect {
         Self::of_broken(error.source()?.downcast_ref()?)
     }
 
-    /// The same for an error of tungstenite itself.
+    /// Like [`Self::of`], for an error of tungstenite itself.
     pub(super) fn of_broken(error: &Broken) -> Option<Self> {
         let reset = ProtocolError::ResetWithoutClosingHandshake;
         if matches!(error, Broken::Capacity(_)) {
@@ -76,7 +76,7 @@ pub(super) const INVALID_TOKEN: Disconnect = Disconnect::new(3500, "invalid toke
 /// What was said is no command, or none that may come now.
 pub(super) const BAD_REQUEST: Disconnect = Disconnect::new(3501, "bad request");
 
-/// The client has not said who it is.
+/// The client has not sent `connect`.
 pub(super) const STALE: Disconnect = Disconnect::new(3502, "stale");
 
 /// The token names more channels than a connection may follow.

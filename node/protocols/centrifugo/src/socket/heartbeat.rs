@@ -11,7 +11,7 @@ use super::upgrade::{CONNECT_MAX, PING_PERIOD, PONG_MAX};
 /// What a connection waits for, if nothing comes.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Heartbeat {
-    /// The client has to say who it is.
+    /// The client has to send `connect`.
     Connecting {
         /// Until then.
         until: Instant,
@@ -36,7 +36,7 @@ impl Heartbeat {
         Self::Connecting { until: Instant::now() + CONNECT_MAX }
     }
 
-    /// The client has said who it is.
+    /// Starts the pings, after the client's `connect`.
     pub(super) fn connected(&mut self) {
         *self = Self::Alive { ping_at: Instant::now() + PING_PERIOD };
     }

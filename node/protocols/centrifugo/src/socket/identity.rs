@@ -49,7 +49,7 @@ pub(super) fn ends_at(realtime: &Realtime, ttl_seconds: Option<u32>) -> Option<I
 }
 
 impl Session {
-    /// The client says who it is, and what it has seen of the channels that its token names.
+    /// Handles `connect`: the client's token, and its positions in the channels that the token names.
     pub(super) async fn connect(
         &mut self,
         id: u64,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use prost::Message;
 
-/// Something that a client says: nothing but the id, or one of the others.
+/// A command of a client: nothing but the id, or one of the other fields.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Command {
     #[prost(uint64, tag = "1")]
@@ -35,7 +35,7 @@ pub(super) struct Command {
     pub(super) sub_refresh: Option<SubRefresh>,
 }
 
-/// Something without fields, or with fields of no use here.
+/// A message without fields, or with fields of no use here.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub(super) struct Empty {}
 
@@ -148,7 +148,7 @@ pub(super) struct Emulation {
     pub(super) data: Vec<u8>,
 }
 
-/// Something that a client is told: nothing at all is a ping.
+/// A message to a client. An empty one is a ping.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Reply {
     #[prost(uint64, tag = "1")]
@@ -192,7 +192,7 @@ pub(super) struct Error {
     pub(super) temporary: bool,
 }
 
-/// Something that is no reply. It has no `id`: clients take it for the number of a channel, and drop the push.
+/// A message that is no reply. It has no `id`: clients take it for the number of a channel, and drop the push.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct Push {
     #[prost(string, tag = "2")]

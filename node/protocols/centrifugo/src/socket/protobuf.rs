@@ -13,8 +13,8 @@ use super::disconnect;
 use super::messages::{
     Channel, ClientInfo, Command as Said, Connect, Connected, Disconnect, Empty, Error, History,
     JoinOrLeave, Past, Presence, PresenceStats, Publication, Publish, Push, Refreshed,
-    Reply as Told, Rpc, Served, StreamPosition, SubRefresh, SubRefreshed, Subscribe, Subscribed,
-    Token, Unsubscribe,
+    Reply as WireReply, Rpc, Served, StreamPosition, SubRefresh, SubRefreshed, Subscribe,
+    Subscribed, Token, Unsubscribe,
 };
 use super::reply::{self, Reply, VERSION};
 use super::upgrade::PING_PERIOD;
@@ -92,8 +92,8 @@ fn asked(it: Subscribe) -> command::Subscribe {
 
 /// Adds a reply to a frame.
 pub(super) fn write(reply: Reply, frame: &mut Vec<u8>) {
-    let told = told(reply);
-    told.encode_length_delimited(frame).expect("there is memory");
+    let message = to_message(reply);
+    message.encode_length_delimited(frame).expect("there is memory");
 }
 
 /// The push of a line.
@@ -110,41 +110,49 @@ pub(super) fn push(line: &Line) -> Vec<u8> {
     pushed(push).encode_length_delimited_to_vec()
 }
 
-fn told(reply: Reply) -> Told {
-    let none = Told::default();
+fn to_message(reply: Reply) -> WireReply {
+    let none = WireReply::default();
     match reply {
         Reply::Ping => none,
-        Reply::Connected { id, result } => Told { id, connect: Some(connected(*result)), ..none },
+        Reply::Connected { id, result } => {
+            WireReply { id, connect: Some(connected(*result)), ..none }
+        }
         Reply::Refreshed { id, ttl_seconds } => {
             let (version, (expires, ttl)) = (VERSION.to_owned(), expiry(ttl_seconds));
-            Told { id, refresh: Some(Refreshed { version, expires, ttl }), ..none }
+            WireReply { id, refresh: Some(Refreshed { version, expires, ttl }), ..none }
         }
         Reply::Subscribed { id, result } => {
-            Told { id, subscribe: Some(subscribed(*result)), ..none }
+            WireReply { id, subscribe: Some(subscribed(*result)), ..none }
         }
         Reply::SubscriptionRefreshed { id, ttl_seconds } => {
             let (expires, ttl) = expiry(ttl_seconds);
-            Told { id, sub_refresh: Some(SubRefreshed { expires, ttl }), ..none }
+            WireReply { id, sub_refresh: Some(SubRefreshed { expires, ttl }), ..none }
         }
-        Reply::Published { id } => Told { id, publish: Some(Empty {}), ..none },
+        Reply::Published { id } => WireReply { id, publish: Some(Empty {}), ..none },
         Reply::Presence { id, clients } => {
             let presence =
                 clients.iter().map(|it| (it.client.to_string(), client_info(it))).collect();
-            Told { id, presence: Some(Presence { presence }), ..none }
+            WireReply { id, presence: Some(Presence { presence }), ..none }
         }
         Reply::PresenceStats { id, stats: api::PresenceStats { num_clients, num_users } } => {
-            Told { id, presence_stats: Some(PresenceStats { num_clients, num_users }), ..none }
+            WireReply { id, presence_stats: Some(PresenceStats { num_clients, num_users }), ..none }
         }
-        Reply::Unsubscribed { id } => Told { id, unsubscribe: Some(Empty {}), ..none },
+        Reply::Unsubscribed { id } => WireReply { id, unsubscribe: Some(Empty {}), ..none },
         Reply::Past { id, page: HistoryPage { epoch, offset: Offset(offset), publications } } => {
             let publications = publications.iter().map(publication).collect();
-            Told { id, history: Some(Past { publications, epoch, offset }), ..none }
+            WireReply { id, history: Some(Past { publications, epoch, offset }), ..none }
         }
-        Reply::Pong { id } => Told { id, ping: Some(Empty {}), ..none },
-        Reply::Served { id, data } => Told { id, rpc: Some(Served { data: bytes(data) }), ..none },
+        Reply::Pong { id } => WireReply { id, ping: Some(Empty {}), ..none },
+        Reply::Served { id, data } => {
+            WireReply { id, rpc: Some(Served { data: bytes(data) }), ..none }
+        }
         Reply::Refused { id, error } => {
             let (code, message) = (error.code.into(), error.message.into_owned());
-            Told { id, error: Some(Error { code, message, temporary: error.is_temporary }), ..none }
+            WireReply {
+                id,
+                error: Some(Error { code, message, temporary: error.is_temporary }),
+                ..none
+            }
         }
         Reply::Removed { channel, why: (code, reason) } => {
             let unsubscribe = Some(Unsubscribe { code: code.into(), reason: reason.to_owned() });
@@ -157,8 +165,8 @@ fn told(reply: Reply) -> Told {
     }
 }
 
-fn pushed(push: Push) -> Told {
-    Told { push: Some(push), ..Told::default() }
+fn pushed(push: Push) -> WireReply {
+    WireReply { push: Some(push), ..WireReply::default() }
 }
 
 fn connected(it: reply::Connected) -> Connected {

@@ -18,7 +18,7 @@ use super::upgrade::PING_PERIOD;
 use crate::channels::codes::Code;
 use crate::channels::{HistoryPage, presence_json};
 
-/// Something that a client is told. The reply to a command has its id.
+/// A message to a client. The reply to a command has its id.
 #[derive(Debug)]
 pub(super) enum Reply {
     /// Asks whether the client is still there.

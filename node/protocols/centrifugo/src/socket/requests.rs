@@ -135,7 +135,7 @@ async fn serve(
     caller: Caller,
     mut data: Map<String, Value>,
 ) -> Result<Box<RawValue>, Problem> {
-    // Before the input is read: its errors would tell of routes that the caller must not know.
+    // Before the input is read: its errors would reveal routes that the caller must not know.
     let access = endpoint.route.access;
     Authenticator::check(access, &caller)?;
     let key = key(endpoint, &caller, &mut data)?;

@@ -44,9 +44,9 @@ pub(super) struct Session {
     pub(super) cookie: Option<String>,
     /// Names it where its client says something, if that is elsewhere.
     pub(super) name: Option<Box<str>>,
-    /// Who has said who it is.
+    /// The client, once it has identified itself.
     pub(super) client: Option<Client>,
-    /// The same for channels in namespaces and the server API, where those are configured.
+    /// The client's identity for channels in namespaces and the server API, where those are configured.
     pub(super) identity: Option<Box<Identity>>,
     /// Requests that are served.
     pub(super) running: FuturesUnordered<BoxFuture<'static, Answered>>,

@@ -53,14 +53,14 @@ const BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 /// What events begin with: some proxies hold back a response without a body.
 const HELLO: Bytes = Bytes::from_static(b"\r\n");
 
-/// A stream to a client, and what it says.
+/// A stream to a client, with the mailbox for its commands.
 pub(super) struct Stream {
     /// Names the mailbox, in the whole cluster. Only the client knows it.
     name: String,
     /// What came with the request.
     first: Option<Bytes>,
     said: Mailbox,
-    told: mpsc::Sender<Bytes>,
+    sender: mpsc::Sender<Bytes>,
     form: Form,
     connection: Arc<Connection>,
 }
@@ -138,13 +138,13 @@ fn open(
     let peers = node.router().peers();
     let name = format!("{}.{}", peers.me().0, hex(&gateway.driver.ports.secret()));
     let said = node.mailboxes().open(name.clone());
-    let (told, mut telling) = mpsc::channel(1);
-    let stream = Stream { name, first, said, told, form, connection: Arc::clone(&connection) };
+    let (sender, mut receiver) = mpsc::channel(1);
+    let stream = Stream { name, first, said, sender, form, connection: Arc::clone(&connection) };
     let cookie = cookie::token(&head.headers).map(str::to_owned);
     let session = Session::new(realtime, connection, arrival.trace, peer, cookie);
     session.start(Wire::Stream(stream));
     let hello = once(ready(HELLO)).take(usize::from(form == Form::Events));
-    let all = hello.chain(poll_fn(move |cx| telling.poll_recv(cx)));
+    let all = hello.chain(poll_fn(move |cx| receiver.poll_recv(cx)));
     let mut response = Response::new(Body::from_stream(all.map(Ok::<_, Infallible>)));
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(form.content_type()));
@@ -196,7 +196,7 @@ impl Stream {
             return Some(first);
         }
         tokio::select! {
-            () = self.told.closed() => None,
+            () = self.sender.closed() => None,
             said = self.said.next() => Some(said),
         }
     }
@@ -204,7 +204,7 @@ impl Stream {
     /// As [`Wire::send`].
     pub(super) async fn send(&mut self, frame: Frame) -> Result<Sent, Disconnect> {
         let bytes = self.form.write(frame);
-        let sent = timeout(WRITE_MAX, self.told.send(bytes)).await.map_err(|_late| SLOW)?;
+        let sent = timeout(WRITE_MAX, self.sender.send(bytes)).await.map_err(|_late| SLOW)?;
         Ok(if sent.is_ok() { Sent::Done } else { Sent::InVain })
     }
 

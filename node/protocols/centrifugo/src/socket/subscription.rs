@@ -17,7 +17,7 @@ use crate::knobs::Knobs;
 pub(super) enum Subscription {
     /// It is on its way: what comes meanwhile is held back until the client has its reply.
     Joining {
-        /// Tells it from others of the same name.
+        /// Distinguishes it from other subscriptions of the same name.
         number: u64,
         held: Held,
     },
@@ -101,7 +101,7 @@ impl Subscription {
         }
     }
 
-    /// Something was pushed. What has to be held back takes of the room that there is for that.
+    /// Handles a push. One that has to be held back is deducted from the budget `room`.
     pub(super) fn pushed(&mut self, push: Push, room: &mut usize) -> Due {
         match self {
             Self::Joining { held, .. } => {
@@ -180,7 +180,7 @@ pub(super) async fn begin(
 }
 
 impl Begun {
-    /// Where the client is told to be, and its subscription.
+    /// The position to report to the client, and its subscription.
     pub(super) fn live(self, extras: Option<Box<Extras>>) -> (Option<Place>, Subscription) {
         let Self { membership, place } = self;
         let position = place.as_ref().map_or(Offset(0), |it| it.position);

@@ -43,13 +43,13 @@ pub(super) const FRAME_BYTES: usize = 16 * 1024;
 /// What is read at once from a connection, in bytes.
 pub(super) const READ_BYTES: usize = 4 * 1024;
 
-/// How long a client may take to say who it is.
+/// How long a client may take to send `connect`.
 pub(super) const CONNECT_MAX: Duration = Duration::from_secs(10);
 
-/// Between two pings of the server.
+/// Interval of the server's pings.
 pub(super) const PING_PERIOD: Duration = Duration::from_secs(25);
 
-/// How long a client may take to answer one.
+/// How long a client may take to answer a ping.
 pub(super) const PONG_MAX: Duration = Duration::from_secs(10);
 
 /// How long a client may take to read a frame.
@@ -106,7 +106,7 @@ pub(crate) async fn upgrade(
         });
         return accept(offer, key, offered);
     }
-    // What was spawned to wait for the socket belongs to nobody.
+    // The task that axum spawns to wait for the socket is not supervised.
     upgrade.on_upgrade(async move |socket| {
         session.start(Wire::Socket(Box::new(socket), encoding));
     })

@@ -14,10 +14,10 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::channels::{End, Outbox};
 
-/// Between two looks at all tokens. What has not changed since costs no more than finding that out.
+/// Poll interval for all tokens. An unchanged token costs only the check for a change.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// How long that may take for one of them: where a shard has no leader, others are not to wait for it.
+/// Timeout of the check of one token: a shard without a leader must not delay the others.
 const VERIFY_MAX: Duration = Duration::from_secs(1);
 
 /// Tokens that are verified at the same time.
@@ -26,7 +26,7 @@ const AT_ONCE: usize = 1_024;
 /// How long a connection stays whose token cannot be verified: its client may reach the account through another node.
 const UNVERIFIED_MAX: Duration = Duration::from_secs(5);
 
-/// The connections of this node that have a token. Clones are the same.
+/// The connections of this node that have a token. Clones share state.
 #[derive(Clone, Debug)]
 pub(crate) struct Watchlist(Arc<Inner>);
 

@@ -53,7 +53,7 @@ pub(super) async fn append(
     }
 }
 
-/// The same for a body with a checksum: it is kept as a whole or not at all.
+/// Like [`append`], for a body with a checksum: it is kept as a whole or not at all.
 pub(super) async fn append_checked(
     objects: &ObjectClient,
     owner: StorageId,
