@@ -12,7 +12,7 @@ type OfFile = fn(&File) -> Vec<Fault>;
 type OfTree = fn(&[File]) -> Vec<Fault>;
 
 /// Checks of one file.
-const OF_FILE: [OfFile; 21] = [
+const OF_FILE: [OfFile; 23] = [
     comments::comment_ratio,
     comments::commented_out_code,
     contents::code_in_contents,
@@ -32,6 +32,8 @@ const OF_FILE: [OfFile; 21] = [
     purity::unordered_waits,
     size::long_file,
     size::long_functions,
+    wording::banned_openings,
+    wording::banned_words,
     wording::module_pronouns,
     wording::module_questions,
 ];

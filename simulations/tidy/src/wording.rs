@@ -12,8 +12,49 @@ const PRONOUNS: [&str; 4] = ["anybody", "nobody", "somebody", "whoever"];
 /// First words of module docs that ask instead of naming the module.
 const QUESTIONS: [&str; 8] = ["how", "what", "where", "whether", "which", "who", "whose", "why"];
 
+/// Banned first words of doc comments, each with what to write instead.
+const OPENINGS: [(&str, &str); 2] =
+    [("Between two", "\"Poll interval\" or \"Pause\""), ("The same", "a whole sentence")];
+
+/// Banned words of names and comments, each with its replacement. Names in camel case are not
+/// checked: those of knobs and oracles are keys in scenario files.
+const WORDS: [(&str, &str); 1] = [("patience", "timeout")];
+
 /// Allowed messages of the product with a vague subject. This number may only fall.
 const MESSAGES_MAX: usize = 1;
+
+/// Finds doc comments that open with a banned phrase.
+pub fn banned_openings(file: &File) -> Vec<Fault> {
+    let (mut faults, mut next_line) = (Vec::new(), 0);
+    for comment in &file.comments {
+        let Some(text) = comment.text.strip_prefix("///") else { continue };
+        let is_first = comment.line != next_line;
+        next_line = comment.line + 1;
+        let found = OPENINGS.iter().find(|(phrase, _)| text.trim_start().starts_with(phrase));
+        if let Some((phrase, better)) = found.filter(|_| is_first) {
+            let message = format!("a doc comment opens with \"{phrase}\"; write {better}");
+            faults.push(Fault::new(&file.path, comment.line, "wording", message));
+        }
+    }
+    faults
+}
+
+/// Finds banned words in names and comments.
+pub fn banned_words(file: &File) -> Vec<Fault> {
+    let code = file.tokens.iter().filter(|it| it.kind != TokenKind::Literal);
+    let comments = file.comments.iter().map(|it| (it.line, &it.text));
+    let mut faults = Vec::new();
+    for (line, text) in code.map(|it| (it.line, &it.text)).chain(comments) {
+        for (word, better) in WORDS {
+            let mut parts = text.split(|it: char| !it.is_alphanumeric());
+            if parts.any(|it| it == word || it == word.to_uppercase()) {
+                let message = format!("`{word}`; say `{better}`");
+                faults.push(Fault::new(&file.path, line, "wording", message));
+            }
+        }
+    }
+    faults
+}
 
 /// Finds module docs with a vague subject.
 pub fn module_pronouns(file: &File) -> Vec<Fault> {
@@ -101,6 +142,21 @@ mod tests {
     fn pronouns_in_module_docs_are_found() {
         check(module_pronouns, "a.rs", "//! Locks.\n//!\n//! Whoever waits is told.\n", &[3]);
         check(module_pronouns, "a.rs", "//! A `nobody_waits` lock.\n/// Nobody.\nstruct A;\n", &[]);
+    }
+
+    #[test]
+    fn banned_openings_are_found() {
+        let check = |text: &str, expected: &[usize]| check(banned_openings, "a.rs", text, expected);
+        check("/// Between two looks.\nstruct A;\n/// The same, later.\nstruct B;\n", &[1, 3]);
+        check("/// Poll interval.\n/// The same value is used twice.\nstruct A;\n", &[]);
+        check("// The same key.\nstruct A;\n", &[]);
+    }
+
+    #[test]
+    fn banned_words_are_found() {
+        let check = |text: &str, expected: &[usize]| check(banned_words, "a.rs", text, expected);
+        check("const READ_PATIENCE: u8 = 1;\nfn f(patience: u8) {}\n// No patience.\n", &[1, 2, 3]);
+        check("const A: (Knob, &str) = (Knob::HeirPatience, \"patience\");\n", &[]);
     }
 
     #[test]
