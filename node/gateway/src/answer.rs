@@ -17,6 +17,10 @@ use crate::problem::{self, INTERNAL, RANGE_NOT_SATISFIABLE};
 const TAG_BYTES: usize = 16;
 
 /// The response to a request of this trace with these headers.
+///
+/// # Errors
+///
+/// When the request's range or precondition cannot be met, or the reply does not fit the route.
 pub fn respond(
     endpoint: &Endpoint,
     trace: Trace,

@@ -46,6 +46,10 @@ impl Authenticator {
     }
 
     /// Refuses whom `access` does not admit.
+    ///
+    /// # Errors
+    ///
+    /// 401 without an account; 404 on routes of the operator, which stay hidden.
     pub fn check(access: Access, caller: &Caller) -> Result<(), Problem> {
         match access {
             _ if admits(access, caller) => Ok(()),
@@ -64,6 +68,10 @@ impl Authenticator {
     }
 
     /// The caller of a token. The node that verifies it logs the trace.
+    ///
+    /// # Errors
+    ///
+    /// When the token is malformed, expired or revoked, or cannot be verified now.
     pub async fn identify(&self, text: &str, trace: Trace) -> Result<Caller, Problem> {
         if self.operator.is(text) {
             return Ok(Caller::Operator);

@@ -49,6 +49,10 @@ pub(crate) async fn read(
 }
 
 /// Refuses a body that is not said to be JSON in UTF-8.
+///
+/// # Errors
+///
+/// 415, also for a compressed body.
 pub fn check_type(headers: &HeaderMap) -> Result<(), Problem> {
     let mut types = headers.get_all(header::CONTENT_TYPE).iter();
     let is_json = match (types.next(), types.next()) {

@@ -55,6 +55,10 @@ pub struct Drive {
 
 impl Driver {
     /// Runs the operation again and again until it replies or refuses.
+    ///
+    /// # Errors
+    ///
+    /// The problem of the operation, or of a step that failed.
     pub async fn run<T>(
         &self,
         drive: &Drive,
@@ -84,6 +88,10 @@ impl Driver {
     }
 
     /// Whether a request has come under this key before.
+    ///
+    /// # Errors
+    ///
+    /// When the shard of the key does not answer.
     pub async fn knows(&self, caller: &Caller, key: &IdempotencyKey) -> Result<bool, Problem> {
         let (name, recall) = (Some(key.command(1)), idempotency_entity::recall(key.scope));
         match self.client.command(caller.clone(), name, recall).await {

@@ -104,6 +104,10 @@ impl Endpoint {
     }
 
     /// Makes the input of all fields, parts of the path among them.
+    ///
+    /// # Errors
+    ///
+    /// When a field is missing, unknown or invalid.
     pub fn input_of(&self, mut fields: Map<String, Value>) -> Result<Input, Problem> {
         let text = |it: Value| it.as_str().map_or_else(|| it.to_string(), str::to_owned);
         let part = |name: &str| Some((name.to_owned(), text(fields.remove(name)?)));

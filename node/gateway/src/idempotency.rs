@@ -62,6 +62,10 @@ impl IdempotencyKey {
 }
 
 /// The key that the headers hold, if any.
+///
+/// # Errors
+///
+/// When the key is invalid or sent twice.
 pub fn sent_key(headers: &HeaderMap) -> Result<Option<SentKey>, Problem> {
     let mut given = headers.get_all(HEADER).iter();
     let Some(first) = given.next() else { return Ok(None) };
@@ -115,6 +119,10 @@ impl SentKey {
 }
 
 /// A key, if it may be one.
+///
+/// # Errors
+///
+/// When it is empty, too long, or not visible ASCII.
 pub fn checked_key(text: &str) -> Result<String, Problem> {
     let is_short = (1..=KEY_CHARS_MAX).contains(&text.len());
     if is_short && text.bytes().all(|byte| byte.is_ascii_graphic()) {

@@ -13,6 +13,10 @@ use crate::problem::{JSON_TOO_DEEP, MALFORMED_JSON};
 pub const DEPTH_MAX: usize = 32;
 
 /// Reads a body that has to be one JSON object.
+///
+/// # Errors
+///
+/// When the body is malformed, nested too deeply, or no object.
 pub fn object(body: &[u8]) -> Result<Map<String, Value>, Problem> {
     if depth(body) > DEPTH_MAX {
         let detail = format!("Objects and arrays may be nested {DEPTH_MAX} deep.");

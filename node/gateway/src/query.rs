@@ -7,6 +7,10 @@ use entity::Problem;
 use crate::problem::{DUPLICATE_PARAMETER, MALFORMED_QUERY};
 
 /// Reads `name=value&name=value`, percent-encoded, with `+` for a space. A name stands once.
+///
+/// # Errors
+///
+/// When the encoding is malformed or a name stands twice.
 pub fn parameters(query: &str) -> Result<BTreeMap<String, String>, Problem> {
     let mut parameters = BTreeMap::new();
     for pair in query.split('&').filter(|it| !it.is_empty()) {

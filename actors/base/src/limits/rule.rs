@@ -78,7 +78,7 @@ pub enum Algorithm {
     FixedWindow,
     /// Units of the window that ends now, to 1/128 of it.
     SlidingLog,
-    /// The same, estimated from two fixed windows.
+    /// Units of the window that ends now, estimated from two fixed windows.
     SlidingCounter,
     /// Requests that are served at the same time.
     Parallel,

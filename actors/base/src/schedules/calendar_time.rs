@@ -31,7 +31,7 @@ pub struct LocalTime {
 pub enum CalendarTime {
     /// When the clocks of a zone show this: `2026-03-29T08:00:00`.
     Local(LocalTime),
-    /// The same everywhere: `2026-03-29T06:00:00Z`, or with another offset from UTC.
+    /// An instant, whatever the zone: `2026-03-29T06:00:00Z`, or with another offset from UTC.
     Utc(Time),
 }
 
