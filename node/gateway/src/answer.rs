@@ -83,6 +83,10 @@ fn redirect(to: &Redirect) -> Result<Response, Problem> {
 }
 
 /// The whole content, the range that is asked for, or that the client has it already.
+///
+/// # Errors
+///
+/// When the range lies outside the content.
 pub fn content(
     headers: &HeaderMap,
     Content { bytes }: Content,

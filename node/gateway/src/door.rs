@@ -87,7 +87,9 @@ impl Gateway {
         let caller = match credentials {
             Credentials::Key(_, caller) | Credentials::Authenticated(caller) => caller,
             // Boxed: the requests of a socket are authenticated already, and need no room for this.
-            credentials => Box::pin(self.caller(entry, credentials)).await?,
+            Credentials::Headers(_) | Credentials::Token(_) | Credentials::Public(_) => {
+                Box::pin(self.caller(entry, credentials)).await?
+            }
         };
         Authenticator::check(access, &caller)?;
         let visitor = keyed.as_ref().unwrap_or(visitor);

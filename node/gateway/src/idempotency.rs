@@ -99,6 +99,10 @@ impl SentKey {
 
     /// The key of a request. Earlier releases took quotes for a part of it: a request that came to one of them has the
     /// key that it had there.
+    ///
+    /// # Errors
+    ///
+    /// When the shard of the key does not answer.
     pub async fn of(
         &self,
         driver: &Driver,

@@ -38,7 +38,7 @@ impl KeepAlive {
     /// hyper has one timeout for both waits, and asks its timer for a sleep before each request. So the timer of
     /// each connection has to know whether a request has begun: the stream tells it.
     pub(crate) fn guard<S>(self, http: &mut http1::Builder, stream: &Heard<S>) {
-        http.timer(RequestTimer { keep_alive: self, is_heard: Arc::clone(&stream.is_heard) });
+        http.timer(RequestTimer { keep_alive: self, has_read: Arc::clone(&stream.has_read) });
         http.header_read_timeout(self.header_timeout);
     }
 }
@@ -49,12 +49,12 @@ pub(crate) struct Heard<S> {
     stream: S,
     /// What has been looked at, and not read yet.
     ahead: Bytes,
-    is_heard: Arc<AtomicBool>,
+    has_read: Arc<AtomicBool>,
 }
 
 impl<S: AsyncRead + Unpin> Heard<S> {
     pub(crate) fn new(stream: S) -> Self {
-        Self { stream, ahead: Bytes::new(), is_heard: Arc::default() }
+        Self { stream, ahead: Bytes::new(), has_read: Arc::default() }
     }
 
     /// Reads until it is known whether the stream begins so. All of it is read again later.
@@ -88,7 +88,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Heard<S> {
             Poll::Ready(Ok(()))
         };
         if buffer.filled().len() > before {
-            self.is_heard.store(true, Ordering::Relaxed);
+            self.has_read.store(true, Ordering::Relaxed);
         }
         polled
     }
@@ -127,17 +127,17 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Heard<S> {
 /// The timer of one connection. hyper uses it for nothing but the wait for a request.
 struct RequestTimer {
     keep_alive: KeepAlive,
-    is_heard: Arc<AtomicBool>,
+    has_read: Arc<AtomicBool>,
 }
 
 impl Timer for RequestTimer {
     fn sleep(&self, _header_timeout: Duration) -> Pin<Box<dyn HyperSleep>> {
         let KeepAlive { header_timeout, idle_timeout } = self.keep_alive;
         // A client that connects has something to ask: the first request may not be waited for as the later ones.
-        let is_first = !self.is_heard.swap(false, Ordering::Relaxed);
+        let is_first = !self.has_read.swap(false, Ordering::Relaxed);
         let sleep = Box::pin(sleep(if is_first { header_timeout } else { idle_timeout }));
-        let (is_heard, has_begun) = (Arc::clone(&self.is_heard), is_first);
-        Box::pin(RequestSleep { sleep, header_timeout, is_heard, has_begun })
+        let (has_read, has_begun) = (Arc::clone(&self.has_read), is_first);
+        Box::pin(RequestSleep { sleep, header_timeout, has_read, has_begun })
     }
 
     fn sleep_until(&self, _deadline: StdInstant) -> Pin<Box<dyn HyperSleep>> {
@@ -153,7 +153,7 @@ impl Timer for RequestTimer {
 struct RequestSleep {
     sleep: Pin<Box<Sleep>>,
     header_timeout: Duration,
-    is_heard: Arc<AtomicBool>,
+    has_read: Arc<AtomicBool>,
     has_begun: bool,
 }
 
@@ -163,7 +163,7 @@ impl Future for RequestSleep {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
-        if !self.has_begun && self.is_heard.load(Ordering::Relaxed) {
+        if !self.has_begun && self.has_read.load(Ordering::Relaxed) {
             self.has_begun = true;
             let deadline = Instant::now() + self.header_timeout;
             self.sleep.as_mut().reset(deadline);

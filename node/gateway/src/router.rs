@@ -132,7 +132,7 @@ impl Gateway {
         gateway
             .openapi
             .get_or_init(|| openapi::document(&endpoints, description).to_string().into());
-        let router = routes
+        let app = routes
             .fallback(async move |Extension(arrival): Extension<Arrival>, request: Request| {
                 fallback(&request)
                     .unwrap_or_else(|| respond(&NOT_FOUND.because(NOTHING), arrival.trace))
@@ -142,9 +142,8 @@ impl Gateway {
             .layer(from_fn_with_state(Arc::clone(&gateway), middleware))
             .layer(from_fn_with_state(Arc::clone(&gateway), cors))
             .with_state(());
-        let router =
-            host_claims.into_iter().fold(router, |it, claim| claim.in_front_of(it, &gateway));
-        Ok(Opened { router, batcher: gateway.driver.batcher.clone(), workers })
+        let app = host_claims.into_iter().fold(app, |it, claim| claim.in_front_of(it, &gateway));
+        Ok(Opened { router: app, batcher: gateway.driver.batcher.clone(), workers })
     }
 
     /// The `OpenAPI` document, as JSON.

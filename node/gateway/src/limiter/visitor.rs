@@ -81,7 +81,7 @@ impl Asked<'_> {
                 }
                 // Handles with capital letters are the same.
                 Part::Handle => {
-                    add(&mut subject, self.target.handle?.to_ascii_lowercase().as_bytes())
+                    add(&mut subject, self.target.handle?.to_ascii_lowercase().as_bytes());
                 }
             }
         }

@@ -50,8 +50,8 @@ impl Resizer {
         let encoder = self.formats.avif.as_ref().ok_or_else(|| failed(&"there is no encoder"))?;
         let (pixels, _permit) = self.run(source, deadline, move |it| pixels(it, size)).await?;
         let left = deadline.saturating_duration_since(Instant::now());
-        let encoded = (encoder.0)(pixels, left).await;
-        Ok(encoded.map_err(|error| failed(&error))?.into())
+        let picture = (encoder.0)(pixels, left).await;
+        Ok(picture.map_err(|error| failed(&error))?.into())
     }
 
     /// Makes a picture of a larger one.

@@ -146,7 +146,7 @@ impl Durable {
         let used = || members.as_ref().map(Members::used);
         let clients: Result<Vec<_>, _> = (0..ETCD_CLIENTS).map(|_| Etcd::new(&urls)).collect();
         let clients = clients?.into_iter().cycle().take(self.clients());
-        let ways = clients.map(|etcd| (0, Way::Etcd(etcd))).collect();
+        let ways = clients.map(|etcd| (0, Way::Etcd(Box::new(etcd)))).collect();
         let (wire, routing) = (Wire::Etcd, Routing::Random);
         let subject = Subject { wire, routing, map: None, ways, used: &used, progress };
         Ok(self.measure(subject).await)

@@ -53,7 +53,7 @@ const PASSING: [&str; 6] =
 
 /// The way to one node, or to all members of etcd.
 pub(super) enum Way {
-    Etcd(Etcd),
+    Etcd(Box<Etcd>),
     Http(Http),
     Socket(Socket),
 }
