@@ -13,6 +13,7 @@ pub struct Shrinking {
     oracle: Oracle,
     events: BTreeMap<&'static str, u64>,
     deadline: Instant,
+    runs_max: u64,
     /// Number of runs so far.
     pub runs: u64,
 }
@@ -26,15 +27,15 @@ const SETS: [Names; 4] =
 impl Shrinking {
     /// A case that fails; none if it does not.
     #[expect(clippy::disallowed_methods, reason = "a person's time is limited; no seed sees it")]
-    pub fn of(case: &Case, limit: Duration) -> Option<Self> {
+    pub fn of(case: &Case, limit: Duration, runs_max: u64) -> Option<Self> {
         let deadline = Instant::now() + limit;
         let case = case.explicit();
         let Ran { finding, events, .. } = case.run();
         let oracle = finding?.oracle;
-        Some(Self { case, oracle, events, deadline, runs: 1 })
+        Some(Self { case, oracle, events, deadline, runs_max, runs: 1 })
     }
 
-    /// Takes away what is not needed, until nothing can go or time is up.
+    /// Takes away what is not needed, until nothing can go or a limit is reached.
     pub fn shrink(&mut self) -> &Case {
         loop {
             let before = self.case.clone();
@@ -45,7 +46,7 @@ impl Shrinking {
             self.lower(1, |it| &mut it.operations, 1_000);
             self.lower(1, |it| &mut it.lasting, 60_000);
             self.lower_clients();
-            if self.case == before || self.is_late() {
+            if self.case == before || self.is_at_limit() {
                 return &self.case;
             }
         }
@@ -57,13 +58,13 @@ impl Shrinking {
     }
 
     #[expect(clippy::disallowed_methods, reason = "a person's time is limited; no seed sees it")]
-    fn is_late(&self) -> bool {
-        Instant::now() >= self.deadline
+    fn is_at_limit(&self) -> bool {
+        self.runs >= self.runs_max || Instant::now() >= self.deadline
     }
 
     /// Whether it still fails with something changed; then it stays so.
     fn accepts(&mut self, change: impl FnOnce(&mut Scenario)) -> bool {
-        if self.is_late() {
+        if self.is_at_limit() {
             return false;
         }
         let mut case = self.case.clone();

@@ -15,9 +15,12 @@ use crate::shrink::Shrinking;
 pub struct Shrink {
     #[command(flatten)]
     chosen: Chosen,
-    /// Ends after so many seconds.
+    /// Time limit, in seconds.
     #[arg(long, default_value_t = 300)]
     seconds: u64,
+    /// Limit on the number of runs. Unlike the time limit, it gives the same result on every machine.
+    #[arg(long)]
+    runs: Option<u64>,
     /// Where the scenario that is left goes.
     #[arg(long, default_value = "target/sim/shrunk.toml")]
     to: PathBuf,
@@ -37,7 +40,8 @@ impl Shrink {
     #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
     pub fn run(&self) -> io::Result<bool> {
         let case = self.chosen.case()?;
-        let Some(mut shrinking) = Shrinking::of(&case, Duration::from_secs(self.seconds)) else {
+        let (time, runs) = (Duration::from_secs(self.seconds), self.runs.unwrap_or(u64::MAX));
+        let Some(mut shrinking) = Shrinking::of(&case, time, runs) else {
             println!("nothing is wrong with {case}");
             return Ok(false);
         };

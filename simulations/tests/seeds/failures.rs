@@ -11,8 +11,8 @@ use simulations::mutants::list::GAMES;
 use simulations::scenario::Scenario;
 use testkit::by_day_or_night;
 
-/// How long a failure is made smaller, in seconds, by day and at night.
-const SHRUNK_SECONDS: [&str; 2] = ["5", "20"];
+/// Runs that shrinking may take, by day and at night. A time limit would depend on the machine.
+const SHRINK_RUNS: [&str; 2] = ["12", "200"];
 
 /// A seed of executors that fails with a mutant.
 fn case() -> Case {
@@ -123,9 +123,9 @@ fn a_failure_gets_smaller_and_stays_the_same() {
     let (failing, to) = (failing(), file("shrunk.toml"));
     let to = to.display().to_string();
     let before = found(sim("replay", &failing, &["--trace"]));
-    let [day, night] = SHRUNK_SECONDS;
-    let seconds = by_day_or_night(day, night);
-    let output = sim("shrink", &failing, &["--seconds", seconds, "--to", &to]);
+    let [day, night] = SHRINK_RUNS;
+    let runs = by_day_or_night(day, night);
+    let output = sim("shrink", &failing, &["--runs", runs, "--seconds", "86400", "--to", &to]);
     let said = String::from_utf8(output.stdout).unwrap();
     assert!(output.status.success() && said.contains(&format!("--scenario {to}")), "{said}");
     let after = found(sim("replay", &[], &["--scenario", &to, "--trace"]));
