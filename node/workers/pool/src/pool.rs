@@ -8,7 +8,7 @@ use std::time::Duration;
 use base::jobs::api::{ChangeQueue, OpenQueue, QueueOwnerId, ReadQueue, SettingsError, WorkerId};
 use runtime::calls::{ask, call};
 use runtime::client::Client;
-use runtime::supervisor::Child;
+use runtime::supervisor::{Child, Supervisor};
 use tasks::NodeContext;
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::{Semaphore, watch};
@@ -42,6 +42,9 @@ pub struct Pool {
     context: NodeContext,
     draining: watch::Sender<bool>,
     threads: Runtime,
+    supervisor: Supervisor,
+    /// The names of its children there.
+    children: Vec<String>,
 }
 
 impl Pool {
@@ -75,8 +78,9 @@ impl Pool {
             feeders.extend(partitions.map(|it| feeder(&worker, it, &capacity)));
         }
         let partitions = feeders.iter().map(|it| Arc::clone(&it.partition)).collect();
-        supervise(client, feeders, me);
-        Ok(Self { partitions, context, draining, threads })
+        let children = supervise(client, feeders, me);
+        let supervisor = client.supervisor().clone();
+        Ok(Self { partitions, context, draining, threads, supervisor, children })
     }
 
     /// Takes no more jobs, lets those that run go on for a moment, and gives the others back: they go on elsewhere from
@@ -104,8 +108,9 @@ impl Pool {
         }
     }
 
-    /// Ends the threads of jobs. One that never pauses is left alone.
+    /// Ends its tasks, and the threads of jobs. A job that never pauses is left alone.
     pub fn stop(self) {
+        self.children.iter().for_each(|it| self.supervisor.stop(it));
         self.threads.shutdown_background();
     }
 }
@@ -116,8 +121,14 @@ impl fmt::Debug for Pool {
     }
 }
 
-/// Runs all parts of the pool, each restarted by itself when it fails.
-fn supervise(client: &Client, feeders: Vec<Feeder>, me: WorkerId) {
+/// Runs all parts of the pool, each restarted by itself when it fails. Returns their names.
+fn supervise(client: &Client, feeders: Vec<Feeder>, me: WorkerId) -> Vec<String> {
+    let mut names = Vec::new();
+    let mut name = |task: &str, subject: &dyn fmt::Display| {
+        let name = format!("jobs.{task} {subject}");
+        names.push(name.clone());
+        name
+    };
     let top = client.supervisor();
     let partitions: Vec<_> = feeders.iter().map(|it| Arc::clone(&it.partition)).collect();
     for feeder in feeders {
@@ -125,19 +136,23 @@ fn supervise(client: &Client, feeders: Vec<Feeder>, me: WorkerId) {
         if id.number() == 0 {
             let (client, worker) = (client.clone(), Arc::clone(&feeder.worker));
             let work = move || configure(client.clone(), Arc::clone(&worker));
-            top.run(Child::transient(format!("jobs.configure {}", id.queue()), work));
+            top.run(Child::transient(name("configure", &id.queue()), work));
         }
         let (to, of) = (client.clone(), Arc::clone(&partition));
         let work = move || report(to.clone(), Arc::clone(&of));
-        top.run(Child::transient(format!("jobs.report {id}"), work));
+        top.run(Child::transient(name("report", &id), work));
         let to = client.clone();
         let work = move || listen(to.clone(), Arc::clone(&partition));
-        top.run(Child::transient(format!("jobs.listen {id}"), work));
-        top.run(Child::transient(format!("jobs.feed {id}"), move || feeder.clone().feed()));
+        top.run(Child::transient(name("listen", &id), work));
+        top.run(Child::transient(name("feed", &id), move || feeder.clone().feed()));
     }
-    let to = client.clone();
-    let work = move || release(to.clone(), partitions.clone(), me);
-    top.run(Child::transient("jobs.release", work));
+    // Its first partition tells this pool from others of the node.
+    if let Some(first) = partitions.first().map(|it| it.id.clone()) {
+        let to = client.clone();
+        let work = move || release(to.clone(), partitions.clone(), me);
+        top.run(Child::transient(name("release", &first), work));
+    }
+    names
 }
 
 /// Gives a queue the settings of its worker.
