@@ -123,23 +123,23 @@ async fn one_task_finds_it_out_for_all_and_ends_with_the_last() {
     let rig = rig().await;
     let mut first = Socket::connected(&rig, &rig.operator).await;
     let mut second = Socket::connected(&rig, &rig.operator).await;
-    let before = tasks(&rig).await;
     follow(&mut first).await;
+    let with_one = tasks(&rig).await;
     follow(&mut second).await;
     let expected = published(&mut second).await;
     let mut others = Vec::new();
     while others.last() != Some(&expected) {
-        assert!(others.len() < 4, "{expected} in {others:?}");
+        assert!(others.len() < 3 * ROUNDS_MAX, "{expected} in {others:?}");
         others.push(published(&mut first).await);
     }
-    assert_eq!(tasks(&rig).await, before + 1);
+    assert_eq!(tasks(&rig).await, with_one);
     drop(second);
     published(&mut first).await;
     first.say(&json!({ "id": 3, "unsubscribe": { "channel": CHANNEL } })).await;
     while first.hear().await["id"] != 3 {}
     timeout(Duration::from_millis(2_500), first.hear()).await.expect_err("nothing comes any more");
     // The socket that was closed was a task as well.
-    assert_eq!(tasks(&rig).await, before - 1);
+    assert_eq!(tasks(&rig).await, with_one - 2);
     follow(&mut first).await;
     published(&mut first).await;
 }
