@@ -58,11 +58,15 @@ fn with_moved(filter: &str) -> String {
         rest.map(str::to_owned)
     };
     let mut all = Vec::new();
-    for (target, level) in directives {
+    for &(target, level) in &directives {
         let target = if target == "node" { "server" } else { target };
         for (old, new) in MOVED {
             let inner = within(target, old).or_else(|| within(old, target).map(|_| String::new()));
-            all.extend(inner.map(|inner| format!("{new}{inner}{level}")));
+            // A directive that uses today's name wins, although it is less specific.
+            let is_named = directives
+                .iter()
+                .any(|(other, _)| within(new, other).is_some() && within(target, other).is_none());
+            all.extend(inner.filter(|_| !is_named).map(|inner| format!("{new}{inner}{level}")));
         }
     }
     all.push(filter);
