@@ -169,7 +169,10 @@ mod tests {
         assert!(permits("127.0.0.1") && permits("::ffff:127.0.0.1") && permits("fd00:1::1"));
         assert!(!permits("10.0.0.1") && !permits("fd00:2::1"));
         let error = Guard::new("localhost").unwrap_err().to_string();
-        assert!(error.starts_with("notifications: allowed_networks: expected networks"), "{error}");
+        assert!(
+            error.starts_with("setting_invalid: [notifications] allowed_networks: expected"),
+            "{error}"
+        );
     }
 
     #[test]
