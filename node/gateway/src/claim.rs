@@ -72,14 +72,18 @@ async fn divert_host(
     let visitor = Visitor::new(peer.address, request.headers());
     request.extensions_mut().insert(arrival);
     request.extensions_mut().insert(peer);
-    request.extensions_mut().insert(visitor);
+    request.extensions_mut().insert(visitor.clone());
 
     let (request, body) = AdapterRequest::of(Arc::clone(gateway), request);
     let response = caught((claim.handler)(AdapterRequest { scope: Scope::All, ..request }, body));
     let response = response.await.unwrap_or_else(|Panicked| {
         Err(INTERNAL.because("Internal error: the request handler panicked. Report its id."))
     });
-    let response = response.unwrap_or_else(|problem| refuse(&problem, arrival));
+    let response = response.unwrap_or_else(|problem| {
+        let mut response = refuse(&problem, arrival);
+        gateway.limiter.write_headers(&visitor, response.headers_mut());
+        response
+    });
     let status = response.status().as_u16();
     arrival.log(format_args!("{method} {host}{}", uri.path()), status);
     gateway.metrics.answered(claim.name, status, arrival.at.elapsed());

@@ -64,6 +64,9 @@ async fn a_rule_by_account_or_token_refuses_a_request_of_each_protocol() {
                 rig.send(asked.clone()).await.text().to_owned()
             })
             .await;
+            let refused = rig.send(asked).await;
+            let wait: u64 = refused.header("retry-after").unwrap().parse().unwrap();
+            assert!(wait > 1 && refused.header("ratelimit").is_some(), "{name}: {refused:?}");
         }
 
         let mut socket = Socket::connected(&rig, &rig.register("by_socket").await.token).await;
