@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::http::header::{CONNECTION, COOKIE, HOST};
-use axum::http::{HeaderValue, Request, Uri};
+use axum::http::{HeaderValue, Request, Response, Uri};
 use futures::future::BoxFuture;
 use hyper::body::Incoming;
 use hyper::rt::Executor;
@@ -21,6 +21,7 @@ use tokio::time::sleep;
 use tower_service::Service;
 
 use crate::connections::{Connection, FINISH_MAX, HEAD_BYTES_MAX};
+use crate::http2_bodies::{Chunked, Lingering, SEND_BYTES_MAX};
 use crate::keep_alive::KeepAlive;
 use crate::peer::Remote;
 
@@ -29,9 +30,6 @@ pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /// Most requests of one connection at once: the fewest that RFC 9113 recommends. Clients queue further ones.
 const STREAMS_MAX: u32 = 100;
-
-/// Most bytes of one response that wait for a client that does not read.
-const SEND_BYTES_MAX: usize = 64 * 1024;
 
 /// Most unread bytes of one request body, which bounds an upload to so much for each round trip.
 const STREAM_WINDOW_BYTES: u32 = 1024 * 1024;
@@ -107,18 +105,19 @@ fn respond(
     remote: Remote,
     mut router: Router,
     mut request: Request<Incoming>,
-) -> impl Future<Output = Result<axum::response::Response, Infallible>> + use<> {
+) -> impl Future<Output = Result<Response<Chunked>, Infallible>> + use<> {
     let (streams, handle) = (Arc::clone(streams), streams.connection.for_stream());
     streams.arrived.with(|it| *it = Some(Arc::clone(&handle)));
     request.extensions_mut().insert(handle);
     request.extensions_mut().insert(remote);
     as_http1(&mut request);
     async move {
+        let request = request.map(|it| Lingering::new(it, streams.tasks.clone()));
         let response = router.call(request).await?;
         if response.headers().get(CONNECTION).is_some_and(|it| it == "close") {
             streams.closing.notify_one();
         }
-        Ok(response)
+        Ok(response.map(Chunked::new))
     }
 }
 

@@ -7,7 +7,7 @@
 //! | [`server`] | HTTP server: the listening socket |
 //! | [`connections`] | connection limit, and draining at shutdown |
 //! | `keep_alive` | idle and header timeouts of connections |
-//! | `http2` | connections of HTTP/2 |
+//! | `http2`, `http2_bodies` | connections and streams of HTTP/2 |
 //! | `tls` | TLS for clients |
 //! | `router` | opens the parts; maps path and method to a handler |
 //! | [`middleware`] | trace id, deadline, panic handler, response headers |
@@ -59,6 +59,7 @@ pub mod driver;
 pub mod endpoint;
 mod fields;
 mod http2;
+mod http2_bodies;
 pub mod idempotency;
 pub mod idempotency_entity;
 pub mod json;

@@ -40,6 +40,15 @@ async fn http2_is_spoken_without_tls() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_upload_that_is_refused_before_its_end_gets_the_refusal() {
+    let (rig, file) = (rig().await, folder("refused").join("file"));
+    std::fs::write(&file, vec![0; 3_000_000]).unwrap();
+    let (body, url) = (format!("@{}", file.display()), format!("{}/files/upload", rig.url()));
+    let answer = curl(&[HTTP2, "--data-binary", &body, &url]).await;
+    assert!(answer.starts_with("HTTP/2 401") && answer.contains("unauthenticated"), "{answer}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_upstream_gets_the_cookies_of_http2_in_one_header() {
     let upstream = Upstream::start("HTTP/1.1 200 OK\r\n").await;
     let node = upstream.node().await;
