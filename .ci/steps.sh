@@ -174,6 +174,7 @@ check_budget() {
     count_cpu
     used=$((cpu - cpu_at_start))
     printf '%d CPU seconds; the budget for %d lines is %d (.ci/budget)\n' "$used" "$lines" "$budget"
+    ((used <= budget)) || say "this is above the budget: see what took longest, above"
     if ((used * 100 > budget * (100 + margin))); then
         say "this is more than $margin % above the budget"
         [[ -z ${CI:-} ]]
