@@ -11,7 +11,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use crate::kind::{Form, Kind, Stream};
 use crate::operation::{Operating, Stop};
 use crate::registry::folder_name;
-use crate::{Address, Caller, Data, Key};
+use crate::{Address, Caller, Data, Id, Key};
 
 /// A stream that clients follow.
 pub trait Channel: 'static {
@@ -23,6 +23,8 @@ pub trait Channel: 'static {
     const ABOUT: &'static str;
     /// Who may follow it.
     const AUDIENCE: Audience;
+    /// Whether all who may follow it get the same items.
+    const VIEW: View;
     /// What the one channel is called that there is, and the key of its entity; none if every entity has one.
     const ONLY: Option<(&'static str, &'static str)> = None;
     /// Whose stream it is.
@@ -52,6 +54,30 @@ pub trait Channel: 'static {
     fn authorizes(_key: &<Self::Kind as Kind>::Key, _cx: &mut Operating<'_>) -> Result<bool, Stop> {
         Ok(false)
     }
+
+    /// Which of some subscribers get other live items than a caller without an account, with [`View::PerReader`]. Items
+    /// are shown again for each of them; the others share one rendering. There are at most [`READERS_MAX`].
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`] until everything is known.
+    fn differing(
+        _items: &[<Self::Stream as Stream>::Item],
+        readers: &[Id],
+        _cx: &mut Operating<'_>,
+    ) -> Result<Vec<Id>, Stop> {
+        Ok(readers.to_vec())
+    }
+}
+
+/// The caller for whom [`Channel::show`] runs.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum View {
+    /// The operator, once for all subscribers: whoever may follow the channel may see every item as it is now.
+    Shared,
+    /// The subscriber, live and in history and recovery; with [`Audience::Owner`] always the owner. It also runs for a
+    /// caller without an account: see [`Channel::differing`].
+    PerReader,
 }
 
 /// Who may follow a channel.
@@ -69,6 +95,11 @@ pub enum Audience {
 
 /// Most items that are shown at once.
 pub const SHOWN_MAX: usize = 100;
+
+/// Most subscribers that [`Channel::differing`] is asked about at once.
+pub const READERS_MAX: usize = 1_000;
+
+type Differing = fn(&[Encoded<'_>], &[Id], &mut Operating<'_>) -> Result<Vec<Id>, Stop>;
 
 type Show =
     dyn Fn(&[Encoded<'_>], &mut Operating<'_>) -> Result<Vec<Box<RawValue>>, Stop> + Send + Sync;
@@ -88,6 +119,8 @@ pub struct ChannelType {
     pub about: &'static str,
     /// Who may follow it.
     pub audience: Audience,
+    /// Whether they get the same items.
+    pub view: View,
     /// Which stream of its entity.
     pub stream: u8,
     /// Most items of its past.
@@ -98,6 +131,7 @@ pub struct ChannelType {
     pub shown: fn(&mut SchemaGenerator) -> Schema,
     find: fn(&str) -> Option<Address>,
     authorizes: fn(&Address, &mut Operating<'_>) -> Result<bool, Stop>,
+    differing: Differing,
     show: Box<Show>,
 }
 
@@ -110,12 +144,14 @@ impl ChannelType {
             key: C::KEY,
             about: C::ABOUT,
             audience: C::AUDIENCE,
+            view: C::VIEW,
             stream: C::Stream::TAG,
             items_max: C::Stream::ITEMS_MAX,
             keyed: <<C::Kind as Kind>::Key as JsonSchema>::json_schema,
             shown: C::Shown::json_schema,
             find: find::<C>,
             authorizes: authorizes::<C>,
+            differing: differing::<C>,
             show: Box::new(show::<C>),
         }
     }
@@ -146,6 +182,20 @@ impl ChannelType {
     /// As [`Channel::authorizes`].
     pub fn authorizes(&self, entity: &Address, cx: &mut Operating<'_>) -> Result<bool, Stop> {
         (self.authorizes)(entity, cx)
+    }
+
+    /// The subscribers for whom live items have to be shown separately.
+    ///
+    /// # Errors
+    ///
+    /// As [`Channel::differing`].
+    pub fn differing(
+        &self,
+        items: &[Encoded<'_>],
+        readers: &[Id],
+        cx: &mut Operating<'_>,
+    ) -> Result<Vec<Id>, Stop> {
+        (self.differing)(items, readers, cx)
     }
 
     /// Shows items as JSON, at most [`SHOWN_MAX`]. What cannot be read is shown as `null`.
@@ -180,6 +230,15 @@ fn find<C: Channel>(text: &str) -> Option<Address> {
 fn authorizes<C: Channel>(entity: &Address, cx: &mut Operating<'_>) -> Result<bool, Stop> {
     let key = <C::Kind as Kind>::Key::from_bytes(&entity.key).expect("encoded by `find`");
     C::authorizes(&key, cx)
+}
+
+fn differing<C: Channel>(
+    items: &[Encoded<'_>],
+    readers: &[Id],
+    cx: &mut Operating<'_>,
+) -> Result<Vec<Id>, Stop> {
+    let items = items.iter().filter_map(|it| <C::Stream as Stream>::Item::decode(it).ok());
+    C::differing(&items.collect::<Vec<_>>(), readers, cx)
 }
 
 fn show<C: Channel>(

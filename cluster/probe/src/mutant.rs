@@ -111,5 +111,37 @@ named! {
         BlockForgotten,
         /// A post for followers is shown to everyone.
         FollowersPostShown,
+        /// A post is shown across a block.
+        BlockedReadsPost,
+        /// A post that was taken down stays readable.
+        TakenDownPostShown,
+        /// A reader whom an edit has added reads the texts from before.
+        RevisionsUnchecked,
+        /// The comments on a post are listed for those who may not read the post.
+        ThreadUnchecked,
+        /// A poll is shown to those who may not read its post.
+        PollUnchecked,
+        /// Feeds show posts for followers without asking whether the reader still follows.
+        FeedUnchecked,
+        /// All subscribers of a channel get the live items that are shown to a caller without an account.
+        LiveItemsUnchecked,
+        /// History and recovery of a channel are shown without regard to their reader.
+        HistoryUnchecked,
+        /// Every account may follow the channel of a post or of an author.
+        SubscriberUnchecked,
+        /// The messages of a conversation are listed for a former member.
+        ChatHistoryUnchecked,
+        /// The channel of an inbox shows messages to a former member.
+        ChatChannelUnchecked,
+        /// An inbox previews the last message for a former member.
+        ChatPreviewUnchecked,
+        /// A former member may follow the channels of a conversation.
+        ChatSubscriberUnchecked,
+        /// The list of notifications shows a text that its reader may no longer read.
+        NotificationListUnchecked,
+        /// The channel of notifications shows a text that its reader may no longer read.
+        NotificationChannelUnchecked,
+        /// A mail or push has a text that its reader may no longer read.
+        DeliveryUnchecked,
     }
 }

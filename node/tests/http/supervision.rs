@@ -5,7 +5,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use config::{Config, SettingError};
-use entity::channel::Audience;
+use entity::channel::{Audience, View};
 use entity::{Channel, Id, Operating, Service, Stop, Stream};
 use gateway::part::{Mount, OpenError, Part};
 use serde_json::json;
@@ -30,6 +30,7 @@ impl Channel for Fuse {
     const KEY: &'static str = "user";
     const ABOUT: &'static str = "Nothing.";
     const AUDIENCE: Audience = Audience::Authorized;
+    const VIEW: View = View::Shared;
     type Kind = Probes;
     type Stream = Self;
     type Shown = u64;

@@ -75,10 +75,23 @@ impl<'a> View<'a> {
         caller: &Caller,
         operation: &O,
     ) -> Result<O::Reply, String> {
+        self.run(caller, |cx| operation.run(cx))
+    }
+
+    /// Runs a function as an operation, such as one that shows the items of a channel.
+    ///
+    /// # Errors
+    ///
+    /// As [`View::perform`].
+    pub fn run<T>(
+        &mut self,
+        caller: &Caller,
+        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+    ) -> Result<T, String> {
         let mut done = Vec::new();
         while done.len() <= STEPS_MAX {
             let mut cx = Operating::new(caller, &done);
-            match operation.run(&mut cx) {
+            match operation(&mut cx) {
                 Ok(reply) => return Ok(reply),
                 Err(Stop::Refused(problem)) => return Err(format!("refused: {problem:?}")),
                 Err(Stop::Suspended) => {}

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
-use entity::channel::Audience;
+use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Stop, data};
 use social::blocks::api::{BlockerId, FindHidden};
 
@@ -45,6 +45,7 @@ impl Channel for InboxChannel {
     const ABOUT: &'static str = "Everything that happens in the user's small conversations, and the user's own \
         roles and counts in large ones.";
     const AUDIENCE: Audience = Audience::Owner;
+    const VIEW: View = View::Shared;
     type Kind = ChatInboxes;
     type Stream = Deliveries;
     type Shown = ChatEvent;
@@ -73,6 +74,7 @@ impl Channel for ConversationChannel {
     const KEY: &'static str = "conversation";
     const ABOUT: &'static str = "Messages and settings of a large conversation, for its members.";
     const AUDIENCE: Audience = Audience::Authorized;
+    const VIEW: View = View::Shared;
     type Kind = Conversations;
     type Stream = Changes;
     type Shown = ChatEvent;
@@ -98,6 +100,7 @@ impl Channel for ActivityChannel {
     const ABOUT: &'static str =
         "Typing notices and read receipts of a small conversation, for its members.";
     const AUDIENCE: Audience = Audience::Authorized;
+    const VIEW: View = View::Shared;
     type Kind = Conversations;
     type Stream = Activities;
     type Shown = ChatActivity;

@@ -1,7 +1,7 @@
 //! Presence of other users, for those who may see it: a bulk query and a live channel.
 
 use base::accounts::api::{UserId, UserIds};
-use entity::channel::Audience;
+use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Operation, ProblemClass, Stop, data};
 use social::blocks::api::{BlockerId, FindHidden};
 use social::follows::api::{FindRelation, FollowerId};
@@ -48,6 +48,7 @@ impl Channel for PresenceChannel {
     const ABOUT: &'static str =
         "Whether a user is online, away or offline, for those who may see it.";
     const AUDIENCE: Audience = Audience::Authorized;
+    const VIEW: View = View::Shared;
     type Kind = Presences;
     type Stream = Changes;
     type Shown = UserPresence;

@@ -1,6 +1,6 @@
 //! Live channel of a video: how far it is.
 
-use entity::channel::Audience;
+use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Stop, data};
 
 use crate::videos::api::{VideoState, Videos};
@@ -29,6 +29,7 @@ impl Channel for VideoChannel {
     const KEY: &'static str = "video";
     const ABOUT: &'static str = "How far a video is, each time that one of its tasks has ended.";
     const AUDIENCE: Audience = Audience::Accounts;
+    const VIEW: View = View::Shared;
     type Kind = Videos;
     type Stream = Changes;
     type Shown = VideoProgress;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
-use entity::channel::Audience;
+use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Stop, data};
 
 use crate::feeds::api::Feeds;
@@ -37,6 +37,7 @@ impl Channel for FeedChannel {
     const ABOUT: &'static str =
         "The user's own feed, as far as it is pushed. What is pulled comes with pages only.";
     const AUDIENCE: Audience = Audience::Owner;
+    const VIEW: View = View::Shared;
     type Kind = Feeds;
     type Stream = Pushed;
     type Shown = FeedEvent;

@@ -1,7 +1,7 @@
 //! Public feed: the newest posts of all authors, for visitors without an account.
 
 use base::page::PageLimit;
-use entity::channel::Audience;
+use entity::channel::{Audience, View};
 use entity::{Channel, Offset, Operating, Operation, ProblemClass, Stop, data};
 
 use crate::blocks::api::hidden;
@@ -70,6 +70,7 @@ impl Channel for PublicChannel {
     const ABOUT: &'static str =
         "The newest posts of all authors. There is one channel, `public:all`.";
     const AUDIENCE: Audience = Audience::Everyone;
+    const VIEW: View = View::Shared;
     const ONLY: Option<(&'static str, &'static str)> = Some(("all", "00000000000000000000000000"));
     type Kind = Feeds;
     type Stream = Pushed;

@@ -1,7 +1,7 @@
 //! Live channel of a user's follows.
 
 use base::accounts::api::UserId;
-use entity::channel::Audience;
+use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Stop, data};
 
 use crate::follows::api::Followers;
@@ -33,6 +33,7 @@ impl Channel for FollowsChannel {
     const ABOUT: &'static str =
         "Whom the user begins and ceases to follow, on whatever device it happens.";
     const AUDIENCE: Audience = Audience::Owner;
+    const VIEW: View = View::Shared;
     type Kind = Followers;
     type Stream = Changes;
     type Shown = FollowsEvent;

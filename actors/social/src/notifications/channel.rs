@@ -1,6 +1,6 @@
 //! Live channel of an inbox.
 
-use entity::channel::Audience;
+use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Stop, data};
 
 use crate::notifications::api::{InboxCounts, Inboxes, ListedLine, NotificationId};
@@ -28,6 +28,7 @@ impl Channel for NotificationsChannel {
     const ABOUT: &'static str =
         "The user's notifications and how many are new, on whatever device they are read.";
     const AUDIENCE: Audience = Audience::Owner;
+    const VIEW: View = View::Shared;
     type Kind = Inboxes;
     type Stream = Changes;
     type Shown = NotificationEvent;

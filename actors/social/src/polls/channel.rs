@@ -1,6 +1,6 @@
 //! Live channel of a poll.
 
-use entity::channel::Audience;
+use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Stop, data};
 
 use crate::polls::api::Polls;
@@ -30,6 +30,7 @@ impl Channel for PollChannel {
     const KEY: &'static str = "poll";
     const ABOUT: &'static str = "The votes of a poll as they are counted, and its end.";
     const AUDIENCE: Audience = Audience::Accounts;
+    const VIEW: View = View::Shared;
     type Kind = Polls;
     type Stream = Changes;
     type Shown = PollEvent;

@@ -1,6 +1,6 @@
 //! Live channel of an author's posts.
 
-use entity::channel::Audience;
+use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Stop, data};
 
 use crate::posts::api::{Authors, PostId, PostRef, PostView, look_up};
@@ -30,6 +30,7 @@ impl Channel for PostsChannel {
     const KEY: &'static str = "user";
     const ABOUT: &'static str = "What one author publishes, edits and deletes.";
     const AUDIENCE: Audience = Audience::Accounts;
+    const VIEW: View = View::Shared;
     type Kind = Authors;
     type Stream = Posted;
     type Shown = PostEvent;

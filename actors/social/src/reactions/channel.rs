@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use entity::channel::Audience;
+use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Stop, data};
 
 use crate::posts::api::{PostCard, PostId, PostRef, cards};
@@ -35,6 +35,7 @@ impl Channel for PostChannel {
     const ABOUT: &'static str = "A post that is being looked at: its comments as they come, its counts at most once \
                                  a second, and its deletion.";
     const AUDIENCE: Audience = Audience::Accounts;
+    const VIEW: View = View::Shared;
     type Kind = ReactedPosts;
     type Stream = Changes;
     type Shown = ThreadEvent;

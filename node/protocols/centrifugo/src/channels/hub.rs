@@ -8,7 +8,7 @@ use base::realtime::api::{ChannelName, FindHistory, JoinOrLeave};
 use cluster::request::Trace;
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use entity::channel::{Audience, SHOWN_MAX};
-use entity::{Address, Caller, ChannelType, Data, Offset};
+use entity::{Address, Caller, ChannelType, Data, Id, Offset};
 use futures::StreamExt;
 use gateway::driver::{Drive, Driver};
 use gateway::status::StatusChannel;
@@ -16,13 +16,13 @@ use runtime::client::Client;
 use runtime::follow::Event;
 use tasks::Shared;
 use tokio::sync::mpsc;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use super::authorization::Authorizer;
 use super::found::{Found, Source};
 use super::outbox::{Outbox, Push};
 use super::publication::{Content, Line, Publication};
-use super::showing::{Item, SHOW_MAX, Showing};
+use super::showing::{Item, Showing};
 use super::topic::{Joined, Membership, Topic};
 use crate::knobs::Knobs;
 
@@ -34,9 +34,6 @@ pub(crate) const REPLY_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// How long it may take until it is known where a stream begins: below what clients wait for an answer.
 const JOIN_MAX: Duration = Duration::from_secs(4);
-
-/// Before it is tried again.
-const SHOW_PAUSE: Duration = Duration::from_millis(100);
 
 /// What the supervisor calls the tasks of topics.
 const TASKS: &str = "channels";
@@ -149,7 +146,7 @@ impl Hub {
     /// [`Refused`]
     pub(crate) async fn find(&self, name: &str, caller: &Caller) -> Result<Found, Refused> {
         if self.status(name).is_some() {
-            let status = Found { stream: None, authorized: None };
+            let status = Found { stream: None, authorized: None, reader: None };
             return (*caller == Caller::Operator).then_some(status).ok_or(Refused::Forbidden);
         }
         let (channel, entity) = self.declared(name).ok_or(Refused::Unknown)?;
@@ -163,8 +160,7 @@ impl Hub {
         } else {
             return Err(Refused::Forbidden);
         };
-        let stream = StreamId { entity, stream: channel.stream };
-        Ok(Found { stream: Some((stream, Source::Service(Arc::clone(channel)))), authorized })
+        Ok(Found::of_service(channel, entity, caller, authorized))
     }
 
     /// Follows a channel: items behind the position that it yields come to the outbox.
@@ -182,7 +178,8 @@ impl Hub {
             let membership = self.watch(name, outbox).ok_or(Refused::NotNow)?;
             return Ok(Followed { membership, position: None });
         };
-        let Joined { membership, begins } = self.join(name, stream, source, outbox)?;
+        let Joined { membership, begins } =
+            self.join(name, (stream, source), found.reader, outbox)?;
         if let Some((authorizer, caller)) = &found.authorized
             && let Some(topic) = membership.depend_on(caller.clone())
         {
@@ -199,13 +196,13 @@ impl Hub {
     fn watch(&self, name: &str, outbox: &Arc<Outbox>) -> Option<Membership> {
         let status = self.status(name)?;
         let (joined, first) = self.0.topics.with(|topics| {
-            if let Some(joined) = topics.get(name).and_then(|it| it.join(outbox)) {
+            if let Some(joined) = topics.get(name).and_then(|it| it.join(outbox, None)) {
                 return Some((joined, None));
             }
             let topic = Arc::new(Topic::new(name));
             topic.begin(Offset(0));
             topics.insert(name.to_owned(), Arc::clone(&topic));
-            Some((topic.join(outbox)?, Some(topic)))
+            Some((topic.join(outbox, None)?, Some(topic)))
         })?;
         if let Some(topic) = first {
             self.0
@@ -230,19 +227,21 @@ impl Hub {
     fn join(
         &self,
         name: &str,
-        stream: &StreamId,
-        source: &Source,
+        (stream, source): (&StreamId, &Source),
+        reader: Option<Id>,
         outbox: &Arc<Outbox>,
     ) -> Result<Joined, Refused> {
-        let known =
-            self.topics(source).with(|topics| topics.get(name).and_then(|it| it.join(outbox)));
+        // The source of an owned channel has its reader, which saves memory for every idle socket.
+        let reader = reader.filter(|_| matches!(source, Source::Service(_)));
+        let join = |topic: &Arc<Topic>| topic.join(outbox, reader);
+        let known = self.topics(source).with(|topics| topics.get(name).and_then(join));
         if let Some(joined) = known {
             return Ok(joined);
         }
         let client = &self.0.client;
         let events = client.follower().read(stream).map_err(|_moved| Refused::NotNow)?;
         let topic = Arc::new(Topic::new(name));
-        let joined = topic.join(outbox).ok_or(Refused::NotNow)?;
+        let joined = join(&topic).ok_or(Refused::NotNow)?;
         // Another connection may have been quicker: then both are followed until one is left.
         self.topics(source).with(|topics| topics.insert(name.to_owned(), Arc::clone(&topic)));
         client.supervisor().spawn(TASKS, self.clone().keep(topic, source.clone(), events));
@@ -284,7 +283,7 @@ impl Hub {
 
     fn topics(&self, source: &Source) -> &Topics {
         match source {
-            Source::Service(_) | Source::Namespace(_) => &self.0.topics,
+            Source::Service(_) | Source::Owned(..) | Source::Namespace(_) => &self.0.topics,
             Source::Presence => &self.0.presence_topics,
         }
     }
@@ -311,9 +310,11 @@ impl Hub {
         }
         let push = |it: Publication| Push::Item(it.line(&topic.name).into());
         let pushes: Option<Vec<_>> = match source {
-            Source::Service(channel) => {
-                let shown = self.show(topic, channel, &items).await;
-                shown.map(|it| it.into_iter().map(push).collect())
+            Source::Service(channel) | Source::Owned(channel, _) => {
+                let owner = if let Source::Owned(_, owner) = source { Some(**owner) } else { None };
+                // Boxed, so that idle topics do not carry its state.
+                let handed = Box::pin(self.0.showing.publish(topic, channel, owner, &items));
+                return handed.await.is_some() && is_whole;
             }
             Source::Namespace(_) => Some(items.iter().map(stored).map(push).collect()),
             Source::Presence => items.iter().map(|it| join_or_leave(topic, it)).collect(),
@@ -321,28 +322,6 @@ impl Hub {
         let Some((pushes, (last, _))) = pushes.zip(items.last()) else { return false };
         topic.publish(&pushes, *last);
         is_whole
-    }
-
-    /// Has a service show items; none if the topic ends before it has.
-    async fn show(
-        &self,
-        topic: &Topic,
-        channel: &ChannelType,
-        items: &[Item],
-    ) -> Option<Vec<Publication>> {
-        let (showing, begun) = (&self.0.showing, Instant::now());
-        let mut shown = showing.show_together(channel, items).await;
-        while shown.is_none() {
-            if begun.elapsed() > SHOW_MAX {
-                topic.silence();
-            }
-            if topic.end() {
-                return None;
-            }
-            sleep(SHOW_PAUSE).await;
-            shown = showing.show(channel, items).await.ok();
-        }
-        shown
     }
 
     /// Where the history of a channel in a namespace begins. Its stream may still have older items.
@@ -367,7 +346,7 @@ impl Hub {
     ) -> Result<Past, Refused> {
         let (stream, source) = found.stream.as_ref().ok_or(Refused::NoPast)?;
         let mut from = match source {
-            Source::Service(_) => from,
+            Source::Service(_) | Source::Owned(..) => from,
             Source::Namespace(name) => from.max(self.history_begin(name).await?),
             Source::Presence => return Err(Refused::NoPast),
         };
@@ -379,9 +358,9 @@ impl Hub {
             past.last = page.last;
             let items: Vec<Item> =
                 page.items.into_iter().map(|(offset, item)| (offset, item.into())).collect();
-            if let Source::Service(channel) = source {
+            if let Source::Service(channel) | Source::Owned(channel, _) = source {
                 for items in items.chunks(SHOWN_MAX) {
-                    let shown = self.0.showing.show(channel, items).await;
+                    let shown = self.0.showing.show(channel, items, found.reader).await;
                     past.publications.extend(shown.map_err(|_problem| Refused::NotNow)?);
                 }
             } else {

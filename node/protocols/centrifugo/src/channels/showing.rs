@@ -8,24 +8,29 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::request::Trace;
-use entity::channel::SHOWN_MAX;
-use entity::{Caller, ChannelType, Offset, Problem};
+use entity::channel::{READERS_MAX, SHOWN_MAX, View};
+use entity::{Caller, ChannelType, Id, Offset, Problem};
 use futures::future::try_join_all;
 use gateway::driver::{Drive, Driver};
 use serde_json::value::RawValue;
 use tasks::Shared;
 use tokio::sync::oneshot;
 use tokio::task::yield_now;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
+use super::outbox::Push;
 use super::publication::Publication;
+use super::topic::Topic;
 
 /// How long items may take to be shown.
-pub(super) const SHOW_MAX: Duration = Duration::from_secs(5);
+const SHOW_MAX: Duration = Duration::from_secs(5);
 
 /// How long items of several channels may take that are shown together: one that cannot be shown now would hold up
 /// the others.
 const TOGETHER_MAX: Duration = Duration::from_secs(1);
+
+/// Pause before items that could not be shown are tried again.
+const SHOW_PAUSE: Duration = Duration::from_millis(100);
 
 /// An encoded item and its position.
 pub(super) type Item = (Offset, Bytes);
@@ -49,21 +54,47 @@ impl Showing {
         Self { driver, waiting: Shared::default() }
     }
 
-    /// Shows items of one channel.
+    /// Shows live items, and hands them to the members of a topic. `owner` is the reader of an owned channel. None if the
+    /// topic ends first.
+    pub(super) async fn publish(
+        &self,
+        topic: &Topic,
+        channel: &ChannelType,
+        owner: Option<Id>,
+        items: &[Item],
+    ) -> Option<()> {
+        let common = match self.show_together(channel, items).await {
+            Some(shown) => shown,
+            None => retry(topic, || self.show(channel, items, None)).await?,
+        };
+        let (last_member, mut readers) = topic.reserve(items.last()?.0);
+        readers.extend(owner);
+        let mut own = retry(topic, || self.show_differing(channel, items, &readers)).await?;
+        let pushes = |shown: Vec<Publication>| -> Vec<Push> {
+            shown.into_iter().map(|it| Push::Item(it.line(&topic.name).into())).collect()
+        };
+        let common = pushes(owner.and_then(|it| own.remove(&it)).unwrap_or(common));
+        let own = own.into_iter().map(|(reader, shown)| (reader, pushes(shown))).collect();
+        topic.publish_reserved(last_member, &common, &own);
+        Some(())
+    }
+
+    /// Shows items of one channel, for an account or for everybody.
     pub(super) async fn show(
         &self,
         channel: &ChannelType,
         items: &[Item],
+        reader: Option<Id>,
     ) -> Result<Vec<Publication>, Problem> {
         let encoded: Vec<&[u8]> = items.iter().map(|(_, item)| &**item).collect();
-        let shown = self.run(channel, &encoded, SHOW_MAX).await?;
+        let shown = self.run(channel, &encoded, reader, SHOW_MAX).await?;
         let offsets = items.iter().map(|(offset, _)| *offset);
         Ok(offsets.zip(shown).map(|(offset, data)| Publication::new(offset, data)).collect())
     }
 
     /// Shows items of one channel, and with them what has come to others of its kind. None if something of it all
     /// cannot be shown now.
-    pub(super) async fn show_together(
+    async fn show_together(
         &self,
         channel: &ChannelType,
         items: &[Item],
@@ -85,11 +116,30 @@ impl Showing {
         shown.await.ok()
     }
 
+    /// Shows live items for each of the readers who do not get what everybody gets.
+    async fn show_differing(
+        &self,
+        channel: &ChannelType,
+        items: &[Item],
+        readers: &[Id],
+    ) -> Result<BTreeMap<Id, Vec<Publication>>, Problem> {
+        let encoded: Vec<&[u8]> = items.iter().map(|(_, item)| &**item).collect();
+        let (drive, mut shown) = (drive(Caller::Anyone, SHOW_MAX), BTreeMap::new());
+        for readers in readers.chunks(READERS_MAX).filter(|_| !probe::mutant!(LiveItemsUnchecked)) {
+            let differing =
+                self.driver.run(&drive, |cx| channel.differing(&encoded, readers, cx)).await?;
+            let each = differing.iter().map(|it| self.show(channel, items, Some(*it)));
+            let each = try_join_all(each).await?;
+            shown.extend(differing.into_iter().zip(each));
+        }
+        Ok(shown)
+    }
+
     async fn show_all(&self, channel: &ChannelType, all: Vec<Waiting>) {
         let items: BTreeSet<&[u8]> =
             all.iter().flat_map(|it| &it.items).map(|(_, item)| &**item).collect();
         let items: Vec<&[u8]> = items.into_iter().collect();
-        let parts = items.chunks(SHOWN_MAX).map(|it| self.run(channel, it, TOGETHER_MAX));
+        let parts = items.chunks(SHOWN_MAX).map(|it| self.run(channel, it, None, TOGETHER_MAX));
         let Ok(shown) = try_join_all(parts).await else { return };
         let shown: BTreeMap<_, _> =
             items.iter().copied().zip(shown.into_iter().flatten()).collect();
@@ -109,14 +159,42 @@ impl Showing {
         &self,
         channel: &ChannelType,
         items: &[&[u8]],
+        reader: Option<Id>,
         timeout: Duration,
     ) -> Result<Vec<Box<RawValue>>, Problem> {
-        let deadline = Instant::now() + timeout;
-        let (caller, key, trace) = (Caller::Operator, None, Trace::default());
-        let drive = Drive { caller, key, deadline, trace, is_counted: false };
+        let caller = match channel.view {
+            View::Shared => Caller::Operator,
+            View::PerReader => reader.map_or(Caller::Anyone, Caller::Account),
+        };
+        let drive = drive(caller, timeout);
         let shown = self.driver.run(&drive, |cx| channel.show(items, cx)).await;
         shown.inspect_err(|problem| {
             tracing::debug!(channel.name, problem.detail, "rendering channel items failed");
         })
     }
+}
+
+/// Tries until it succeeds. None if the topic ends first, which it does when items cannot be shown for long.
+async fn retry<T, F>(topic: &Topic, attempt: impl Fn() -> F) -> Option<T>
+where
+    F: Future<Output = Result<T, Problem>>,
+{
+    let begun = Instant::now();
+    loop {
+        if let Ok(done) = attempt().await {
+            return Some(done);
+        }
+        if begun.elapsed() > SHOW_MAX {
+            topic.silence();
+        }
+        if topic.end() {
+            return None;
+        }
+        sleep(SHOW_PAUSE).await;
+    }
+}
+
+fn drive(caller: Caller, timeout: Duration) -> Drive {
+    let (deadline, trace) = (Instant::now() + timeout, Trace::default());
+    Drive { caller, key: None, deadline, trace, is_counted: false }
 }

@@ -1,10 +1,10 @@
 //! Topic: a channel with at least one subscriber on this node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use entity::{Caller, Offset};
+use entity::{Caller, Id, Offset};
 use serde_json::Value;
 use tasks::Shared;
 use tokio::sync::{Notify, oneshot};
@@ -30,6 +30,8 @@ struct State {
     members: BTreeMap<u64, Arc<Outbox>>,
     /// The members that need authorization: when they last had it, and who they are.
     authorized: BTreeMap<u64, (Instant, Caller)>,
+    /// The accounts of the members, where items depend on the reader.
+    readers: BTreeMap<u64, Id>,
     /// Whether a task reviews them.
     is_reviewed: bool,
     waiting: Vec<oneshot::Sender<Offset>>,
@@ -56,7 +58,11 @@ impl Topic {
     }
 
     /// A connection joins; none if the topic is over.
-    pub(super) fn join(self: &Arc<Self>, outbox: &Arc<Outbox>) -> Option<Joined> {
+    pub(super) fn join(
+        self: &Arc<Self>,
+        outbox: &Arc<Outbox>,
+        reader: Option<Id>,
+    ) -> Option<Joined> {
         let (sender, begins) = oneshot::channel();
         let number = self.state.with(|state| {
             if state.is_over {
@@ -64,6 +70,7 @@ impl Topic {
             }
             state.numbers += 1;
             state.members.insert(state.numbers, Arc::clone(outbox));
+            state.readers.extend(reader.map(|it| (state.numbers, it)));
             match state.position {
                 // The joining connection waits for it: the receiver is here.
                 Some(position) => sender.send(position).unwrap_or_default(),
@@ -94,6 +101,33 @@ impl Topic {
                 }
             }
             state.position = Some(last);
+        });
+    }
+
+    /// Reserves the items up to a position for today's members: those who join from now on begin behind it. Yields the
+    /// number of the last member, and the accounts among them.
+    pub(super) fn reserve(&self, last: Offset) -> (u64, Vec<Id>) {
+        self.state.with(|state| {
+            state.position = Some(last);
+            let readers: BTreeSet<Id> = state.readers.values().copied().collect();
+            (state.numbers, readers.into_iter().collect())
+        })
+    }
+
+    /// Hands reserved items to the members up to a number: each gets those of its account, or else the common ones.
+    pub(super) fn publish_reserved(
+        &self,
+        last_member: u64,
+        common: &[Push],
+        own: &BTreeMap<Id, Vec<Push>>,
+    ) {
+        self.state.with(|state| {
+            for (number, outbox) in state.members.range(..=last_member) {
+                let own = state.readers.get(number).and_then(|it| own.get(it));
+                for push in own.map_or(common, Vec::as_slice) {
+                    outbox.push(push.clone());
+                }
+            }
         });
     }
 
@@ -194,6 +228,7 @@ impl Topic {
 impl State {
     fn remove(&mut self, number: u64, last: Push) {
         self.authorized.remove(&number);
+        self.readers.remove(&number);
         if let Some(outbox) = self.members.remove(&number) {
             outbox.push(last);
         }
@@ -221,6 +256,7 @@ impl Drop for Membership {
         let is_empty = self.topic.state.with(|state| {
             state.members.remove(&self.number);
             state.authorized.remove(&self.number);
+            state.readers.remove(&self.number);
             state.members.is_empty()
         });
         if is_empty {
@@ -231,7 +267,6 @@ impl Drop for Membership {
 
 #[cfg(test)]
 mod tests {
-    use entity::Id;
 
     use super::*;
 
@@ -240,7 +275,7 @@ mod tests {
         let (topic, ttl) = (Arc::new(Topic::new("c")), Duration::from_secs(5));
         let [kept, denied, unverified] = [1, 2, 3].map(|account| {
             let outbox = Arc::new(Outbox::new(1_000));
-            let membership = topic.join(&outbox).unwrap().membership;
+            let membership = topic.join(&outbox, None).unwrap().membership;
             assert_eq!(membership.depend_on(Caller::Account(Id(account))).is_some(), account == 1);
             (membership, outbox)
         });
