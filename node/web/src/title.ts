@@ -2,6 +2,7 @@
 import { effect, signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { unread } from './notifications/unread';
+import { isolated } from './userText';
 
 const page = signal('');
 
@@ -12,5 +13,5 @@ effect(() => {
 /** Names the page in the browser's tab and history. `hasNews`: something new waits there. */
 export const useTitle = (title: string, hasNews = false) =>
   useEffect(() => {
-    page.value = `${hasNews ? '• ' : ''}${title}`;
+    page.value = `${hasNews ? '• ' : ''}${isolated(title)}`;
   }, [title, hasNews]);

@@ -1,5 +1,6 @@
 // Checks rules of the app that need no browser. `npm test` runs it.
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import test from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
@@ -16,7 +17,54 @@ const { clock, positionFor, previewAt } = await load('videos/time.ts');
 const { commandOf, speedAfter } = await load('videos/keys.ts');
 const { rowsOf, runningTasks } = await load('pages/console/tasks.ts');
 const { endsSoon, movedTo } = await load('videos/address.ts');
+const { labelOf, marksOf } = await load('posts/markup.ts');
+const { contained, isolated } = await load('userText.ts');
 const chat = await load('chat/rules.ts');
+
+test('links, mentions and tags are found as the server finds them', () => {
+  const cases = readFileSync(new URL('../../../actors/social/src/posts/markup/cases.txt', import.meta.url), 'utf8');
+  for (const escaped of cases.split('\n').filter((it) => !it.startsWith('//'))) {
+    const line = escaped.replace(/\\u\{(\w+)\}/g, (_, code) => String.fromCodePoint(Number.parseInt(code, 16)));
+    const text = line.replace(/⟦|(→[^⟧]*)?⟧/g, '');
+    const annotated = marksOf(text).reduceRight((all, { kind, start, end, value }) => {
+      const written = text.slice(start, end);
+      const name = kind === 'link' || written.endsWith(value) ? '' : `→${value}`;
+      return `${all.slice(0, start)}⟦${written}${name}⟧${all.slice(end)}`;
+    }, text);
+    assert.equal(annotated, line);
+  }
+  assert.equal(marksOf('www.example.org')[0].value, 'https://www.example.org');
+});
+
+test('a link is called by its whole host and the start of its path', () => {
+  const cases = [
+    ['https://www.example.org/', 'example.org'],
+    ['https://example.org/2024/05/a-very-long-title?from=feed', 'example.org/2024/05/a-very-long-tit…'],
+    ['https://bank.example.a-very-long-name.example.org/a', 'bank.example.a-very-long-name.example.org/a'],
+    ['https://bank.example@example.org/@ann', 'example.org/@ann'],
+    ['https://example.org/%EA%B9%8C%EC%B9%98', 'example.org/까치'],
+    ['https://example.org/a%20%E2%80%AEb', 'example.org/a%20%E2%80%AEb'],
+    ['https://example.org/100%', 'example.org/100%'],
+  ];
+  for (const [address, expected] of cases) assert.equal(labelOf(address), expected);
+});
+
+test('direction marks and accents stay within their text', () => {
+  const accents = (count) => '\u0301'.repeat(count);
+  for (const text of ['Ann', 'Việt', 'בְּרֵאשִׁ֖ית', 'सुप्रभात', 'น้ำที่', '👩‍❤️‍👩', '\u2067a\u2069'])
+    assert.equal(contained(text), text);
+  assert.equal(contained(`a${accents(200)}b`), `a${accents(4)}b`);
+  assert.equal(contained(`a${'\u0301\u200D'.repeat(200)}b`), `a${'\u0301\u200D'.repeat(4)}b`);
+  const cases = [
+    ['Ann', 'Ann'],
+    ['نور', '\u2068نور\u2069'],
+    ['\u202Eann', '\u2068\u202Eann\u2069'],
+    ['\u2069\u202Eann', '\u2068\u202Eann\u2069'],
+    ['\u2067\u2067ann', '\u2068\u2067\u2067ann\u2069\u2069\u2069'],
+    ['a\u2029\n\u202Eb', '\u2068a  \u202Eb\u2069'],
+  ];
+  for (const [text, expected] of cases) assert.equal(isolated(text), expected);
+});
 
 test('a browser chooses between the sizes that a picture has', () => {
   const cases = [

@@ -8,6 +8,7 @@ import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
 import { type Presence, usePresence } from '../presence/usePresence';
 import { ago, texts as common, date } from '../texts';
+import { isolated } from '../userText';
 import { Actions } from './Actions';
 import { useActivity, useMarkRead } from './activity';
 import { Bubble, PendingBubble } from './Bubble';
@@ -68,7 +69,7 @@ export const Messages = ({ conversation, thread }: Props) => {
             {unread ? common.value.unread(unread) : said.toLatest}
           </button>
         )}
-        <p class="typing">{typing.length > 0 && said.typing(typing.map(nameOf))}</p>
+        <p class="typing">{typing.length > 0 && said.typing(typing.map(nameOf).map(isolated))}</p>
       </div>
       {from !== null && <Spoken latest={messages.at(-1)} />}
       {canWrite(conversation) ? (

@@ -3,6 +3,7 @@ import { Face } from '../parts/Face';
 import { Icon, type IconName } from '../parts/Icon';
 import { personOf } from '../people';
 import { ago, dateAndTime } from '../texts';
+import { isolated } from '../userText';
 import { archive, markRead, see } from './inbox';
 import { texts } from './texts';
 import type { Item } from './types';
@@ -29,7 +30,7 @@ function sentence({ category, actors, others }: Item): [names: string, did: stri
   const { names, did, didOther, titles, titleOther } = texts.value;
   const count = actors.length + others;
   if (!count) return [titles[category] ?? titleOther, ''];
-  const called = actors.map((it) => personOf(it.user)?.display_name || it.handle);
+  const called = actors.map((it) => isolated(personOf(it.user)?.display_name || it.handle));
   return [names(called, count), did[category]?.(count > 1) ?? didOther];
 }
 

@@ -76,7 +76,7 @@ const Sitting = ({ person }: { person: Person | null }) => (
   <li>
     {person && (
       <a href={`/u/${person.handle}`}>
-        <span>{person.display_name || person.handle}</span>
+        <span dir="auto">{person.display_name || person.handle}</span>
         {person.avatar ? <Face {...person} /> : <Perched handle={person.handle} />}
       </a>
     )}

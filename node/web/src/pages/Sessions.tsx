@@ -58,7 +58,7 @@ const Row = ({ session, onEnd }: { session: Session; onEnd: () => void }) => {
     <li>
       <Icon name="device" />
       <div>
-        <b>{label}</b>
+        <b dir="auto">{label}</b>
         <p>{loggedIn(ago(session.created_at))}</p>
       </div>
       {isThis(session) ? (

@@ -13,6 +13,7 @@ import { addressOf } from '../pictures/address';
 import { type FileView, processed } from '../pictures/upload';
 import { size } from '../texts';
 import { useTitle } from '../title';
+import { isolated } from '../userText';
 import { FileText } from './FileText';
 import { texts } from './texts';
 import { ownFiles } from './uploads';
@@ -96,7 +97,7 @@ const Row = ({ file: view }: { file: FileView }) => {
       {isAsking.value && (
         <Sure
           title={deleteFile}
-          text={deleteFileSure(name)}
+          text={deleteFileSure(isolated(name))}
           onDelete={remove}
           onClose={() => {
             isAsking.value = false;

@@ -21,6 +21,7 @@ import { me } from '../state';
 import { texts as common, date, short } from '../texts';
 import { useTitle } from '../title';
 import { learnPeople } from '.';
+import { isolated } from '../userText';
 import { PersonMenu } from './PersonMenu';
 import { readRelation, relationOf } from './relation';
 import { Standing } from './Standing';
@@ -44,7 +45,7 @@ type Person = Awaited<ReturnType<typeof read>>;
 export const Profile = ({ handle }: { handle: string }) => {
   const { value, error, load } = useLoaded(`profile ${handle}`, () => read(handle));
   const person = value.value;
-  useTitle(person?.display_name ? `${person.display_name} (@${handle})` : handle);
+  useTitle(person?.display_name ? `${isolated(person.display_name)} (@${handle})` : handle);
   if (error.value instanceof Refusal && error.value.status === 404) return <NotFound />;
   if (!person) return error.value ? <Problem error={error.value} onRetry={load} /> : <Ghosts />;
   const relation = relationOf(person.user).value;

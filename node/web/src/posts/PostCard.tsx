@@ -7,6 +7,7 @@ import { Sure } from '../parts/Sure';
 import { personOf } from '../people';
 import { me } from '../state';
 import { ago, dateAndTime, texts } from '../texts';
+import { isolated } from '../userText';
 import { Actions } from './Actions';
 import { addressOf } from './address';
 import { Attached } from './Attached';
@@ -55,7 +56,7 @@ export const PostCard = ({ post }: { post: Post }) => (
 const SharedBy = ({ share }: { share: NonNullable<Post['share']> }) => (
   <p class="shared">
     <Icon name="share" />
-    <a href={`/u/${share.handle}`}>{texts.value.sharedBy(share.display_name ?? share.handle)}</a>
+    <a href={`/u/${share.handle}`}>{texts.value.sharedBy(isolated(share.display_name ?? share.handle))}</a>
   </p>
 );
 
@@ -78,7 +79,7 @@ const Answered = ({ of }: { of: NonNullable<Post['reply_to']> }) => {
     <p class="answers">
       {author && (
         <a href={addressOf({ handle: author.handle, post: of.post })}>
-          {texts.value.answers(author.display_name || author.handle)}
+          {texts.value.answers(isolated(author.display_name || author.handle))}
         </a>
       )}
     </p>

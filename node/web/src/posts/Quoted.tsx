@@ -24,7 +24,7 @@ export const QuotedText = ({ post }: { post: Post }) => (
   <>
     <span class="by">
       <Face user={post.author} handle={post.handle} />
-      <b>{post.display_name ?? post.handle}</b>
+      <b dir="auto">{post.display_name ?? post.handle}</b>
       <span class="hint">{ago(post.created_at)}</span>
     </span>
     <span class="text" dir="auto">

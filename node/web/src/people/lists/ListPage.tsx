@@ -17,6 +17,7 @@ import { listFeed } from '../../posts/lists';
 import { Posts } from '../../posts/Posts';
 import { texts as common } from '../../texts';
 import { useTitle } from '../../title';
+import { isolated } from '../../userText';
 import { PeopleList } from '../People';
 import { membersOf, takeOut } from '../rows';
 import { texts } from '../texts';
@@ -161,7 +162,7 @@ const ListMenu = ({ list: { list, name }, onChange }: { list: UserList; onChange
         </Dialog>
       )}
       {asked.value === 'delete' && (
-        <Sure title={said.deleteList} text={said.deleteListSure(name)} onDelete={remove} onClose={close} />
+        <Sure title={said.deleteList} text={said.deleteListSure(isolated(name))} onDelete={remove} onClose={close} />
       )}
     </>
   );
