@@ -3,6 +3,8 @@
 use base::accounts::api::UserId;
 use entity::{Id, Time, contract, data};
 
+pub use crate::polls::access::{NoteAttached, POSTS_MAX, PollOrigin, ReadOrigin, check_attachable};
+pub use crate::polls::ending::{AnnounceEnd, ENDED_VOTERS_MAX, PollEnded};
 use crate::polls::open_poll::OpenPoll;
 pub use crate::polls::poll_pages::{PagePolls, PollsPage};
 pub use crate::polls::refusals::{OpenError, UnknownPollError, VoteError};
@@ -18,9 +20,12 @@ contract! {
             4: ErasePoll -> (),
             #[frees_space]
             5: EraseVote -> (),
+            6: NoteAttached -> (),
+            7: AnnounceEnd -> (),
         }
         queries {
             1: Results -> PollView | UnknownPollError,
+            2: ReadOrigin -> PollOrigin,
         }
     }
 

@@ -3,8 +3,10 @@
 use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Stop, data};
 
-use crate::polls::api::Polls;
+use crate::polls::access::check_readable;
+use crate::polls::api::{PollId, Polls};
 use crate::polls::poll::Changes;
+use crate::posts::api::Reader;
 
 /// The channel `poll:POLL`.
 #[derive(Debug)]
@@ -29,7 +31,7 @@ impl Channel for PollChannel {
     const NAME: &'static str = "poll";
     const KEY: &'static str = "poll";
     const ABOUT: &'static str = "The votes of a poll as they are counted, and its end.";
-    const AUDIENCE: Audience = Audience::Accounts;
+    const AUDIENCE: Audience = Audience::Authorized;
     const VIEW: View = View::Shared;
     type Kind = Polls;
     type Stream = Changes;
@@ -37,5 +39,9 @@ impl Channel for PollChannel {
 
     fn show(items: &[PollEvent], _: &mut Operating<'_>) -> Result<Vec<PollEvent>, Stop> {
         Ok(items.to_vec())
+    }
+
+    fn authorizes(poll: &PollId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+        check_readable(*poll, Reader::cached(cx), cx).map(|()| true)
     }
 }

@@ -3,6 +3,7 @@
 use base::closing::{PAUSE, go_on};
 use entity::{Context, Handle, Never};
 
+use crate::polls::access::Origin;
 use crate::polls::api::{Close, CloseAllPolls, ErasePoll, EraseVote, Vote};
 use crate::polls::channel::PollEvent;
 use crate::polls::poll::{Changes, Poll, Votes};
@@ -32,6 +33,7 @@ impl Handle<CloseAllPolls> for Pollster {
 impl Handle<ErasePoll> for Poll {
     fn handle(&mut self, erase: ErasePoll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         *self = Self::default();
+        cx.remove::<Origin>(&());
         let votes = cx.scan_all::<Votes>(PAGE);
         for (voter, _) in &votes {
             cx.remove::<Votes>(voter);

@@ -1,5 +1,6 @@
 //! One poll.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base::accounts::api::UserId;
@@ -7,9 +8,10 @@ use base::text::is_blank;
 use entity::registry::{Items, Rows};
 use entity::{Answer, Caller, Context, Entity, Handle, Never, Stream, Table, Time, data};
 
+use crate::polls::access::{Origin, PollOrigin};
 use crate::polls::api::{
-    CHANGES_MAX, CHOICES_MAX, CHOICES_MIN, Choice, Close, LASTING_SECONDS_MAX, NoteOpened,
-    NoteVoted, Open, OpenError, PollView, Polls, PollsterId, Results, TEXT_CHARS_MAX,
+    AnnounceEnd, CHANGES_MAX, CHOICES_MAX, CHOICES_MIN, Choice, Close, LASTING_SECONDS_MAX,
+    NoteOpened, NoteVoted, Open, OpenError, PollView, Polls, PollsterId, Results, TEXT_CHARS_MAX,
     UnknownPollError, Vote, VoteError,
 };
 use crate::polls::channel::PollEvent;
@@ -27,7 +29,7 @@ pub struct Poll {
 
 impl Entity for Poll {
     type Kind = Polls;
-    type Tables = (Rows<Votes>, Items<Changes>);
+    type Tables = (Rows<Votes>, Items<Changes>, Rows<Origin>);
 }
 
 /// Who has voted, and for which choice.
@@ -62,6 +64,7 @@ impl Handle<Open> for Poll {
         self.choices = choices.into_iter().map(|text| Choice { text, votes: 0 }).collect();
         self.closes_at = cx.now() + Duration::from_secs(lasting_seconds.into());
 
+        cx.put::<Origin>(&(), &PollOrigin { owner: Some(open.owner), posts: Vec::new() });
         cx.wake_at(self.closes_at, &Close {});
         cx.send(&PollsterId(open.owner), &NoteOpened { poll: cx.key() });
         Ok(())
@@ -100,6 +103,10 @@ impl Handle<Close> for Poll {
             self.is_closed = true;
             self.closes_at = self.closes_at.min(cx.now());
             cx.append::<Changes>(&PollEvent::Closed);
+            // Not when the account of its owner is deleted.
+            if *cx.caller() == Caller::Itself {
+                self.handle(AnnounceEnd { after: None }, cx)?;
+            }
         }
         Ok(())
     }
@@ -132,6 +139,11 @@ impl OpenPoll {
         let count = self.choices.len();
         if !(CHOICES_MIN..=CHOICES_MAX).contains(&count) {
             return Err(OpenError::ChoiceCount { count: count as u64 });
+        }
+        let distinct: BTreeSet<String> =
+            self.choices.iter().map(|it| it.trim().to_lowercase()).collect();
+        if distinct.len() < count {
+            return Err(OpenError::ChoiceRepeated);
         }
         match self.lasting_seconds {
             1..=LASTING_SECONDS_MAX => Ok(()),

@@ -11,6 +11,7 @@ refusals! {
         ChoiceCount { count: u64 } => 422 "poll_choice_count" "There are {count} choices; give {CHOICES_MIN} to {CHOICES_MAX}.",
         Lasting { seconds: u32 } => 422 "poll_lasting" "The poll would last {seconds} seconds; let it last 1 to {LASTING_SECONDS_MAX}.",
         TextBlank => 422 "poll_text_blank" "A text has no visible character; write something.",
+        ChoiceRepeated => 422 "poll_choice_repeated" "Two choices are the same; give different ones.",
     }
 
     /// Why there is nothing to say of a poll.
