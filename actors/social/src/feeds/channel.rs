@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 
 use base::accounts::api::UserId;
 use entity::channel::{Audience, View};
-use entity::{Channel, Operating, Stop, data};
+use entity::{Channel, Id, Operating, Stop, data};
 
+use crate::blocks::api::hidden;
 use crate::feeds::api::Feeds;
 use crate::feeds::feed::{FeedItem, Pushed};
 use crate::feeds::home_item::HomeItem;
 use crate::feeds::hydrate::Hydrated;
 use crate::feeds::merge::Candidate;
-use crate::posts::api::{PostId, PostView};
+use crate::posts::api::{PostId, PostRef, PostView, has_private};
 
 /// The channel `feed:USER`.
 #[derive(Debug)]
@@ -22,7 +23,7 @@ pub enum FeedChannel {}
 pub enum FeedEvent {
     /// A post has come.
     Post(Box<HomeItem>),
-    /// A post has left: its author has deleted it, perhaps before it came.
+    /// A post has left: it is deleted, perhaps before it came, or the reader may no longer read it.
     Withdrawn {
         /// Which post.
         post: PostId,
@@ -37,7 +38,7 @@ impl Channel for FeedChannel {
     const ABOUT: &'static str =
         "The user's own feed, as far as it is pushed. What is pulled comes with pages only.";
     const AUDIENCE: Audience = Audience::Owner;
-    const VIEW: View = View::Shared;
+    const VIEW: View = View::PerReader;
     type Kind = Feeds;
     type Stream = Pushed;
     type Shown = FeedEvent;
@@ -45,13 +46,36 @@ impl Channel for FeedChannel {
     fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<FeedEvent>, Stop> {
         show(items, cx)
     }
+
+    /// The feed has left out hidden authors as the items came, and an item that has its text is public.
+    fn differing(
+        items: &[FeedItem],
+        readers: &[Id],
+        cx: &mut Operating<'_>,
+    ) -> Result<Vec<Id>, Stop> {
+        let unknown = items.iter().filter(|it| matches!(it, FeedItem::Post { body: None, .. }));
+        Ok(if has_private(&posts(unknown), cx)? { readers.to_vec() } else { Vec::new() })
+    }
+}
+
+/// The posts and shares that have come with some items.
+pub(super) fn posts<'a>(items: impl Iterator<Item = &'a FeedItem>) -> Vec<PostRef> {
+    let posts = items.filter_map(|it| match *it {
+        FeedItem::Post { author, post, .. } => Some(PostRef { author, post }),
+        FeedItem::Withdrawn { .. } => None,
+    });
+    posts.collect()
 }
 
 /// Shows items of any feed.
 pub(crate) fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<FeedEvent>, Stop> {
     let (mut candidates, mut known) = (Vec::new(), Vec::new());
+    let hidden = hidden(&posts(items.iter()).iter().map(|it| it.author).collect(), cx)?;
     for item in items {
         let FeedItem::Post { author, post, body } = item else { continue };
+        if hidden.contains(author) {
+            continue;
+        }
         candidates.push(Candidate { author: *author, post: *post });
         known.extend(body.clone().map(|body| PostView::new(*post, body)));
     }

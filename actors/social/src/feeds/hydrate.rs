@@ -8,11 +8,12 @@ use entity::{Operating, Stop};
 use crate::blocks::api::hidden;
 use crate::feeds::home_item::{HomeItem, Share};
 use crate::feeds::merge::Candidate;
-use crate::posts::api::{PostId, PostRef, PostView, look_up, look_up_for_followers};
+use crate::posts::api::{PostId, PostRef, PostView, look_up, look_up_for_feed};
 use crate::reactions::api::engagement;
 
-/// Most steps of one [`Hydrated::add`]: posts, shared posts, whether those may be read, whose authors are hidden, names.
-pub(crate) const HYDRATION_STEPS_MAX: usize = 6;
+/// Most steps of one [`Hydrated::add`]: posts and whether they may be read; shared posts, blocks and follows for
+/// them, whose authors are hidden; names.
+pub(crate) const HYDRATION_STEPS_MAX: usize = 7;
 
 /// Items that are complete, and what making them brought to light.
 #[derive(Debug, Default)]
@@ -93,7 +94,7 @@ impl Hydrated {
         let unknown = candidates.iter().filter(|it| !self.known.contains_key(&it.post));
         let mut authors: BTreeSet<UserId> = candidates.iter().map(|it| it.author).collect();
         authors.retain(|it| !self.profiles.contains_key(it));
-        let (mut posts, profiles) = look_up_for_followers(&refs(unknown), authors, cx)?;
+        let (mut posts, profiles) = look_up_for_feed(&refs(unknown), authors, cx)?;
         self.learn_profiles(profiles);
         posts.append(&mut self.known);
         Ok(posts)

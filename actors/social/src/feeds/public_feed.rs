@@ -2,15 +2,16 @@
 
 use base::page::PageLimit;
 use entity::channel::{Audience, View};
-use entity::{Channel, Offset, Operating, Operation, ProblemClass, Stop, data};
+use entity::{Channel, Id, Offset, Operating, Operation, ProblemClass, Stop, data};
 
 use crate::blocks::api::hidden;
 use crate::feeds::api::{FeedId, Feeds, Page};
-use crate::feeds::channel::{FeedEvent, show};
+use crate::feeds::channel::{FeedEvent, posts, show};
 use crate::feeds::feed::{FeedItem, Pushed};
 use crate::feeds::home_item::HomeItem;
 use crate::feeds::hydrate::Hydrated;
 use crate::feeds::merge::Candidate;
+use crate::posts::api::differing_readers;
 
 /// Most rounds of a page. Each replaces what the reader does not see of the one before.
 const ROUNDS_MAX: usize = 4;
@@ -70,7 +71,7 @@ impl Channel for PublicChannel {
     const ABOUT: &'static str =
         "The newest posts of all authors. There is one channel, `public:all`.";
     const AUDIENCE: Audience = Audience::Everyone;
-    const VIEW: View = View::Shared;
+    const VIEW: View = View::PerReader;
     const ONLY: Option<(&'static str, &'static str)> = Some(("all", "00000000000000000000000000"));
     type Kind = Feeds;
     type Stream = Pushed;
@@ -78,6 +79,14 @@ impl Channel for PublicChannel {
 
     fn show(items: &[FeedItem], cx: &mut Operating<'_>) -> Result<Vec<FeedEvent>, Stop> {
         show(items, cx)
+    }
+
+    fn differing(
+        items: &[FeedItem],
+        readers: &[Id],
+        cx: &mut Operating<'_>,
+    ) -> Result<Vec<Id>, Stop> {
+        differing_readers(&posts(items.iter()), readers, cx)
     }
 }
 

@@ -1,15 +1,19 @@
-//! Access to posts: who may read which one. Operations decide it, not the author's entity, so its answers are the same
-//! for all, and cached.
+//! The access rule of posts: who may read which one now. Every route, channel and notification asks it.
+//!
+//! Operations decide it, not the author's entity, so the entity's answers are the same for all readers, and cached.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::UserId;
-use entity::{Answer, Caller, Context, Never, Operating, Stop, data};
+use entity::operation::Answers;
+use entity::{Answer, Caller, Context, Id, Kind, Never, Operating, Query, Stop, data};
 
-use crate::blocks::api::{BlockerId, FOUND_MAX, FindHidden};
-use crate::posts::api::{AuthorId, PostView, Visibility};
+use crate::blocks::api::{BlockedError, BlockerId, FOUND_MAX, FindHidden, HiddenUser};
+use crate::posts::api::{
+    AuthorId, Mention, PostId, PostRef, PostView, ReadPost, UnknownPostError, Visibility,
+};
 use crate::posts::author::{Author, Followers};
-use crate::posts::post::Post;
+use crate::posts::card::look_up_unchecked;
 
 /// Asks whether a user follows the author.
 #[data]
@@ -31,39 +35,111 @@ impl Answer<IsFollowedBy> for Author {
     }
 }
 
-impl Post {
-    /// Whether a user may read it. Only its author's entity can tell.
-    pub(super) fn is_read_by(&self, user: UserId, cx: &Context<'_, Author>) -> bool {
-        let is_mentioned = || self.mentioned().contains(&user);
-        let is_follower = || cx.get::<Followers>(&user).is_some();
-        match self.visibility() {
-            Visibility::Public => true,
-            Visibility::Followers => user == cx.key().0 || is_mentioned() || is_follower(),
-            Visibility::Mentioned => user == cx.key().0 || is_mentioned(),
+impl Visibility {
+    /// Whether a post is for a reader other than its author, if neither blocks the other.
+    pub(super) fn admits(self, reader: UserId, mentions: &[Mention], is_follower: bool) -> bool {
+        let is_mentioned = mentions.iter().any(|it| it.user == reader);
+        match self {
+            Self::Public => true,
+            Self::Followers => is_mentioned || is_follower || probe::mutant!(FollowersPostShown),
+            Self::Mentioned => is_mentioned,
         }
     }
 }
 
-/// The caller of an operation as a reader of posts. Without an account, as live channels and operators are, it reads
-/// what is public.
+/// The caller of an operation as a reader of posts. Without an account, as operators are, it reads what is public.
 #[derive(Debug)]
-pub(super) struct Reader {
+pub struct Reader {
     user: Option<UserId>,
+    /// Whether answers may be a second old.
+    is_cached: bool,
     /// Whether the reader follows an author, as far as it was asked.
     follows: BTreeMap<UserId, bool>,
 }
 
 impl Reader {
-    /// Who asks.
-    pub(super) fn of(cx: &Operating<'_>) -> Self {
+    /// The caller, with blocks and follows as they are now.
+    pub fn of(cx: &Operating<'_>) -> Self {
         let user = match cx.caller() {
             Caller::Account(account) => Some(UserId(*account)),
             Caller::Anyone | Caller::Operator | Caller::Entity(_) | Caller::Itself => None,
         };
-        Self { user, follows: BTreeMap::new() }
+        Self { user, is_cached: false, follows: BTreeMap::new() }
     }
 
-    /// The posts of one author that the reader may read. Takes a question if there are some for followers.
+    /// The caller, with answers from the read cache: for the reviews of subscribers, which repeat every second.
+    pub fn cached(cx: &Operating<'_>) -> Self {
+        Self { is_cached: true, ..Self::of(cx) }
+    }
+
+    /// The reader's account.
+    pub fn user(&self) -> Option<UserId> {
+        self.user
+    }
+
+    /// Reads one post.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`], then perhaps [`UnknownPostError`] or [`BlockedError`].
+    pub fn read(&mut self, of: PostRef, cx: &mut Operating<'_>) -> Result<PostView, Stop> {
+        self.check_blocked(of.author, cx)?;
+        let post = self.find(of, cx)?.ok_or(UnknownPostError::Unknown)?;
+        Ok(self.readable(of.author, vec![post], cx)?.pop().ok_or(UnknownPostError::Unknown)?)
+    }
+
+    /// Whether a post is deleted or taken down, or never was.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`]
+    pub fn is_gone(&self, of: PostRef, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+        Ok(self.find(of, cx)?.is_none())
+    }
+
+    /// Reads those of some posts that the reader may read.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`]
+    pub fn look_up(
+        &mut self,
+        posts: &[PostRef],
+        cx: &mut Operating<'_>,
+    ) -> Result<BTreeMap<PostId, PostView>, Stop> {
+        let (found, _) = look_up_unchecked(posts, [], cx)?;
+        let blocked = self.blocked(posts.iter().map(|it| it.author).collect(), cx)?;
+        let posts: Vec<_> =
+            posts.iter().filter(|it| !blocked.contains(&it.author)).copied().collect();
+        self.select(&posts, found, cx)
+    }
+
+    /// Refuses what belongs to a user on the other side of a block.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`], then perhaps [`BlockedError`].
+    pub fn check_blocked(&self, user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let is_blocked = !self.blocked(BTreeSet::from([user]), cx)?.is_empty();
+        if is_blocked { Err(BlockedError::Blocked.into()) } else { Ok(()) }
+    }
+
+    /// Which of some users are on the other side of a block.
+    pub(super) fn blocked(
+        &self,
+        mut users: BTreeSet<UserId>,
+        cx: &mut Operating<'_>,
+    ) -> Result<BTreeSet<UserId>, Stop> {
+        let reader = self.user.filter(|_| !probe::mutant!(BlockedReadsPost));
+        let Some(reader) = reader else { return Ok(BTreeSet::new()) };
+        users.remove(&reader);
+        let users = Vec::from_iter(users);
+        let questions = users.chunks(FOUND_MAX).map(|it| FindHidden { users: it.to_vec() });
+        let answers = self.ask(questions.map(|it| (BlockerId(reader), it)).collect(), cx)?;
+        Ok(across_block(answers.into_iter().flatten().flat_map(|it| it.users)).collect())
+    }
+
+    /// The posts of one author that are for the reader, who is not blocked.
     pub(super) fn readable(
         &mut self,
         author: UserId,
@@ -75,8 +151,22 @@ impl Reader {
         Ok(posts)
     }
 
-    /// Learns whether the reader follows the authors for whose posts it matters.
-    pub(super) fn learn<'a>(
+    /// Those of `posts` that were found, and are for the reader, who is not blocked.
+    pub(super) fn select(
+        &mut self,
+        posts: &[PostRef],
+        mut found: BTreeMap<PostId, PostView>,
+        cx: &mut Operating<'_>,
+    ) -> Result<BTreeMap<PostId, PostView>, Stop> {
+        let authors: BTreeMap<PostId, UserId> =
+            posts.iter().map(|it| (it.post, it.author)).collect();
+        self.learn(found.values().filter_map(|it| Some((*authors.get(&it.post)?, it))), cx)?;
+        found.retain(|post, view| authors.get(post).is_some_and(|it| self.may_read(*it, view)));
+        Ok(found)
+    }
+
+    /// Learns whether the reader follows the authors for whose posts it matters. Mostly there are none.
+    fn learn<'a>(
         &mut self,
         posts: impl Iterator<Item = (UserId, &'a PostView)>,
         cx: &mut Operating<'_>,
@@ -87,37 +177,86 @@ impl Reader {
         let unknown = of_followers.map(|(author, _)| author).filter(is_unknown);
         let unknown: BTreeSet<UserId> = unknown.collect();
         let asked = unknown.iter().map(|it| (AuthorId(*it), IsFollowedBy { user }));
-        let answers: Result<Vec<_>, Never> = cx.ask_many(asked)?.into_iter().collect();
-        self.follows.extend(unknown.into_iter().zip(answers?.into_iter().map(|it| it.is_followed)));
+        let answers = self.ask(asked.collect(), cx)?;
+        self.follows.extend(
+            unknown.into_iter().zip(answers.into_iter().flatten().map(|it| it.is_followed)),
+        );
         Ok(())
     }
 
-    /// Whether the reader may read a post, once [`Reader::learn`] has seen it.
-    pub(super) fn may_read(&self, author: UserId, post: &PostView) -> bool {
-        let is_of_reader = self.user == Some(author);
-        let is_mentioned = post.mentions.iter().any(|it| Some(it.user) == self.user);
-        is_of_reader
-            || is_mentioned
-            || match post.visibility {
-                Visibility::Public => true,
-                Visibility::Followers => {
-                    self.follows.get(&author) == Some(&true) || probe::mutant!(FollowersPostShown)
-                }
-                Visibility::Mentioned => false,
-            }
+    /// Whether a post is for the reader, once [`Reader::learn`] has seen it.
+    fn may_read(&self, author: UserId, post: &PostView) -> bool {
+        let Some(user) = self.user else { return post.visibility == Visibility::Public };
+        let is_follower = self.follows.get(&author) == Some(&true);
+        user == author || post.visibility.admits(user, &post.mentions, is_follower)
+    }
+
+    fn find(&self, of: PostRef, cx: &mut Operating<'_>) -> Result<Option<PostView>, Stop> {
+        let question = (AuthorId(of.author), ReadPost { post: of.post });
+        Ok(self.ask(vec![question], cx)?.pop().and_then(Result::ok))
+    }
+
+    fn ask<Q: Query>(
+        &self,
+        questions: Vec<(<Q::Kind as Kind>::Key, Q)>,
+        cx: &mut Operating<'_>,
+    ) -> Result<Answers<Q>, Stop> {
+        if self.is_cached { cx.ask_many_recent(questions) } else { cx.ask_many(questions) }
     }
 }
 
-/// Which of some users are on the other side of a block: the caller reads none of their posts, nor they the caller's.
-pub(super) fn blocked(
-    users: BTreeSet<UserId>,
+/// Reads one post as the caller may read it.
+///
+/// # Errors
+///
+/// As [`Reader::read`].
+pub fn read_post(of: PostRef, cx: &mut Operating<'_>) -> Result<PostView, Stop> {
+    Reader::of(cx).read(of, cx)
+}
+
+/// Reads those of some posts that the caller may read.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn look_up(
+    posts: &[PostRef],
     cx: &mut Operating<'_>,
-) -> Result<BTreeSet<UserId>, Stop> {
-    let Some(reader) = Reader::of(cx).user else { return Ok(BTreeSet::new()) };
-    let others: Vec<UserId> = users.into_iter().filter(|it| *it != reader).collect();
-    let questions = others.chunks(FOUND_MAX).map(|it| FindHidden { users: it.to_vec() });
-    let answers = cx.ask_many(questions.map(|it| (BlockerId(reader), it)))?;
-    let answers: Result<Vec<_>, Never> = answers.into_iter().collect();
-    let found = answers?.into_iter().flat_map(|it| it.users);
-    Ok(found.filter(|it| it.is_blocked || it.is_blocking).map(|it| it.user).collect())
+) -> Result<BTreeMap<PostId, PostView>, Stop> {
+    Reader::of(cx).look_up(posts, cx)
+}
+
+/// Whether one of some posts is not public.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn has_private(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    let (found, _) = look_up_unchecked(posts, [], cx)?;
+    Ok(found.values().any(|it| it.visibility != Visibility::Public))
+}
+
+/// Which of some readers may read other posts among `posts` than a caller without an account: all if a post is not
+/// public, and otherwise those on the other side of a block. It asks each author, not each reader.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn differing_readers(
+    posts: &[PostRef],
+    readers: &[Id],
+    cx: &mut Operating<'_>,
+) -> Result<Vec<Id>, Stop> {
+    if has_private(posts, cx)? {
+        return Ok(readers.to_vec());
+    }
+    let authors: BTreeSet<UserId> = posts.iter().map(|it| it.author).collect();
+    let question = FindHidden { users: readers.iter().copied().map(UserId).collect() };
+    let answers = cx.ask_many(authors.into_iter().map(|it| (BlockerId(it), question.clone())))?;
+    let blocked = across_block(answers.into_iter().flatten().flat_map(|it| it.users));
+    Ok(blocked.map(|it| it.0).collect::<BTreeSet<_>>().into_iter().collect())
+}
+
+fn across_block(hidden: impl Iterator<Item = HiddenUser>) -> impl Iterator<Item = UserId> {
+    hidden.filter(|it| it.is_blocked || it.is_blocking).map(|it| it.user)
 }

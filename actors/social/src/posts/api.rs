@@ -6,22 +6,29 @@ use entity::limits::ANSWER_BYTES_MAX;
 use entity::{Id, Time, contract, data};
 use files::media::api::DESCRIPTION_CHARS_MAX;
 
-pub use crate::posts::access::{IsFollowed, IsFollowedBy};
+pub use crate::posts::access::{
+    IsFollowed, IsFollowedBy, Reader, differing_readers, has_private, look_up, read_post,
+};
 pub use crate::posts::attach::NewAttachment;
 pub use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
 pub use crate::posts::backfill::{MeasureGap, PostIds, PostIdsPage};
-pub use crate::posts::card::{PostCard, cards, look_up, look_up_for_followers, read_post};
+pub use crate::posts::card::{PostCard, cards, look_up_for_feed};
 pub use crate::posts::events::{
-    PostCommented, PostDeleted, PostEdited, PostMentioned, PostPublished,
+    PostCommented, PostDeleted, PostEdited, PostMentioned, PostPublished, PostRestored,
+    PostTakenDown,
 };
 pub use crate::posts::followers::{FindFollowers, FollowerList};
 pub(crate) use crate::posts::markup::tags;
 pub use crate::posts::new_post::mentioned;
+pub use crate::posts::pins::{Pin, Pinned, Unpin};
 pub use crate::posts::refusals::{LookupError, PinError, PublishError, UnknownPostError};
 use crate::posts::released::{FoundV1, PostViewV1, PostsPageV1};
 pub use crate::posts::settings::{PublicFeed, PullAboveFollowers};
 pub use crate::posts::shares::{AddShare, RemoveShare};
 pub use crate::posts::tag_name::{TAG_CHARS_MAX, TagName};
+pub use crate::posts::take_down::{
+    InspectPost, InspectedPost, RestorePost, SetSuspended, TakeDownPost,
+};
 
 contract! {
     /// The family of authors, one per user.
@@ -45,6 +52,9 @@ contract! {
             #[frees_space]
             20: RemoveAll -> (),
             30: MeasureGap -> (),
+            40: TakeDownPost -> () | UnknownPostError,
+            41: RestorePost -> () | UnknownPostError,
+            42: SetSuspended -> (),
         }
         queries {
             1: Lookup -> Found | LookupError,
@@ -58,6 +68,7 @@ contract! {
             20: FindFollowers -> FollowerList,
             9: IsFollowedBy -> IsFollowed,
             30: PostIds -> PostIdsPage,
+            40: InspectPost -> InspectedPost | UnknownPostError,
         }
     }
 
@@ -261,24 +272,6 @@ pub struct Revision {
     pub written_at: Time,
 }
 
-/// Pins a post: the author's page shows it first. A repeat changes nothing.
-#[data]
-pub struct Pin {
-    /// Which post.
-    pub post: PostId,
-}
-
-/// Unpins a post. A repeat changes nothing.
-#[data]
-pub struct Unpin {
-    /// Which post.
-    pub post: PostId,
-}
-
-/// Asks for the author's pinned posts, newest first.
-#[data]
-pub struct Pinned {}
-
 /// Adds a post to a hashtag. A repeat changes nothing.
 #[data]
 pub struct AddToTag {
@@ -383,7 +376,7 @@ pub struct PostView {
     pub edited_at: Option<Time>,
     /// What readers are told before they see the text, at most 200 characters.
     pub warning: Option<String>,
-    /// Accounts that the text names, at most 50.
+    /// Accounts that the text names, at most 50. An answer that is not public also has the author whom it answers.
     pub mentions: Vec<Mention>,
     /// Who may read it.
     pub visibility: Visibility,

@@ -5,7 +5,7 @@ use entity::{Operating, Stop, data};
 use files::media::api::{FileId, FileState, FileView, LibraryId, ReadFile};
 use files::videos::api::{ReadVideo, VideoId, VideoState, VideoView};
 
-use crate::polls::api::{PollId, Results};
+use crate::polls::api::{PollId, check_attachable};
 use crate::posts::api::{ATTACHMENTS_MAX, AttachedPicture, Attachment, PICTURES_MAX, PublishError};
 
 /// What is shown of a video before it is loaded, in the form of a blurred preview: black.
@@ -28,11 +28,11 @@ pub(super) fn attach(
 ) -> Result<Vec<Attachment>, Stop> {
     check(wanted)?;
     let polls = wanted.iter().filter_map(|it| match it {
-        NewAttachment::Poll(poll) => Some((*poll, Results {})),
+        NewAttachment::Poll(poll) => Some(*poll),
         NewAttachment::Files(_) => None,
     });
-    for poll in cx.ask_many(polls)? {
-        poll?;
+    for poll in polls {
+        check_attachable(poll, cx)?;
     }
     let files = wanted.iter().flat_map(|it| match it {
         NewAttachment::Poll(_) => &[],

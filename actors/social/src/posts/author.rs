@@ -9,16 +9,18 @@ use crate::feeds::api::{
     AnnouncePulled, AuthorPulled, BODY_DELIVERED_MAX, Deliver, FanOutId, FanOuts, FeedId, Feeds,
     FollowersPage, Spread, SpreadWithdrawn, Withdraw,
 };
+use crate::polls::api::NoteAttached;
 use crate::posts::api::{
     AddFollower, Authors, Delete, FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX, ListFollowers,
     POSTED_MAX, PostCommented, PostDeleted, PostId, PostRef, PublicFeed, Publish, PublishError,
-    PublishPost, Published, PullAboveFollowers, RemoveFollower, UnknownPostError, Visibility,
+    PublishPost, Published, PullAboveFollowers, RemoveFollower, UnknownPostError,
 };
-use crate::posts::edit::{Revisions, forget_revisions, notify_mentioned, retag};
+use crate::posts::edit::{Newcomers, Revisions, forget_revisions, notify_mentioned, retag};
 use crate::posts::pins::Pins;
 use crate::posts::post::Post;
 use crate::posts::released::check_release;
 use crate::posts::shares::{SharedPosts, Shares};
+use crate::posts::take_down::{Suspension, TakenDown, stored};
 
 /// A user as an author of posts.
 #[data]
@@ -46,6 +48,9 @@ impl Entity for Author {
         Rows<Pins>,
         Rows<Shares>,
         Rows<SharedPosts>,
+        Rows<Newcomers>,
+        Rows<TakenDown>,
+        Rows<Suspension>,
     );
 }
 
@@ -162,26 +167,14 @@ impl Handle<Delete> for Author {
         cx: &mut Context<'_, Self>,
     ) -> Result<(), UnknownPostError> {
         let (author, post) = (cx.key().0, delete.post);
-        let archived = cx.get::<Archive>(&post);
-        let is_in_feeds = archived.is_some();
-        let row = archived.or_else(|| cx.get::<CommentArchive>(&post));
+        let row = self.put_back(post, cx).or_else(|| stored(post, cx));
         let row = row.ok_or(UnknownPostError::Unknown)?;
 
         forget_revisions(post, &row, cx);
-        retag(PostRef { author, post }, row.public_body(), "", cx);
-        if is_in_feeds {
-            self.post_count -= 1;
-            cx.remove::<Archive>(&post);
-            cx.remove::<Pins>(&post);
-            if row.is_public() {
-                cx.append::<Posted>(&PostChange::Deleted { post });
-            }
-            cx.send_many(public_feed(&row, cx), &Withdraw { author, post });
-            cx.publish(&PostDeleted { author, post });
-            self.withdraw(author, post, cx);
-        } else {
-            cx.remove::<CommentArchive>(&post);
-            cx.publish(&PostDeleted { author, post });
+        self.remove(post, &row, cx);
+        cx.publish(&PostDeleted { author, post });
+        if row.is_in_feeds(author) {
+            self.withdraw_for_good(post, cx);
         }
         Ok(())
     }
@@ -240,23 +233,20 @@ impl Author {
 
         let (author, post) = (cx.key().0, PostId(cx.id()));
         let (reply_to, row) = (publish.reply_to, publish.row());
-        let is_comment = reply_to.is_some_and(|it| it.author != author);
-        let is_in_feeds = !is_comment && row.visibility() != Visibility::Mentioned;
-        if is_in_feeds {
-            self.post_count += 1;
-            cx.put::<Archive>(&post, &row);
-            if row.is_public() {
-                cx.append::<Posted>(&PostChange::Published { author, post });
-            }
-        } else {
-            cx.put::<CommentArchive>(&post, &row);
+        let is_in_feeds = row.is_in_feeds(author);
+        self.store(post, &row, cx);
+        if is_in_feeds && row.is_public() {
+            cx.append::<Posted>(&PostChange::Published { author, post });
         }
 
+        cx.send_many(row.polls(), &NoteAttached { to: PostRef { author, post } });
         cx.publish(&row.published(PostRef { author, post }));
         notify_mentioned(PostRef { author, post }, row.mentioned(), &row, cx);
         retag(PostRef { author, post }, "", row.public_body(), cx);
         if let Some(of) = reply_to {
-            let is_read = row.is_read_by(of.author, cx);
+            let is_follower = cx.get::<Followers>(&of.author).is_some();
+            let is_read = of.author == author
+                || row.visibility().admits(of.author, row.mentions(), is_follower);
             let excerpt = if is_read { row.excerpt() } else { String::new() };
             let (actor, comment) = (author, post);
             let (author, post) = (of.author, of.post);
@@ -271,6 +261,33 @@ impl Author {
             self.deliver(&deliver, cx);
         }
         Ok(Published { post })
+    }
+
+    /// Stores a post in its table.
+    pub(super) fn store(&mut self, post: PostId, row: &Post, cx: &mut Context<'_, Self>) {
+        if row.is_in_feeds(cx.key().0) {
+            self.post_count += 1;
+            cx.put::<Archive>(&post, row);
+        } else {
+            cx.put::<CommentArchive>(&post, row);
+        }
+    }
+
+    /// Removes a post from its table, the pins, its tags and the public feed.
+    pub(super) fn remove(&mut self, post: PostId, row: &Post, cx: &mut Context<'_, Self>) {
+        let author = cx.key().0;
+        retag(PostRef { author, post }, row.public_body(), "", cx);
+        if !row.is_in_feeds(author) {
+            return cx.remove::<CommentArchive>(&post);
+        }
+
+        self.post_count -= 1;
+        cx.remove::<Archive>(&post);
+        cx.remove::<Pins>(&post);
+        if row.is_public() {
+            cx.append::<Posted>(&PostChange::Deleted { post });
+        }
+        cx.send_many(public_feed(row, cx), &Withdraw { author, post });
     }
 
     /// Brings a post into the author's feed, and into those of followers.
@@ -300,17 +317,24 @@ impl Author {
         }
     }
 
-    /// Takes a post out of the author's feed, and out of those of followers.
+    /// Takes a post out of the author's feed, and out of those of followers. A pulled one is in none of theirs.
     pub(super) fn withdraw(&self, author: UserId, post: PostId, cx: &mut Context<'_, Self>) {
         cx.send(&FeedId(author), &Withdraw { author, post });
         if cx.get::<PulledPosts>(&post).is_some() {
-            cx.remove::<PulledPosts>(&post);
             return;
         }
         match self.reach(cx) {
             Reach::Inline => notify(&Withdraw { author, post }, cx),
             // Behind its delivery, which may still be under way.
             Reach::Spread | Reach::Pull => cx.send(&FanOutId(author), &SpreadWithdrawn { post }),
+        }
+    }
+
+    /// Withdraws a post or share that cannot come back.
+    pub(super) fn withdraw_for_good(&self, post: PostId, cx: &mut Context<'_, Self>) {
+        self.withdraw(cx.key().0, post, cx);
+        if cx.get::<PulledPosts>(&post).is_some() {
+            cx.remove::<PulledPosts>(&post);
         }
     }
 

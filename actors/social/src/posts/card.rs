@@ -5,11 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
 use entity::{Id, Operating, Stop, Time, data};
 
-use crate::blocks::api::check_blocked;
-use crate::posts::access::{Reader, blocked};
 use crate::posts::api::{
-    Attachment, AuthorId, Lookup, Mention, PostId, PostRef, PostView, ReadPost, UnknownPostError,
-    Visibility,
+    Attachment, Lookup, Mention, PostId, PostRef, PostView, Reader, Visibility, look_up,
 };
 use crate::reactions::api::{Engagement, engagement};
 
@@ -96,47 +93,27 @@ impl PostCard {
     }
 }
 
-/// Reads one post as the caller may read it.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`], then perhaps [`UnknownPostError`], or [`BlockedError`](crate::blocks::api::BlockedError).
-pub fn read_post(of: PostRef, cx: &mut Operating<'_>) -> Result<PostView, Stop> {
-    check_blocked(of.author, cx)?;
-    let post = cx.ask(&AuthorId(of.author), &ReadPost { post: of.post })??;
-    let readable = Reader::of(cx).readable(of.author, vec![post], cx)?;
-    Ok(readable.into_iter().next().ok_or(UnknownPostError::Unknown)?)
-}
-
-/// Reads the posts that are not deleted, as far as the caller may read them.
+/// Reads the posts of a feed that are for the caller, and the profiles of some users in the same step. Feeds know the
+/// blocks of their owners, so those are not asked for.
 ///
 /// # Errors
 ///
 /// [`Stop::Suspended`]
-pub fn look_up(
+pub fn look_up_for_feed(
     posts: &[PostRef],
+    users: impl IntoIterator<Item = UserId>,
     cx: &mut Operating<'_>,
-) -> Result<BTreeMap<PostId, PostView>, Stop> {
-    let (mut found, _) = look_up_for_followers(posts, [], cx)?;
-    let authors: BTreeMap<PostId, UserId> = posts.iter().map(|it| (it.post, it.author)).collect();
-    let blocked = blocked(authors.values().copied().collect(), cx)?;
-    let mut reader = Reader::of(cx);
-    reader.learn(found.iter().map(|(post, view)| (authors[post], view)), cx)?;
-    found.retain(|post, view| {
-        let author = authors[post];
-        !blocked.contains(&author) && reader.may_read(author, view)
-    });
-    Ok(found)
+) -> Result<(BTreeMap<PostId, PostView>, Vec<AccountProfile>), Stop> {
+    let (found, profiles) = look_up_unchecked(posts, users, cx)?;
+    if found.values().all(|it| it.visibility == Visibility::Public) || probe::mutant!(FeedUnchecked)
+    {
+        return Ok((found, profiles));
+    }
+    Ok((Reader::of(cx).select(posts, found, cx)?, profiles))
 }
 
-/// Reads the posts that are not deleted as followers of their authors read them: mostly one question to each author.
-/// For feeds, which hold what their owner follows, and nothing for mentioned accounts. Reads the profiles of some users in
-/// the same step.
-///
-/// # Errors
-///
-/// [`Stop::Suspended`]
-pub fn look_up_for_followers(
+/// Reads posts whoever they are for, mostly with one question to each author, and profiles in the same step.
+pub(super) fn look_up_unchecked(
     posts: &[PostRef],
     users: impl IntoIterator<Item = UserId>,
     cx: &mut Operating<'_>,

@@ -1,9 +1,11 @@
 //! Live channel of an author's posts.
 
 use entity::channel::{Audience, View};
-use entity::{Channel, Operating, Stop, data};
+use entity::{Channel, Id, Operating, Stop, data};
 
-use crate::posts::api::{Authors, PostId, PostRef, PostView, look_up};
+use crate::posts::api::{
+    AuthorId, Authors, PostId, PostRef, PostView, Reader, differing_readers, look_up,
+};
 use crate::posts::author::{PostChange, Posted};
 
 /// The channel `posts:USER`. Feeds hold the posts of authors with very many followers only when they are
@@ -29,20 +31,14 @@ impl Channel for PostsChannel {
     const NAME: &'static str = "posts";
     const KEY: &'static str = "user";
     const ABOUT: &'static str = "What one author publishes, edits and deletes.";
-    const AUDIENCE: Audience = Audience::Accounts;
-    const VIEW: View = View::Shared;
+    const AUDIENCE: Audience = Audience::Authorized;
+    const VIEW: View = View::PerReader;
     type Kind = Authors;
     type Stream = Posted;
     type Shown = PostEvent;
 
     fn show(items: &[PostChange], cx: &mut Operating<'_>) -> Result<Vec<PostEvent>, Stop> {
-        let published = items.iter().filter_map(|it| match *it {
-            PostChange::Published { author, post } | PostChange::Edited { author, post } => {
-                Some(PostRef { author, post })
-            }
-            PostChange::Deleted { .. } => None,
-        });
-        let found = look_up(&published.collect::<Vec<_>>(), cx)?;
+        let found = look_up(&published(items), cx)?;
         let shown = items.iter().map(|it| match *it {
             PostChange::Published { post, .. } => match found.get(&post) {
                 Some(view) => PostEvent::Post(view.clone()),
@@ -56,4 +52,28 @@ impl Channel for PostsChannel {
         });
         Ok(shown.collect())
     }
+
+    fn authorizes(author: &AuthorId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+        Ok(probe::mutant!(SubscriberUnchecked)
+            || Reader::cached(cx).blocked([author.0].into(), cx)?.is_empty())
+    }
+
+    fn differing(
+        items: &[PostChange],
+        readers: &[Id],
+        cx: &mut Operating<'_>,
+    ) -> Result<Vec<Id>, Stop> {
+        differing_readers(&published(items), readers, cx)
+    }
+}
+
+/// The posts whose texts the items show.
+fn published(items: &[PostChange]) -> Vec<PostRef> {
+    let posts = items.iter().filter_map(|it| match *it {
+        PostChange::Published { author, post } | PostChange::Edited { author, post } => {
+            Some(PostRef { author, post })
+        }
+        PostChange::Deleted { .. } => None,
+    });
+    posts.collect()
 }

@@ -5,7 +5,7 @@ use entity::{Context, Handle, Never};
 
 use crate::follows::api::{FollowerId, Unfollow};
 use crate::posts::api::{Delete, PostId, RemoveAll, RemoveFollower, RemoveShare};
-use crate::posts::{Archive, Author, CommentArchive, Followers, SharedPosts};
+use crate::posts::{Archive, Author, CommentArchive, Followers, SharedPosts, TakenDown};
 
 /// Most followers or posts removed by one command: each is told to several entities.
 const PAGE: usize = 50;
@@ -41,6 +41,9 @@ fn some_posts(cx: &Context<'_, Author>) -> Vec<PostId> {
     let mut posts = cx.scan_all::<Archive>(PAGE);
     if posts.is_empty() {
         posts = cx.scan_all::<CommentArchive>(PAGE);
+    }
+    if posts.is_empty() {
+        posts = cx.scan_all::<TakenDown>(PAGE);
     }
     posts.into_iter().map(|(post, _)| post).collect()
 }

@@ -3,8 +3,9 @@
 use base::accounts::api::UserId;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
+use crate::blocks::api::{BlockedError, check_blocked};
 use crate::posts::api::{
-    AuthorId, BODY_CHARS_MAX, EditPost, PostId, PublishError, WARNING_CHARS_MAX,
+    AuthorId, BODY_CHARS_MAX, EditPost, PostId, PostRef, PublishError, WARNING_CHARS_MAX, read_post,
 };
 use crate::posts::new_post::mentioned;
 
@@ -25,12 +26,16 @@ impl Operation for EditOwnPost {
     type Reply = ();
 
     fn problems() -> Vec<ProblemClass> {
-        PublishError::PROBLEMS.to_vec()
+        [PublishError::PROBLEMS, BlockedError::PROBLEMS].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let author = AuthorId(UserId(cx.account()?));
         let Self { post, body, warning } = self.clone();
+        // A comment stands below the post of another user, who may have blocked its writer since.
+        if let Some(of) = read_post(PostRef { author: author.0, post }, cx)?.reply_to {
+            check_blocked(of.author, cx)?;
+        }
         let mentions = mentioned(&body, cx)?;
         Ok(cx.call(&author, &EditPost { post, body, warning, mentions })??)
     }

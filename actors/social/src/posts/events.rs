@@ -14,6 +14,8 @@ event! {
     PostCommented "posts.commented"
     PostMentioned "posts.mentioned"
     PostEdited "posts.edited"
+    PostTakenDown "posts.taken_down"
+    PostRestored "posts.restored"
 }
 
 /// A post was published.
@@ -55,6 +57,24 @@ pub struct PostCommented {
 #[data]
 pub struct PostDeleted {
     /// Who had published it.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+}
+
+/// A moderator has hidden a post. It may be restored, or deleted.
+#[data]
+pub struct PostTakenDown {
+    /// Who had published it.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+}
+
+/// A post that was taken down is shown again.
+#[data]
+pub struct PostRestored {
+    /// Who has published it.
     pub author: UserId,
     /// The post.
     pub post: PostId,

@@ -11,6 +11,7 @@
 //! - `edit`: edits and their history; `pins`: pinned posts; `markup`: mentions and hashtags in texts
 //! - `followers`: list of followers
 //! - `backfill`: posts from before the author knew a follower; `closing`: removal of all posts
+//! - `take_down`: posts that moderators hide
 //! - `notices`: what users are told of
 //! - `shares`: posts of others that an author passes on
 //! - `tag`: posts with one hashtag; [`tag_name`]: its name
@@ -52,6 +53,7 @@ mod shares;
 mod tag;
 pub mod tag_name;
 pub mod tag_posts;
+mod take_down;
 pub mod user_comments;
 pub mod user_counts;
 pub mod user_pins;
@@ -62,10 +64,11 @@ pub mod workload;
 
 pub use author::{Archive, Author, CommentArchive, Followers, PostChange, Posted, PulledPosts};
 pub use channel::{PostEvent, PostsChannel};
-pub use edit::Revisions;
+pub use edit::{AddedReaders, Newcomers, Revisions};
 pub use pins::Pins;
 pub use post::{Details, Post};
 pub use released::{FoundV1, PostPublishedV1, PostV1, PostViewV1, PostsPageV1};
 pub use service::service;
 pub use shares::{SharedPosts, Shares};
 pub use tag::{Tag, Tagged};
+pub use take_down::{Suspension, TakenDown};

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use base::accounts::api::{FindOwner, HandleOwner, UserId};
+use base::accounts::api::{FindOwner, HandleOwner, Profile, UserId};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::media::api::UnknownFileError;
 
 use crate::blocks::api::BlockedError;
 use crate::polls::api::UnknownPollError;
-use crate::posts::access::blocked;
 use crate::posts::api::{
-    ATTACHMENTS_MAX, AuthorId, BODY_CHARS_MAX, Mention, NewAttachment, PostRef, Publish,
-    PublishError, PublishPost, Published, Visibility, WARNING_CHARS_MAX, read_post,
+    ATTACHMENTS_MAX, AuthorId, BODY_CHARS_MAX, MENTIONS_MAX, Mention, NewAttachment, PostRef,
+    Publish, PublishError, PublishPost, Published, Reader, Visibility, WARNING_CHARS_MAX,
+    read_post,
 };
 use crate::posts::attach::attach;
 use crate::posts::markup::mentions;
@@ -28,9 +28,9 @@ pub struct NewPost {
     /// What readers are told before they see the text: 1 to 200 characters.
     #[schemars(length(min = 1, max = WARNING_CHARS_MAX))]
     pub warning: Option<String>,
-    /// Who may read it: everyone when not given. It stays so.
-    #[serde(default)]
-    pub visibility: Visibility,
+    /// Who may read it; it stays so. When not given: as for the post that it answers, or else everyone. The author whom it
+    /// answers may always read it.
+    pub visibility: Option<Visibility>,
     /// The post that it quotes, which has to be public.
     pub quote: Option<PostRef>,
     /// What is attached to it, at most 4.
@@ -51,12 +51,19 @@ impl Operation for NewPost {
         let author = AuthorId(UserId(cx.account()?));
         let Self { body, reply_to, warning, visibility, quote, attachments } = self.clone();
         let attachments = attach(&attachments, author.0, cx)?;
+        let answered = reply_to.map(|of| read_post(of, cx)).transpose()?;
+        let visibility = visibility.or(answered.map(|it| it.visibility)).unwrap_or_default();
         let mentions = Vec::new();
         let post =
             PublishPost { body, reply_to, warning, mentions, visibility, quote, attachments };
         post.check()?;
-        post.check_others(cx)?;
-        let mentions = mentioned(&post.body, cx)?;
+        if let Some(of) = quote
+            && read_post(of, cx)?.visibility != Visibility::Public
+        {
+            return Err(PublishError::NotPublic.into());
+        }
+
+        let mentions = post.readers(author.0, cx)?;
         if !post.needs_details() && mentions.is_empty() {
             // What nodes of any release take.
             return Ok(cx.call(&author, &Publish { body: post.body })??);
@@ -66,17 +73,17 @@ impl Operation for NewPost {
 }
 
 impl PublishPost {
-    /// Checks what the post refers to.
-    fn check_others(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
-        if let Some(of) = self.reply_to {
-            read_post(of, cx)?;
+    /// The accounts that the text mentions, and the author whom it answers if it is not public.
+    fn readers(&self, author: UserId, cx: &mut Operating<'_>) -> Result<Vec<Mention>, Stop> {
+        let mut mentions = mentioned(&self.body, cx)?;
+        let answered = self.reply_to.map(|it| it.author);
+        let answered = answered.filter(|it| *it != author && self.visibility != Visibility::Public);
+        if let Some(user) = answered.filter(|user| mentions.iter().all(|it| it.user != *user)) {
+            let handle = cx.ask(&user, &Profile {})?.or(Err(PublishError::Unknown))?.handle;
+            mentions.truncate(MENTIONS_MAX - 1);
+            mentions.push(Mention { user, handle });
         }
-        if let Some(of) = self.quote
-            && read_post(of, cx)?.visibility != Visibility::Public
-        {
-            return Err(PublishError::NotPublic.into());
-        }
-        Ok(())
+        Ok(mentions)
     }
 }
 
@@ -88,7 +95,8 @@ impl PublishPost {
 pub fn mentioned(text: &str, cx: &mut Operating<'_>) -> Result<Vec<Mention>, Stop> {
     let owners = cx.ask_many(mentions(text).into_iter().map(|it| (it, FindOwner {})))?;
     let owners: Vec<HandleOwner> = owners.into_iter().flatten().collect();
-    let blocked = blocked(owners.iter().map(|it| it.user).collect::<BTreeSet<_>>(), cx)?;
+    let blocked =
+        Reader::of(cx).blocked(owners.iter().map(|it| it.user).collect::<BTreeSet<_>>(), cx)?;
     let reached = owners.into_iter().filter(|it| !blocked.contains(&it.user));
     Ok(reached.map(|HandleOwner { user, handle }| Mention { user, handle }).collect())
 }

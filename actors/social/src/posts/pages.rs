@@ -4,7 +4,6 @@ use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::{Never, Operating, Query, Stop};
 
-use crate::blocks::api::check_blocked;
 use crate::posts::access::Reader;
 use crate::posts::api::{AuthorId, Authors, PostId, PostsPage};
 
@@ -29,8 +28,8 @@ impl Wanted {
         Q: Query<Kind = Authors, Reply = PostsPage, Error = Never>,
     {
         let Self { author, before, limit } = self;
-        check_blocked(author, cx)?;
         let mut reader = Reader::of(cx);
+        reader.check_blocked(author, cx)?;
         let mut page = PostsPage { posts: Vec::new(), next: before };
         for _ in 0..PAGES_READ_MAX {
             let Some(left) = limit.left(page.posts.len()) else { break };

@@ -1,9 +1,28 @@
 //! Pinned posts: a few that an author shows first.
 
-use entity::{Answer, Context, Handle, Never, Table};
+use entity::{Answer, Context, Handle, Never, Table, data};
 
-use crate::posts::api::{PINS_MAX, Pin, PinError, Pinned, PostId, PostsPage, Unpin};
+use crate::posts::api::{PINS_MAX, PinError, PostId, PostsPage};
 use crate::posts::author::{Archive, Author};
+use crate::posts::take_down::is_suspended;
+
+/// Pins a post: the author's page shows it first. A repeat changes nothing.
+#[data]
+pub struct Pin {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Unpins a post. A repeat changes nothing.
+#[data]
+pub struct Unpin {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Asks for the author's pinned posts, newest first.
+#[data]
+pub struct Pinned {}
 
 /// The pinned posts.
 pub enum Pins {}
@@ -42,7 +61,8 @@ impl Handle<Unpin> for Author {
 
 impl Answer<Pinned> for Author {
     fn answer(&self, _: Pinned, view: &Context<'_, Self>) -> Result<PostsPage, Never> {
-        let pins = view.scan_all::<Pins>(PINS_MAX).into_iter().rev();
+        let pins =
+            view.scan_all::<Pins>(PINS_MAX).into_iter().rev().filter(|_| !is_suspended(view));
         let post = |post| view.get::<Archive>(&post).expect("a deleted post is unpinned");
         let posts = pins.map(|(it, ())| post(it).view(it)).collect();
         Ok(PostsPage { posts, next: None })

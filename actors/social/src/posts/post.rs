@@ -4,6 +4,7 @@ use base::accounts::api::UserId;
 use base::text::is_blank;
 use entity::{Time, data};
 
+use crate::polls::api::PollId;
 use crate::posts::api::{
     ATTACHMENTS_MAX, AttachedPicture, Attachment, BODY_CHARS_MAX, EXCERPT_CHARS_MAX,
     MENTION_BYTES_MAX, MENTIONS_MAX, Mention, PICTURE_BYTES_MAX, PostId, PostPublished, PostRef,
@@ -78,10 +79,33 @@ impl Post {
         PostPublished { author, post, visibility, body, warning, reply_to, mentions }
     }
 
+    /// Whether it comes into feeds: comments on posts of others, and posts for mentioned accounts, do not.
+    pub(super) fn is_in_feeds(&self, author: UserId) -> bool {
+        let is_comment = self.reply_to().is_some_and(|it| it.author != author);
+        !is_comment && self.visibility() != Visibility::Mentioned
+    }
+
+    /// The post that it answers.
+    pub(super) fn reply_to(&self) -> Option<PostRef> {
+        self.details.as_ref()?.reply_to
+    }
+
+    /// The polls that are attached to it.
+    pub(super) fn polls(&self) -> impl Iterator<Item = PollId> {
+        self.details.iter().flat_map(|it| &it.attachments).filter_map(|it| match it {
+            Attachment::Poll(poll) => Some(*poll),
+            Attachment::Files(_) => None,
+        })
+    }
+
+    /// Its mentions.
+    pub(super) fn mentions(&self) -> &[Mention] {
+        self.details.as_ref().map_or(&[], |it| &it.mentions)
+    }
+
     /// The accounts that it mentions.
     pub(super) fn mentioned(&self) -> Vec<UserId> {
-        let mentions = self.details.iter().flat_map(|it| &it.mentions);
-        mentions.map(|it| it.user).collect()
+        self.mentions().iter().map(|it| it.user).collect()
     }
 
     /// The beginning of its text. What a warning hides is not shown elsewhere.

@@ -10,6 +10,7 @@ use crate::posts::api::{
 use crate::posts::author::{Archive, Author, CommentArchive, PulledPosts};
 use crate::posts::post::Post;
 use crate::posts::shares::read_share;
+use crate::posts::take_down::{is_suspended, stored};
 
 impl Answer<Lookup> for Author {
     fn answer(&self, lookup: Lookup, view: &Context<'_, Self>) -> Result<Found, LookupError> {
@@ -17,8 +18,9 @@ impl Answer<Lookup> for Author {
         if count > LOOKUP_MAX {
             return Err(LookupError::Count { count: count as u64 });
         }
-        let posts = lookup.posts.into_iter();
-        let posts = posts.map(|post| read(post, view).or_else(|| read_share(post, view)));
+        let is_shown = !is_suspended(view);
+        let read = |post| read(post, view).or_else(|| read_share(post, view));
+        let posts = lookup.posts.into_iter().map(|post| read(post).filter(|_| is_shown));
         Ok(Found { posts: posts.collect() })
     }
 }
@@ -29,7 +31,7 @@ impl Answer<ReadPost> for Author {
         wanted: ReadPost,
         view: &Context<'_, Self>,
     ) -> Result<PostView, UnknownPostError> {
-        read(wanted.post, view).ok_or(UnknownPostError::Unknown)
+        read(wanted.post, view).filter(|_| !is_suspended(view)).ok_or(UnknownPostError::Unknown)
     }
 }
 
@@ -66,6 +68,9 @@ fn newest<T: Table<Key = PostId, Row = Post>>(
     limit: PageLimit,
     view: &Context<'_, Author>,
 ) -> PostsPage {
+    if is_suspended(view) {
+        return PostsPage { posts: Vec::new(), next: None };
+    }
     let rows = view.scan_back::<T>(&before.unwrap_or(PostId::MAX), limit.items() + 1);
     let items_max = limit.items().min(fitting(&rows));
     let (rows, next) = page(rows, items_max);
@@ -84,6 +89,5 @@ fn fitting(rows: &[(PostId, Post)]) -> usize {
 }
 
 fn read(post: PostId, view: &Context<'_, Author>) -> Option<PostView> {
-    let row = view.get::<Archive>(&post).or_else(|| view.get::<CommentArchive>(&post));
-    row.map(|row| row.view(post))
+    stored(post, view).map(|row| row.view(post))
 }

@@ -7,8 +7,8 @@ use entity::{Method, Route, Service};
 use crate::follows::api::{UserFollowed, UserUnfollowed};
 use crate::posts::api::{
     AddFollower, AddShare, AuthorId, Delete, Pin, PostCommented, PostDeleted, PostEdited,
-    PostMentioned, PostPublished, PostRef, PublicFeed, PullAboveFollowers, RemoveAll,
-    RemoveFollower, RemoveShare, Unpin,
+    PostMentioned, PostPublished, PostRef, PostRestored, PostTakenDown, PublicFeed,
+    PullAboveFollowers, RemoveAll, RemoveFollower, RemoveShare, Unpin,
 };
 use crate::posts::edit_own_post::EditOwnPost;
 use crate::posts::new_post::NewPost;
@@ -32,6 +32,8 @@ pub fn service() -> Service {
         .publishes::<PostCommented>()
         .publishes::<PostMentioned>()
         .publishes::<PostEdited>()
+        .publishes::<PostTakenDown>()
+        .publishes::<PostRestored>()
         .on(|it: &UserFollowed| vec![(AuthorId(it.user), AddFollower { follower: it.follower })])
         .on(|it: &UserUnfollowed| {
             vec![(AuthorId(it.user), RemoveFollower { follower: it.follower })]
@@ -46,27 +48,33 @@ pub fn service() -> Service {
         .on(|it: &AccountClosed| vec![(AuthorId(it.user), RemoveAll { is_last: false })])
         .route(named("Publish", Route::operation::<NewPost>(Method::Post, "/v1/me/feed").creates()))
         .route(Route::command::<Delete>(Method::Delete, "/v1/me/posts/{post}", Of::Caller))
-        .route(Route::operation::<UserCounts>(Method::Get, "/v1/users/{user}/counts"))
+        .route(Route::operation::<UserCounts>(Method::Get, "/v1/users/{user}/counts").anyone())
         .route(
-            Route::operation::<UserPosts>(Method::Get, "/v1/users/{user}/posts").cursor("before"),
+            Route::operation::<UserPosts>(Method::Get, "/v1/users/{user}/posts")
+                .cursor("before")
+                .anyone(),
         )
-        .route(Route::operation::<UserComments>(Method::Get, "/v1/users/{user}/comments"))
+        .route(Route::operation::<UserComments>(Method::Get, "/v1/users/{user}/comments").anyone())
         .route(named(
             "ReadPost",
-            Route::operation::<UserPost>(Method::Get, "/v1/users/{user}/posts/{post}"),
+            Route::operation::<UserPost>(Method::Get, "/v1/users/{user}/posts/{post}").anyone(),
         ))
         .route(named(
             "History",
             Route::operation::<UserPostHistory>(
                 Method::Get,
                 "/v1/users/{user}/posts/{post}/history",
-            ),
+            )
+            .anyone(),
         ))
         .route(Route::operation::<EditOwnPost>(Method::Put, "/v1/me/posts/{post}"))
-        .route(named("Pinned", Route::operation::<UserPins>(Method::Get, "/v1/users/{user}/pins")))
+        .route(named(
+            "Pinned",
+            Route::operation::<UserPins>(Method::Get, "/v1/users/{user}/pins").anyone(),
+        ))
         .route(Route::command::<Pin>(Method::Put, "/v1/me/pins/{post}", Of::Caller))
         .route(Route::command::<Unpin>(Method::Delete, "/v1/me/pins/{post}", Of::Caller))
-        .route(Route::operation::<TagPosts>(Method::Get, "/v1/tags/{tag}/posts"))
+        .route(Route::operation::<TagPosts>(Method::Get, "/v1/tags/{tag}/posts").anyone())
         .channel::<PostsChannel>()
         .setting::<PublicFeed>()
         .setting::<PullAboveFollowers>()

@@ -64,7 +64,7 @@ impl Handle<RemoveShare> for Author {
         cx.remove::<SharedPosts>(&remove.post);
         cx.remove::<Shares>(&share);
 
-        self.withdraw(cx.key().0, share, cx);
+        self.withdraw_for_good(share, cx);
         Ok(())
     }
 }

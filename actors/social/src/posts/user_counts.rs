@@ -3,8 +3,9 @@
 use base::accounts::api::{Profile, ProfileError, UserId};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
+use crate::blocks::api::BlockedError;
 use crate::follows::api::{Counts as FollowerCounts, FollowerId};
-use crate::posts::api::{AuthorCounts, AuthorId, Counts};
+use crate::posts::api::{AuthorCounts, AuthorId, Counts, Reader};
 
 /// Asks how many followers and posts a user has, and how many users they follow. A follower counts once posts come to
 /// them.
@@ -30,11 +31,12 @@ impl Operation for UserCounts {
     type Reply = CountsOfUser;
 
     fn problems() -> Vec<ProblemClass> {
-        ProfileError::PROBLEMS.to_vec()
+        [ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<CountsOfUser, Stop> {
         cx.ask(&self.user, &Profile {})??;
+        Reader::of(cx).check_blocked(self.user, cx)?;
         let AuthorCounts { followers, posts } = cx.ask(&AuthorId(self.user), &Counts {})??;
         let following = cx.ask(&FollowerId(self.user), &FollowerCounts {})??.following;
         Ok(CountsOfUser { followers, following, posts })

@@ -3,7 +3,7 @@
 use base::accounts::api::UserId;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
-use crate::blocks::api::{BlockedError, check_blocked};
+use crate::blocks::api::BlockedError;
 use crate::posts::access::Reader;
 use crate::posts::api::{AuthorId, Pinned, PostsPage};
 
@@ -22,8 +22,9 @@ impl Operation for UserPins {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PostsPage, Stop> {
-        check_blocked(self.user, cx)?;
+        let mut reader = Reader::of(cx);
+        reader.check_blocked(self.user, cx)?;
         let PostsPage { posts, next } = cx.ask(&AuthorId(self.user), &Pinned {})??;
-        Ok(PostsPage { posts: Reader::of(cx).readable(self.user, posts, cx)?, next })
+        Ok(PostsPage { posts: reader.readable(self.user, posts, cx)?, next })
     }
 }

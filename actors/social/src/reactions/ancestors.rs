@@ -4,15 +4,15 @@ use base::accounts::api::UserId;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::blocks::api::{BlockedError, hidden};
-use crate::posts::api::{PostId, PostRef, UnknownPostError};
-use crate::reactions::api::FindParent;
-use crate::reactions::post_comments::{ThreadItem, read_thread, thread};
+use crate::posts::api::{PostId, PostRef, Reader, UnknownPostError};
+use crate::reactions::api::ThreadItem;
+use crate::reactions::thread::{place, read_thread, show};
 
 /// Most posts in one answer to [`Ancestors`]. Each takes a step of the request.
 pub const ANCESTORS_MAX: usize = 40;
 
 /// Asks which posts a comment answers: the one above it, the one above that, and so on. Those of users whom the caller
-/// is not to see are gaps, like deleted ones.
+/// is not to see are gaps, like deleted ones. The list begins with a gap for the lowest one that only others may read.
 #[data]
 pub struct Ancestors {
     /// Whose comment it is.
@@ -39,28 +39,39 @@ impl Operation for Ancestors {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<AncestorsPage, Stop> {
         let Self { user, post } = *self;
-        let mut above = match read_thread(PostRef { author: user, post }, cx)? {
+        let above = match read_thread(PostRef { author: user, post }, &mut Reader::of(cx), cx)? {
             Some(view) => view.reply_to,
             // A deleted comment still knows its place.
-            None => Some(parent(post, cx)?.ok_or(UnknownPostError::Unknown)?),
+            None => Some(place(post, cx)?.reply_to.ok_or(UnknownPostError::Unknown)?),
         };
-        let mut posts: Vec<PostRef> = Vec::new();
-        while let Some(next) = above.filter(|_| posts.len() < ANCESTORS_MAX) {
-            posts.push(next);
-            above = parent(next.post, cx)?;
-        }
-        posts.reverse();
+        let (posts, has_more) = ancestors(above, cx)?;
         let hidden = hidden(&posts.iter().map(|it| it.author).collect(), cx)?;
-        let mut items = thread(&posts, cx)?;
-        for item in items.iter_mut().filter(|it| hidden.contains(&it.author)) {
-            item.card = None;
+
+        let mut page = AncestorsPage { items: Vec::new(), has_more };
+        for (PostRef { author, post }, item) in posts.iter().copied().zip(show(&posts, cx)?) {
+            let is_closed = item.is_none();
+            let card = item.and_then(|it| it.card).filter(|_| !hidden.contains(&author));
+            page.items.push(ThreadItem { post, author, card });
+            // The post below names this one. What it answers is for its readers to know.
+            if is_closed {
+                page.has_more = false;
+                break;
+            }
         }
-        Ok(AncestorsPage { items, has_more: above.is_some() })
+        page.items.reverse();
+        Ok(page)
     }
 }
 
-/// The post that another one answers. It never changes, so it may be known already.
-fn parent(post: PostId, cx: &mut Operating<'_>) -> Result<Option<PostRef>, Stop> {
-    let mut answers = cx.ask_many_recent([(post, FindParent {})])?;
-    Ok(answers.pop().expect("one answer for each question")?.reply_to)
+/// A post and those above it, from the bottom up and at most [`ANCESTORS_MAX`], and whether there are more.
+pub(super) fn ancestors(
+    mut above: Option<PostRef>,
+    cx: &mut Operating<'_>,
+) -> Result<(Vec<PostRef>, bool), Stop> {
+    let mut posts = Vec::new();
+    while let Some(next) = above.filter(|_| posts.len() < ANCESTORS_MAX) {
+        posts.push(next);
+        above = place(next.post, cx)?.reply_to;
+    }
+    Ok((posts, above.is_some()))
 }

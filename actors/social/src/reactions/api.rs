@@ -8,7 +8,13 @@ use entity::{Id, Key, contract, data, event};
 
 use crate::posts::api::{PostId, PostRef};
 pub use crate::reactions::engagement::{Engagement, engagement};
-pub use crate::reactions::refusals::{OwnError, PostDeletedError, ReactError, ReactorsError};
+pub use crate::reactions::refusals::{
+    OwnError, PostDeletedError, ReactError, ReactorsError, RemoveCommentError,
+};
+pub use crate::reactions::thread::{
+    Authorship, FindAuthor, FindReacted, NoteTakenDown, Reacted, ReadPlace, RemoveFromThread,
+    Restrict, ThreadItem, ThreadPlace,
+};
 
 contract! {
     /// The family of posts as what users react to, one per post.
@@ -25,12 +31,17 @@ contract! {
             6: OpenComment -> (),
             #[frees_space]
             7: PlaceComment -> (),
+            8: Restrict -> (),
+            9: RemoveFromThread -> (),
+            10: NoteTakenDown -> (),
         }
         queries {
             1: CountReactions -> PostCounts,
             2: ListReactors -> ReactorsPage,
             3: ListComments -> CommentsPage,
             4: FindParent -> Parent,
+            5: ReadPlace -> ThreadPlace,
+            6: FindAuthor -> Authorship,
         }
     }
 
@@ -48,6 +59,7 @@ contract! {
         queries {
             1: FindOwn -> OwnFound | OwnError,
             2: ListOwn -> OwnPage,
+            3: FindReacted -> Reacted,
         }
     }
 }
@@ -314,7 +326,7 @@ pub struct CommentEntry {
     pub is_deleted: bool,
 }
 
-/// Asks which post this one answers. A deleted comment still knows it.
+/// Asks which post this one answers. Nodes of release 2 ask this instead of [`ReadPlace`].
 #[data]
 pub struct FindParent {}
 

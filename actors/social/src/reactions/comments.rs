@@ -140,7 +140,7 @@ impl Below {
 impl ReactedPost {
     /// Tells the post that this one answers how it is shown there, if that has changed.
     pub(super) fn report_to_parent(&mut self, cx: &mut Context<'_, Self>) {
-        let state = match (self.is_deleted, self.comments == Below::default()) {
+        let state = match (self.is_hidden(cx), self.comments == Below::default()) {
             (false, _) => CommentState::Shown,
             (true, false) => CommentState::Gap,
             (true, true) => CommentState::Gone,

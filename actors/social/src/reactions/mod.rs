@@ -10,8 +10,9 @@
 //! - [`api`]: contract of reactions, with all `refusals`
 //! - `reactor`: one user's reactions; `closing`: their removal with the account; `post`: the reactions to one post
 //! - `comments`: the comments on one post; `totals`: numbers of reactions by kind
+//! - `thread`: who may read a thread, and which comments it shows
 //! - [`engagement`](mod@engagement): counts of many posts, and what the reader has done with them
-//! - [`react`], [`reactors`], [`own_reactions`], [`post_comments`], [`ancestors`]: operations
+//! - [`react`], [`reactors`], [`own_reactions`], [`post_comments`], [`ancestors`], [`remove_comment`]: operations
 //! - `channel`: live channel of a post
 //! - `notices`: what authors are told of
 //! - [`service`]: service definition
@@ -33,7 +34,9 @@ pub mod react;
 mod reactor;
 pub mod reactors;
 mod refusals;
+pub mod remove_comment;
 mod service;
+mod thread;
 mod totals;
 #[cfg(feature = "simulated")]
 pub mod workload;
@@ -43,4 +46,5 @@ pub use comments::{Below, Comment, CommentPlace, CommentsBelow};
 pub use post::{Changes, Latest, Place, ReactedPost, ThreadChange, Users};
 pub use reactor::{Given, GivenLatest, Reactor};
 pub use service::service;
+pub use thread::{Limited, Limits};
 pub use totals::Totals;

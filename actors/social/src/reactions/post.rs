@@ -15,6 +15,7 @@ use crate::reactions::api::{
     TellCounts,
 };
 use crate::reactions::comments::{Below, CommentPlace, CommentsBelow};
+use crate::reactions::thread::Limited;
 use crate::reactions::totals::Totals;
 
 /// A post as what users react to. It exists from the first reaction or comment on.
@@ -35,7 +36,7 @@ pub struct ReactedPost {
 
 impl Entity for ReactedPost {
     type Kind = ReactedPosts;
-    type Tables = (Rows<Users>, Rows<Latest>, Items<Changes>, Rows<CommentsBelow>);
+    type Tables = (Rows<Users>, Rows<Latest>, Items<Changes>, Rows<CommentsBelow>, Rows<Limited>);
 }
 
 /// Who has reacted.

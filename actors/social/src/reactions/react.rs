@@ -3,7 +3,7 @@
 use base::accounts::api::UserId;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
-use crate::blocks::api::{BlockedError, check_blocked};
+use crate::blocks::api::BlockedError;
 use crate::posts::api::{PostId, PostRef, UnknownPostError, Visibility, read_post};
 use crate::reactions::api::{React, ReactError, Reaction, ReactorId};
 
@@ -29,7 +29,6 @@ impl Operation for ReactToPost {
         let Self { user: author, post, reaction } = *self;
         let reactor = ReactorId(UserId(cx.account()?));
         let of = PostRef { author, post };
-        check_blocked(author, cx)?;
         let is_public = read_post(of, cx)?.visibility == Visibility::Public;
         if reaction == Reaction::Share && !is_public {
             return Err(ReactError::NotPublic.into());

@@ -8,8 +8,9 @@ use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
 
 use crate::posts::api::{PostId, PostRef};
 use crate::reactions::api::{
-    AddReaction, FOUND_MAX, FindOwn, ForgetPost, ListOwn, OwnError, OwnFound, OwnPage, OwnReaction,
-    REACTIONS_MAX, React, ReactError, Reaction, Reactors, RemoveReaction, Unreact,
+    AddReaction, FOUND_MAX, FindOwn, FindReacted, ForgetPost, ListOwn, OwnError, OwnFound, OwnPage,
+    OwnReaction, REACTIONS_MAX, React, ReactError, Reacted, Reaction, Reactors, RemoveReaction,
+    Unreact,
 };
 use crate::reactions::post::Place;
 use crate::reactions::totals::Totals;
@@ -129,6 +130,13 @@ impl Answer<ListOwn> for Reactor {
         let (rows, next) = page(rows, limit.items());
         let posts = rows.into_iter().map(|(_, of)| of).collect();
         Ok(OwnPage { posts, next: next.map(|(_, id)| id) })
+    }
+}
+
+impl Answer<FindReacted> for Reactor {
+    fn answer(&self, wanted: FindReacted, view: &Context<'_, Self>) -> Result<Reacted, Never> {
+        let of = |it| view.get::<GivenLatest>(&(it, find(wanted.post, it, view)?));
+        Ok(Reacted { of: Reaction::ALL.into_iter().find_map(of) })
     }
 }
 

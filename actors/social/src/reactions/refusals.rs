@@ -21,6 +21,12 @@ refusals! {
         Count { count: u64 } => 422 "reactions_post_count" "{count} posts are too many; ask for at most {FOUND_MAX} at once.",
     }
 
+    /// Why a comment is not removed.
+    pub RemoveCommentError {
+        NotOwn => 403 "post_not_own" "Only the author of a post removes comments below it.",
+        Unknown => 404 "comment_unknown" "There is no such comment below this post.",
+    }
+
     /// Why it is not told who has reacted.
     pub ReactorsError {
         Private => 403 "reactions_private" "Bookmarks are private; ask for likes or shares.",

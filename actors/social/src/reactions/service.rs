@@ -4,11 +4,13 @@ use base::accounts::api::AccountClosed;
 use entity::route::Of;
 use entity::{Method, Route, Service};
 
-use crate::posts::api::{PostCommented, PostDeleted, PostRef};
+use crate::posts::api::{
+    PostCommented, PostDeleted, PostPublished, PostRef, PostRestored, PostTakenDown, Visibility,
+};
 use crate::reactions::ancestors::Ancestors;
 use crate::reactions::api::{
-    CloseReactions, OpenComment, PostLiked, PostShared, PostUnliked, PostUnshared, ReactorId,
-    Unreact, UnreactAll,
+    CloseReactions, NoteTakenDown, OpenComment, PostLiked, PostShared, PostUnliked, PostUnshared,
+    ReactorId, Restrict, Unreact, UnreactAll,
 };
 use crate::reactions::engagement::PostEngagement;
 use crate::reactions::notices::{liked, shared, unliked, unshared};
@@ -16,6 +18,7 @@ use crate::reactions::own_reactions::OwnReactions;
 use crate::reactions::post_comments::PostComments;
 use crate::reactions::react::ReactToPost;
 use crate::reactions::reactors::PostReactors;
+use crate::reactions::remove_comment::RemoveComment;
 use crate::reactions::{PostChannel, ReactedPost, Reactor};
 
 /// Entities, events, routes, channels of reactions.
@@ -30,6 +33,14 @@ pub fn service() -> Service {
         .publishes::<PostShared>()
         .publishes::<PostUnshared>()
         .on(|it: &PostDeleted| vec![(it.post, CloseReactions {})])
+        .on(|it: &PostPublished| match it.visibility {
+            Visibility::Public => Vec::new(),
+            Visibility::Followers | Visibility::Mentioned => {
+                vec![(it.post, Restrict { author: it.author })]
+            }
+        })
+        .on(|it: &PostTakenDown| vec![(it.post, NoteTakenDown { is_taken_down: true })])
+        .on(|it: &PostRestored| vec![(it.post, NoteTakenDown { is_taken_down: false })])
         .on(|it: &AccountClosed| vec![(ReactorId(it.user), UnreactAll { is_last: false })])
         .on(liked)
         .on(unliked)
@@ -39,18 +50,22 @@ pub fn service() -> Service {
             let reply_to = PostRef { author: it.author, post: it.post };
             vec![(it.comment, OpenComment { author: it.actor, reply_to })]
         })
-        .route(Route::operation::<PostEngagement>(Method::Get, REACTIONS))
+        .route(Route::operation::<PostEngagement>(Method::Get, REACTIONS).anyone())
         .route(Route::operation::<PostReactors>(Method::Get, REACTION))
         .route(Route::operation::<ReactToPost>(Method::Put, REACTION))
         .route(Route::command::<Unreact>(Method::Delete, REACTION, Of::Caller))
-        .route(Route::operation::<PostComments>(
-            Method::Get,
-            "/v1/users/{user}/posts/{post}/comments",
+        .route(
+            Route::operation::<PostComments>(Method::Get, "/v1/users/{user}/posts/{post}/comments")
+                .anyone(),
+        )
+        .route(Route::operation::<RemoveComment>(
+            Method::Delete,
+            "/v1/users/{user}/posts/{post}/comments/{comment}",
         ))
-        .route(Route::operation::<Ancestors>(
-            Method::Get,
-            "/v1/users/{user}/posts/{post}/ancestors",
-        ))
+        .route(
+            Route::operation::<Ancestors>(Method::Get, "/v1/users/{user}/posts/{post}/ancestors")
+                .anyone(),
+        )
         .route(Route::operation::<OwnReactions>(Method::Get, "/v1/me/reactions/{reaction}"))
         .channel::<PostChannel>()
 }

@@ -1,0 +1,149 @@
+//! Moderation of an author's posts: take-down of one, and suspension of all. Both hide posts, and can be undone.
+
+use entity::{Answer, Context, Handle, Never, Table, data};
+
+use crate::posts::api::{PostId, PostRef, PostRestored, PostTakenDown, PostView, UnknownPostError};
+use crate::posts::author::{Archive, Author, CommentArchive};
+use crate::posts::edit::retag;
+use crate::posts::post::Post;
+
+/// Hides a post from everybody, its author too. It keeps its reactions and comments. A repeat changes nothing.
+#[data]
+pub struct TakeDownPost {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Undoes [`TakeDownPost`]. A repeat changes nothing.
+#[data]
+pub struct RestorePost {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// Hides all posts of the author while the account is suspended, or shows them again.
+#[data]
+pub struct SetSuspended {
+    /// Whether the account is suspended.
+    pub is_suspended: bool,
+}
+
+/// Asks for a post for a moderator, whoever it is for and also if it is hidden.
+#[data]
+pub struct InspectPost {
+    /// Which post.
+    pub post: PostId,
+}
+
+/// A post as a moderator sees it.
+#[data]
+pub struct InspectedPost {
+    /// The post.
+    pub post: PostView,
+    /// Whether it is taken down.
+    pub is_taken_down: bool,
+}
+
+/// The posts that are taken down. No other query reads them.
+pub enum TakenDown {}
+
+impl Table for TakenDown {
+    const NAME: &'static str = "taken_down";
+    const TAG: u8 = 40;
+    type Key = PostId;
+    type Row = Post;
+}
+
+/// Has one row while the account is suspended.
+pub enum Suspension {}
+
+impl Table for Suspension {
+    const NAME: &'static str = "suspension";
+    const TAG: u8 = 41;
+    type Key = ();
+    type Row = ();
+}
+
+impl Handle<TakeDownPost> for Author {
+    fn handle(
+        &mut self,
+        take: TakeDownPost,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), UnknownPostError> {
+        let (author, post) = (cx.key().0, take.post);
+        if cx.get::<TakenDown>(&post).is_some() || probe::mutant!(TakenDownPostShown) {
+            return Ok(());
+        }
+        let row = stored(post, cx).ok_or(UnknownPostError::Unknown)?;
+
+        cx.put::<TakenDown>(&post, &row);
+        self.remove(post, &row, cx);
+        cx.publish(&PostTakenDown { author, post });
+        if row.is_in_feeds(author) {
+            self.withdraw(author, post, cx);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<RestorePost> for Author {
+    fn handle(
+        &mut self,
+        restore: RestorePost,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), UnknownPostError> {
+        let (author, post) = (cx.key().0, restore.post);
+        let Some(row) = self.put_back(post, cx) else {
+            return stored(post, cx).map(drop).ok_or(UnknownPostError::Unknown);
+        };
+
+        retag(PostRef { author, post }, "", row.public_body(), cx);
+        cx.publish(&PostRestored { author, post });
+        Ok(())
+    }
+}
+
+impl Handle<SetSuspended> for Author {
+    fn handle(&mut self, set: SetSuspended, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if set.is_suspended {
+            cx.put::<Suspension>(&(), &());
+        } else {
+            cx.remove::<Suspension>(&());
+        }
+        Ok(())
+    }
+}
+
+impl Answer<InspectPost> for Author {
+    fn answer(
+        &self,
+        inspect: InspectPost,
+        view: &Context<'_, Self>,
+    ) -> Result<InspectedPost, UnknownPostError> {
+        let taken_down = view.get::<TakenDown>(&inspect.post);
+        let is_taken_down = taken_down.is_some();
+        let row = taken_down.or_else(|| stored(inspect.post, view));
+        let post = row.ok_or(UnknownPostError::Unknown)?.view(inspect.post);
+        Ok(InspectedPost { post, is_taken_down })
+    }
+}
+
+impl Author {
+    /// Returns a post that is taken down to its table. Feeds still have its id, so their pages show it again.
+    pub(super) fn put_back(&mut self, post: PostId, cx: &mut Context<'_, Self>) -> Option<Post> {
+        let row = cx.get::<TakenDown>(&post)?;
+        cx.remove::<TakenDown>(&post);
+        self.store(post, &row, cx);
+        Some(row)
+    }
+}
+
+/// A post that is neither deleted nor taken down.
+pub(super) fn stored(post: PostId, view: &Context<'_, Author>) -> Option<Post> {
+    view.get::<Archive>(&post).or_else(|| view.get::<CommentArchive>(&post))
+}
+
+/// Whether all posts are hidden.
+pub(super) fn is_suspended(view: &Context<'_, Author>) -> bool {
+    view.get::<Suspension>(&()).is_some()
+}
