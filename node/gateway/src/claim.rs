@@ -69,7 +69,7 @@ async fn divert_host(
     };
     let arrival = Arrival::new(gateway, Some(request.headers()));
     let (method, uri) = (request.method().clone(), request.uri().clone());
-    let visitor = Visitor::new(peer.address, request.headers());
+    let visitor = Visitor::new(&peer, request.headers());
     request.extensions_mut().insert(arrival);
     request.extensions_mut().insert(peer);
     request.extensions_mut().insert(visitor.clone());

@@ -174,7 +174,7 @@ mod tests {
 
     fn peer(host: &str, is_secure: bool) -> Peer {
         let address = IpAddr::V4(Ipv4Addr::LOCALHOST);
-        Peer { address, is_secure, host: Some(host.to_owned()) }
+        Peer { address, is_secure, host: Some(host.to_owned()), is_relayed: false }
     }
 
     #[test]

@@ -29,6 +29,7 @@
 //! | `bulk` | bulk requests as NDJSON |
 //! | [`answer`], [`problem`] | responses: JSON, redirects, ranges; problem details |
 //! | `compression` | gzip for long responses |
+//! | [`site`] | name, rules and contact of the site |
 //! | [`metrics`] | Prometheus metrics |
 //! | [`ports`] | clock, random numbers and threads |
 //! | [`openapi`], [`responses`], [`open_schemas`] | `OpenAPI` document |
@@ -82,6 +83,7 @@ mod router;
 mod serve;
 pub mod server;
 pub mod signer;
+pub mod site;
 pub mod status;
 mod tls;
 mod trace;

@@ -87,7 +87,7 @@ pub async fn middleware(
     if !is_cookie_valid(request.headers(), &peer) {
         request.headers_mut().remove(header::COOKIE);
     }
-    let visitor = Visitor::new(peer.address, request.headers());
+    let visitor = Visitor::new(&peer, request.headers());
     request.extensions_mut().insert(peer);
     request.extensions_mut().insert(visitor.clone());
     let admitted = match check(request.headers()) {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use cluster::limits::{IDEMPOTENCY_KEY_TTL, OUTSIDE_KEYS_MAX};
+use entity::operation::NO_ACCOUNT;
 use entity::route::Access;
 use entity::{Method, Route};
 use schemars::generate::SchemaSettings;
@@ -96,7 +97,7 @@ fn operation(endpoint: &Endpoint, all: &[Arc<Endpoint>]) -> Value {
         "summary": summary.replace('\n', " "),
         "description": endpoint.description,
         "tags": [tag(route)],
-        "security": security(route.access),
+        "security": route_security(route),
         "parameters": parameters(endpoint),
         "responses": of_route(endpoint),
     });
@@ -123,6 +124,14 @@ fn tag(route: &Route) -> &'static str {
         Access::Operator => "operator",
         Access::Anyone | Access::Account => route.service,
     }
+}
+
+/// The `security` of a route. One that is open to all callers but refuses those without a token takes both kinds.
+fn route_security(route: &Route) -> Value {
+    if route.access == Access::Anyone && route.problems.contains(&NO_ACCOUNT) {
+        return json!([{ "account": [] }, { "operator": [] }]);
+    }
+    security(route.access)
 }
 
 /// The `security` of an operation.

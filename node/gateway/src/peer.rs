@@ -17,6 +17,10 @@ const FORWARDED_FOR: &str = "x-forwarded-for";
 const FORWARDED_PROTO: &str = "x-forwarded-proto";
 const FORWARDED_HOST: &str = "x-forwarded-host";
 
+/// Headers that show that a request has passed a proxy.
+const PROXY_HEADERS: [&str; 6] =
+    [FORWARDED, FORWARDED_FOR, FORWARDED_PROTO, FORWARDED_HOST, "x-real-ip", "via"];
+
 /// The other end of a connection: a client, or a proxy in front of it.
 #[derive(Clone, Copy, Debug)]
 pub struct Remote {
@@ -35,6 +39,8 @@ pub struct Peer {
     pub is_secure: bool,
     /// The host that the client has named, with its port if that was named.
     pub host: Option<String>,
+    /// Whether the request has a header that proxies add, be they trusted or not.
+    pub is_relayed: bool,
 }
 
 /// What a proxy says of a request that came to it.
@@ -57,8 +63,9 @@ impl Peer {
         let authority = request.uri().authority().map(Authority::as_str);
         let host = authority.or_else(|| headers.get(header::HOST)?.to_str().ok());
         let Remote { address, is_secure } = remote;
-        let direct =
-            Self { address: address.to_canonical(), is_secure, host: host.map(str::to_owned) };
+        let (address, host) = (address.to_canonical(), host.map(str::to_owned));
+        let is_relayed = PROXY_HEADERS.iter().any(|it| headers.contains_key(*it));
+        let direct = Self { address, is_secure, host, is_relayed };
         let behind = direct.clone().behind(trusted, hops(headers));
         if !headers.contains_key(FORWARDED) {
             return behind;
@@ -178,8 +185,8 @@ mod tests {
         let (address, is_secure, host) = expected;
         let host = Some(host.to_owned());
         assert_eq!(
-            found,
-            Peer { address: address.parse().unwrap(), is_secure, host },
+            (found.address, found.is_secure, found.host),
+            (address.parse::<IpAddr>().unwrap(), is_secure, host),
             "{headers:?}"
         );
     }

@@ -12,7 +12,7 @@ use axum::routing::{MethodFilter, MethodRouter, on, put};
 use base::limits::api::SetLimit;
 use boot::secret::{OperatorToken, Secret};
 use bytes::Bytes;
-use config::{Config, Network};
+use config::{Config, Network, SettingError};
 use entity::{Method, Service};
 use pool::Worker;
 use runtime::client::Client;
@@ -34,6 +34,7 @@ use crate::ports::Ports;
 use crate::problem::{METHOD_NOT_ALLOWED, NOT_FOUND, respond};
 use crate::serve::{PathParts, serve};
 use crate::signer::Signer;
+use crate::site::{self, Site};
 
 /// What all requests share.
 #[derive(Debug)]
@@ -50,6 +51,8 @@ pub struct Gateway {
     pub request_timeout: Duration,
     /// Other sites whose pages are allowed.
     pub origins: Origins,
+    /// Name, rules and contact of the site.
+    pub site: Site,
     /// Every route by its `operationId`.
     pub endpoints: BTreeMap<String, Arc<Endpoint>>,
     /// What is counted while requests are served.
@@ -90,7 +93,7 @@ impl Gateway {
     ///
     /// # Errors
     ///
-    /// A part does not open.
+    /// A setting of the site is refused, or a part does not open.
     ///
     /// # Panics
     ///
@@ -103,7 +106,7 @@ impl Gateway {
             endpoints.extend(service.routes.into_iter().map(endpoint));
             channels.extend(service.channels);
         }
-        let gateway = Arc::new(Self::new(&setup, &endpoints, config, secret));
+        let gateway = Arc::new(Self::new(&setup, &endpoints, config, secret)?);
         let (figures, workers, routes, claims, host_claims, provided) = Default::default();
         let mut node = Mount {
             config,
@@ -124,6 +127,7 @@ impl Gateway {
         }
         let cookie = put(cookie::keep).delete(cookie::forget).with_state(Arc::clone(&gateway));
         node.route(cookie::PATH, cookie);
+        site::add_page(&mut node);
         for Configured(open) in setup.parts {
             open(&mut node)?;
         }
@@ -151,7 +155,12 @@ impl Gateway {
         self.openapi.get().expect("requests come when all parts are open").clone()
     }
 
-    fn new(setup: &Setup, endpoints: &[Arc<Endpoint>], config: &Config, secret: &Secret) -> Self {
+    fn new(
+        setup: &Setup,
+        endpoints: &[Arc<Endpoint>],
+        config: &Config,
+        secret: &Secret,
+    ) -> Result<Self, SettingError> {
         let Setup { limits, client, ports, .. } = setup;
         let limiter = Limiter::new(client.clone(), ports.clone(), limits.clone());
         let driver = Driver {
@@ -169,7 +178,7 @@ impl Gateway {
         let metrics = Metrics::new(Arc::clone(client.node().counters()));
         metrics.add(limiter.metric());
         let named = |it: &Arc<Endpoint>| (openapi::operation_id(it, endpoints), Arc::clone(it));
-        Self {
+        Ok(Self {
             client: client.clone(),
             authenticator: Authenticator {
                 client: client.clone(),
@@ -179,12 +188,13 @@ impl Gateway {
             body_bytes_max: config.body_bytes_max,
             request_timeout: config.request_timeout,
             origins: Origins::new(&config.origins),
+            site: Site::read(config)?,
             endpoints: endpoints.iter().map(named).collect(),
             metrics,
             limiter,
             trusted_proxies: config.trusted_proxies.clone(),
             openapi: OnceLock::new(),
-        }
+        })
     }
 }
 

@@ -2,6 +2,7 @@
 
 use config::Section;
 use gateway::part::PartType;
+use gateway::site::SITE;
 
 /// In the order in which they are opened: each may use what those above it provide.
 pub const PARTS: &[PartType] = &[
@@ -21,5 +22,5 @@ pub const PARTS: &[PartType] = &[
 
 /// All sections of the configuration.
 pub fn sections() -> Vec<Section> {
-    PARTS.iter().flat_map(|it| it.sections).copied().chain([gateway::LIMITS]).collect()
+    PARTS.iter().flat_map(|it| it.sections).copied().chain([gateway::LIMITS, SITE]).collect()
 }

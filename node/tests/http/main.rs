@@ -48,6 +48,7 @@ mod scanner;
 mod schedules;
 mod schemathesis;
 mod silence;
+mod site;
 mod socket;
 mod sqs;
 mod streams;

@@ -45,9 +45,14 @@ const MyData = later(async () => (await people()).MyData, <Ghosts />);
 
 const Chat = later(async () => (await import('./chat/Chat')).Chat, <Ghosts />);
 
+const moderation = () => import('./moderation/pages');
+const About = later(async () => (await moderation()).About, <Ghosts />);
+const Join = later(async () => (await moderation()).Join, <Ghosts />);
+
 const FOR_ALL: Routes<ComponentChildren> = {
   '/login': () => <Enter key="login" isNew={false} />,
-  '/join': () => <Enter key="join" isNew />,
+  '/join': () => <Join />,
+  '/about': () => <About />,
   '/settings': () => <Settings />,
 };
 const FOR_ACCOUNTS: Routes<ComponentChildren> = {

@@ -146,7 +146,7 @@ impl Limiter {
             if !rule.rule.concerns(method, path) {
                 continue;
             }
-            if is_free || rule.exempts(visitor.address) {
+            if is_free || (rule.exempts(visitor.address) && visitor.may_be_exempt(asked.target)) {
                 if rule.rule.mode == Mode::Enforce {
                     visitor.standings.note(|| Standing::untouched(rule));
                 }

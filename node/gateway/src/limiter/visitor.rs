@@ -14,11 +14,16 @@ use super::standing::Standings;
 use crate::authentication::bearer_text;
 use crate::cookie;
 use crate::door::Target;
+use crate::peer::Peer;
+
+/// Path of the route that registers accounts.
+const REGISTRATION: &str = "/v1/accounts";
 
 /// Client of a request or of a WebSocket connection.
 #[derive(Clone, Debug)]
 pub struct Visitor {
     pub(super) address: IpAddr,
+    is_relayed: bool,
     token: Option<Arc<str>>,
     pub(super) standings: Standings,
 }
@@ -32,14 +37,29 @@ pub(super) struct Asked<'a> {
 
 impl Visitor {
     /// The client that has sent these headers from an address.
-    pub(crate) fn new(address: IpAddr, headers: &HeaderMap) -> Self {
+    pub(crate) fn new(peer: &Peer, headers: &HeaderMap) -> Self {
         let token = bearer_text(headers).ok().flatten().or_else(|| cookie::token(headers));
-        Self { address, token: token.map(Into::into), standings: Standings::reported() }
+        Self {
+            token: token.map(Into::into),
+            standings: Standings::reported(),
+            ..Self::of_peer(peer)
+        }
     }
 
     /// The client of a connection that is no HTTP request and has sent no token yet. It gets no rate limit headers.
     pub fn of_socket(address: IpAddr) -> Self {
-        Self { address, token: None, standings: Standings::default() }
+        Self { address, is_relayed: false, token: None, standings: Standings::default() }
+    }
+
+    /// As [`Visitor::of_socket`], for a connection that began with an HTTP request.
+    pub fn of_peer(peer: &Peer) -> Self {
+        Self { is_relayed: peer.is_relayed, ..Self::of_socket(peer.address) }
+    }
+
+    /// Whether the exempt networks of rules apply to a request. A registration that a proxy on this machine passes on
+    /// is never exempt: otherwise a proxy that is missing in `trusted_proxies` would turn the limit off.
+    pub(super) fn may_be_exempt(&self, target: Target<'_>) -> bool {
+        !(self.is_relayed && self.address.is_loopback() && target.path == REGISTRATION)
     }
 
     /// The client of a request that has passed the middleware.

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use config::Config;
 use entity::setting::Settings;
+use gateway::site::Site;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::error::CommandError;
@@ -21,6 +22,7 @@ pub(super) fn check(config: &Config) -> Result<(), CommandError> {
     }
     settings::apply(&config.settings, &actors::services(), &mut Settings::default())?;
     gateway::limits(config)?;
+    Site::read(config)?;
     for part in PARTS {
         (part.read)(config)?;
     }

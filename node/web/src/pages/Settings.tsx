@@ -1,5 +1,6 @@
 import { logOut } from '../account';
 import { go } from '../address';
+import { SiteLinks } from '../moderation/SiteLinks';
 import { Choice } from '../parts/Choice';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
@@ -17,6 +18,7 @@ export const Settings = () => {
       <h1>{settings}</h1>
       <Looks place="page" />
       {me.value && <AccountPart />}
+      <SiteLinks />
       <section>
         <h2>{forDevelopers}</h2>
         <a class="line" href="/docs">

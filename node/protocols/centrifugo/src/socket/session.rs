@@ -106,7 +106,7 @@ impl Session {
             realtime,
             connection,
             trace,
-            visitor: Visitor::of_socket(peer.address),
+            visitor: Visitor::of_peer(&peer),
             peer,
             cookie,
             name: None,

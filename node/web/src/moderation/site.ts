@@ -1,0 +1,5 @@
+// Name, rules, contact and registration mode of the site.
+import { call } from '../api/client';
+import { useLoaded } from '../pages/useLoaded';
+
+export const useSite = () => useLoaded('site', () => call('get', '/v1/site'));
