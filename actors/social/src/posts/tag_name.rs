@@ -36,7 +36,7 @@ impl FromStr for TagName {
 
     fn from_str(text: &str) -> Result<Self, NoTag> {
         // Longer ones are not worth the work.
-        let text: String = text.chars().take(TAG_CHARS_MAX + 1).nfkc().collect();
+        let text: String = text.nfkc().take(TAG_CHARS_MAX + 1).collect();
         let name: String = text.to_lowercase().nfkc().collect();
         let is_valid = name.chars().count() <= TAG_CHARS_MAX
             && name.chars().all(is_of_tag)

@@ -1,0 +1,123 @@
+//! Mentions and hashtags of a text. They are found between its links, never within one.
+
+use std::ops::Range;
+
+use base::accounts::api::HandleName;
+
+use super::links::{links, run};
+use crate::posts::api::{MENTIONS_MAX, TAGS_MAX};
+use crate::posts::tag_name::{TagName, is_of_tag};
+
+/// Handles that a text mentions: each once, in their order, at most [`MENTIONS_MAX`].
+pub(in crate::posts) fn mentions(text: &str) -> Vec<HandleName> {
+    first(marked(text, &['@'], handle), MENTIONS_MAX)
+}
+
+/// The hashtags of a text: each once, in their order, at most [`TAGS_MAX`].
+pub(crate) fn tags(text: &str) -> Vec<TagName> {
+    first(marked(text, &['#', '＃'], tag), TAGS_MAX)
+}
+
+/// Reads a name, given the texts before and behind its sign. Yields its length in bytes too.
+type Read<T> = fn(&str, &str) -> Option<(usize, T)>;
+
+/// The names behind some signs with their byte ranges, unless the sign is within a link, a word, a path or a query.
+fn marked<T>(text: &str, signs: &[char], read: Read<T>) -> Vec<(Range<usize>, T)> {
+    let mut found = Vec::new();
+    let mut from = 0;
+    for link in links(text).into_iter().chain(std::iter::once(text.len()..text.len())) {
+        let part = &text[from..link.start];
+        for (at, sign) in part.match_indices(signs) {
+            let (before, behind) = (&part[..at], &part[at + sign.len()..]);
+            let is_within = before.ends_with(|it| is_latin(it) || "@#/&=".contains(it));
+            if !is_within && let Some((bytes, name)) = read(before, behind) {
+                found.push((from + at..from + at + sign.len() + bytes, name));
+            }
+        }
+        from = link.end;
+    }
+    found
+}
+
+/// A mail address is no handle, nor is an account of another server, such as `@ann@example.org`.
+fn handle(before: &str, behind: &str) -> Option<(usize, HandleName)> {
+    let name = run(behind, |it| it.is_ascii_alphanumeric() || it == '_');
+    let rest = &behind[name.len()..];
+    let is_domain = matches!(rest.as_bytes(), [b'.', next, ..] if next.is_ascii_alphabetic());
+    let is_mail = is_domain && before.ends_with(char::is_alphabetic);
+    if is_mail || rest.starts_with(|it| it == '@' || is_latin(it)) {
+        return None;
+    }
+    Some((name.len(), name.parse().ok()?))
+}
+
+fn tag(_before: &str, behind: &str) -> Option<(usize, TagName)> {
+    let name = run(behind, is_of_tag);
+    Some((name.len(), name.parse().ok()?))
+}
+
+/// Whether a character is part of a word in Latin script. Words in other scripts may touch a handle or a sign.
+fn is_latin(it: char) -> bool {
+    let is_accented = matches!(it, 'À'..='\u{24F}' | '\u{300}'..='\u{36F}') && !"×÷".contains(it);
+    it.is_ascii_alphanumeric() || it == '_' || is_accented
+}
+
+fn first<T: PartialEq>(all: Vec<(Range<usize>, T)>, count: usize) -> Vec<T> {
+    let mut found = Vec::new();
+    for (_, it) in all {
+        if found.len() < count && !found.contains(&it) {
+            found.push(it);
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A line of `cases.txt` with its `\u{…}` replaced.
+    fn unescaped(line: &str) -> String {
+        let mut parts = line.split("\\u{");
+        let start = parts.next().unwrap().to_owned();
+        parts.fold(start, |text, part| {
+            let (code, rest) = part.split_once('}').unwrap();
+            let character = char::from_u32(u32::from_str_radix(code, 16).unwrap()).unwrap();
+            format!("{text}{character}{rest}")
+        })
+    }
+
+    /// A text with its marks, as `cases.txt` writes them.
+    fn annotated(text: &str) -> String {
+        let mut marks: Vec<_> = links(text).into_iter().map(|it| (it, String::new())).collect();
+        marks.extend(marked(text, &['@'], handle).into_iter().map(|(at, it)| (at, it.into())));
+        marks.extend(marked(text, &['#', '＃'], tag).into_iter().map(|(at, it)| (at, it.into())));
+        marks.sort_by_key(|it| std::cmp::Reverse(it.0.start));
+        let mut annotated = text.to_owned();
+        for (at, name) in marks {
+            let written = &text[at.clone()];
+            let name = if written.ends_with(&name) { String::new() } else { format!("→{name}") };
+            annotated.replace_range(at, &format!("⟦{written}{name}⟧"));
+        }
+        annotated
+    }
+
+    #[test]
+    fn links_mentions_and_tags_are_found() {
+        let lines = include_str!("cases.txt").lines();
+        for line in lines.filter(|it| !it.starts_with("//")).map(unescaped) {
+            let parts = line.split(['⟦', '⟧']);
+            let text: String = parts.filter_map(|it| it.split('→').next()).collect();
+            assert_eq!(annotated(&text), line);
+        }
+    }
+
+    #[test]
+    fn names_count_once_and_are_limited() {
+        assert_eq!(mentions("@ann @bob @ANN"), ["ann", "bob"].map(|it| it.parse().unwrap()));
+        assert_eq!(tags("#a #A ＃b"), ["a", "b"].map(|it| it.parse().unwrap()));
+        let many: Vec<_> = (0..MENTIONS_MAX + 50).map(|it| format!("@user{it} #tag{it}")).collect();
+        assert_eq!(mentions(&many.join(" ")).len(), MENTIONS_MAX);
+        assert_eq!(tags(&many.join(" ")).len(), TAGS_MAX);
+    }
+}

@@ -1,0 +1,9 @@
+//! Markup of texts: links, mentions (`@ann`) and hashtags. Posts and chat messages have the same.
+//!
+//! The web app has these rules in `node/web/src/posts/markup.ts`. Both are tested with `cases.txt`.
+
+mod links;
+mod marks;
+
+pub(super) use marks::mentions;
+pub(crate) use marks::tags;
