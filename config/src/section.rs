@@ -53,9 +53,20 @@ impl Section {
     ///
     /// A name is no setting, or a value is not of its type.
     pub fn read<T: DeserializeOwned>(self, config: &Config) -> Result<T, SettingError> {
-        let settings = config.tables.get(self.name).into_iter().flatten();
-        let settings = settings.map(|(name, value)| (&**name, Setting { name, value }));
-        T::deserialize(MapDeserializer::new(settings)).map_err(|error| self.refuse(error))
+        let mut settings = config.tables.get(self.name).into_iter().flatten();
+        // A type that checks its own text does not know which setting it is.
+        let mut current = None;
+        let settings = std::iter::from_fn(|| {
+            current = settings.next();
+            current.map(|(name, value)| (&**name, Setting { name, value }))
+        });
+        let read = T::deserialize(MapDeserializer::new(settings));
+        read.map_err(|error: Error| match current {
+            Some((name, _)) if !error.to_string().contains(&**name) => {
+                self.refuse(format_args!("{name}: {error}"))
+            }
+            Some(_) | None => self.refuse(error),
+        })
     }
 
     /// The tables of the list, in the order of their sources.
