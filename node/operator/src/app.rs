@@ -38,6 +38,15 @@ pub(crate) fn page(headers: &HeaderMap) -> Response {
     respond(web::index(), headers)
 }
 
+/// The page of the app with other elements in place of its title. It is short, and not compressed.
+pub(crate) fn page_with(tags: &str) -> Response {
+    const TITLE: &str = "the page has a title";
+    let page = String::from_utf8_lossy(web::index().bytes);
+    let (before, rest) = page.split_once("<title>").expect(TITLE);
+    let (_, behind) = rest.split_once("</title>").expect(TITLE);
+    respond(web::index(), &HeaderMap::new()).map(|_| Body::from([before, tags, behind].concat()))
+}
+
 fn respond(file: &'static File, headers: &HeaderMap) -> Response {
     let accepts = headers.get(header::ACCEPT_ENCODING).and_then(|it| it.to_str().ok());
     let takes = |name: &str| accepts.is_some_and(|it| it.split(',').any(|it| it.trim() == name));

@@ -7,6 +7,7 @@
 //! | `part`      | plugs all of this into a node                           |
 //! | `pages`     | health checks, documentation, and lists for operators   |
 //! | `app`       | static files of the web app                             |
+//! | `preview`   | Open Graph tags of public posts and profiles            |
 //! | `scrape`    | metrics that are read when Prometheus asks              |
 //! | `overview`  | status of nodes and shards, and readiness               |
 //! | `consumers` | consumers of the event logs, and their lag              |
@@ -19,6 +20,7 @@ mod consumers;
 mod overview;
 mod pages;
 mod part;
+mod preview;
 mod scrape;
 mod waiting;
 

@@ -8,7 +8,7 @@ use gateway::part::{Mount, OpenError, Part};
 use gateway::status::StatusChannel;
 
 use crate::console::{CHANNEL, ClusterStatus, Observer};
-use crate::{app, pages};
+use crate::{app, pages, preview};
 
 /// Health checks, metrics, the console and the web app. It shows the figures of the parts before it, and provides the
 /// console's [`StatusChannel`].
@@ -23,6 +23,7 @@ impl Part for Operator {
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         pages::add_public(node);
         pages::add_private(node);
+        preview::add(node);
         node.fallback =
             |request| app::find(request.method(), request.uri().path(), request.headers());
         node.workers.push(pool::probe::worker());

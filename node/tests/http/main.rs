@@ -43,6 +43,7 @@ mod people;
 mod players;
 mod polls;
 mod posts;
+mod previews;
 mod rig;
 mod scanner;
 mod schedules;

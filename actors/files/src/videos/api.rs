@@ -13,6 +13,7 @@ pub use crate::videos::stall::ReportMinutes;
 pub use crate::videos::task::{
     Made, Outcome, Previews, Segment, SegmentedTrack, TaskId, VIDEO_TIMESCALE_SHIFT_SECONDS,
 };
+pub use crate::videos::watch_video::{WatchVideo, WatchedVideo};
 
 contract! {
     /// The family of videos: each has its plan, and what became of its tasks.
