@@ -1,5 +1,6 @@
 //! The clock and the chance of this machine, which everything else gets as arguments.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use entity::{Id, Time};
@@ -10,7 +11,15 @@ use tasks::Shared;
 /// Length of a secret, in bytes: 256 bits, which nobody guesses.
 pub const SECRET_BYTES: usize = 32;
 
-/// Current time of the system clock.
+/// How far [`now`] is behind the system clock, in seconds.
+static LAG_SECONDS: AtomicU64 = AtomicU64::new(0);
+
+/// Sets the clock of this process back, in whole seconds. Only nodes of a new demo cluster do.
+pub fn set_lag(lag: Duration) {
+    LAG_SECONDS.store(lag.as_secs(), Ordering::Relaxed);
+}
+
+/// Current time of the system clock, less the [lag](set_lag).
 ///
 /// # Panics
 ///
@@ -18,6 +27,7 @@ pub const SECRET_BYTES: usize = 32;
 #[expect(clippy::disallowed_methods, reason = "this is where the clock is read")]
 pub fn now() -> Time {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after 1970");
+    let since = since.saturating_sub(Duration::from_secs(LAG_SECONDS.load(Ordering::Relaxed)));
     Time(u64::try_from(since.as_micros()).expect("the clock is before the year 586,000"))
 }
 

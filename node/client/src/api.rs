@@ -82,6 +82,9 @@ pub enum ApiError {
     },
 }
 
+/// The body of a request, with its media type.
+type TypedBody = (&'static str, Bytes);
+
 /// Outcome of one try.
 enum Try {
     Done(Value),
@@ -125,13 +128,27 @@ impl Api {
     ///
     /// [`ApiError`]
     pub async fn send(&self, call: &Call) -> Result<Value, ApiError> {
+        let body = call.body.as_ref().map(|it| ("application/json", it.to_string().into()));
+        self.send_body(call, body).await
+    }
+
+    /// Sends a request with the bytes of a file in place of its JSON body.
+    ///
+    /// # Errors
+    ///
+    /// [`ApiError`]
+    pub async fn upload(&self, call: &Call, bytes: Bytes) -> Result<Value, ApiError> {
+        self.send_body(call, Some(("application/octet-stream", bytes))).await
+    }
+
+    async fn send_body(&self, call: &Call, body: Option<TypedBody>) -> Result<Value, ApiError> {
         let begin = world::chance() % self.to.len() as u64;
         let begin = usize::try_from(begin).expect("it was a length");
         let nodes = self.to.iter().cycle().skip(begin);
         let (mut pause_max, mut tried) = (PAUSE_FIRST, (String::new(), String::new()));
         for (node, _) in nodes.zip(0..self.tries_max) {
             let what = format!("{} {node}{}", call.method, call.path);
-            match self.attempt(node, call).await {
+            match self.attempt(request(node, call, body.clone())).await {
                 Try::Done(reply) => return Ok(reply),
                 Try::Again(why) => tried = (what, why),
                 Try::Refused(status, answer) => {
@@ -145,9 +162,9 @@ impl Api {
         Err(ApiError::Unavailable { what, last })
     }
 
-    async fn attempt(&self, node: &str, call: &Call) -> Try {
+    async fn attempt(&self, request: Request<Full<Bytes>>) -> Try {
         let sending = async {
-            let answer = self.client.request(request(node, call)).await;
+            let answer = self.client.request(request).await;
             let answer = answer.map_err(|error| format!("cannot be reached: {}", chain(&error)))?;
             let status = answer.status();
             let body = Limited::new(answer.into_body(), ANSWER_BYTES_MAX).collect().await;
@@ -173,7 +190,7 @@ fn address(to: &str) -> Result<String, ApiError> {
     Ok(to.trim_end_matches('/').to_owned())
 }
 
-fn request(node: &str, call: &Call) -> Request<Full<Bytes>> {
+fn request(node: &str, call: &Call, body: Option<TypedBody>) -> Request<Full<Bytes>> {
     let mut request = Request::builder()
         .method(call.method.clone())
         .uri(format!("{node}{}", call.path))
@@ -182,9 +199,9 @@ fn request(node: &str, call: &Call) -> Request<Full<Bytes>> {
         request = request.header(AUTHORIZATION, format!("Bearer {token}"));
     }
     let mut bytes = Bytes::new();
-    if let Some(body) = &call.body {
-        request = request.header(CONTENT_TYPE, "application/json");
-        bytes = body.to_string().into();
+    if let Some((media_type, body)) = body {
+        request = request.header(CONTENT_TYPE, media_type);
+        bytes = body;
     }
     request.body(Full::new(bytes)).expect("paths and headers are made of plain ASCII")
 }

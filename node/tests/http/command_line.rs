@@ -143,6 +143,29 @@ async fn dev_serves_tls_with_its_own_certificate() {
     assert!(child.wait().expect("it ends").success());
 }
 
+#[test]
+fn a_node_with_tls_says_https() {
+    let data = folder("node-tls");
+    let made = generate_simple_self_signed(["localhost".to_owned()]).expect("chance is there");
+    let mut command = roost(&["node", "--listen", "127.0.0.1:0", "--bind", "127.0.0.1:0"]);
+    for (flag, text) in [
+        ("secret-file", "a secret that is long enough".to_owned()),
+        ("tls-cert", made.cert.pem()),
+        ("tls-key", made.signing_key.serialize_pem()),
+    ] {
+        std::fs::write(data.join(flag), text).expect("the folder is ours");
+        command.arg(format!("--{flag}")).arg(data.join(flag));
+    }
+    command.args(["--shards", "1", "--data"]).arg(data.join("data")).stdout(Stdio::piped());
+    let mut child = command.spawn().expect("it starts");
+    let mut said = String::new();
+    let mut output = BufReader::new(child.stdout.as_mut().expect("it is piped"));
+    output.read_line(&mut said).expect("it is UTF-8");
+    signal(&child, "-TERM");
+    assert!(child.wait().expect("it ends").success());
+    assert!(said.starts_with("roost serves https://127.0.0.1:"), "{said}");
+}
+
 /// Starts `roost node` with peers that are not there, and yields it with where it serves clients.
 fn alone(name: &str) -> (Child, SocketAddr) {
     let data = folder(name);

@@ -1,74 +1,118 @@
-//! The people that `roost dev --demo` makes.
+//! The demo of `roost dev --demo`.
 //!
-//! Covers: `server`.
+//! Covers: `demo`, `server`.
 
+use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
+use std::path::Path;
 use std::process::{Child, Stdio};
+use std::time::Duration;
 
-use serde_json::json;
+use boot::world;
+use entity::Time;
+use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 
 use crate::command_line::{roost, signal};
+use crate::media_worker::media_worker;
 use crate::rig::{ask, folder};
 
-/// All that they have written.
-const POSTS: usize = 100;
-
-/// Starts the demo on one node, and yields it with the line that says who is there.
-fn start(data: &str) -> (Child, String) {
-    let mut command = roost(&["dev", "--demo", "--listen", "127.0.0.1:0", "--data", data]);
-    command.args(["--nodes", "1", "--shards", "2"]).stdout(Stdio::piped());
-    let mut child = command.spawn().expect("it starts");
-    let lines = BufReader::new(child.stdout.as_mut().expect("it is piped")).lines();
-    let mut lines = lines.map(|it| it.expect("it is UTF-8"));
-    let line = lines.find(|it| it.contains("log in as")).expect("it says who is there");
-    (child, line)
+/// A running demo, with the session of ann.
+struct Demo {
+    child: Child,
+    /// What the command has printed.
+    said: String,
+    address: SocketAddr,
+    token: String,
 }
 
-/// The texts in the feed of somebody who logs in, once all are there.
-async fn feed(address: SocketAddr, handle: &str, password: &str) -> Vec<String> {
-    let session = json!({ "handle": handle, "password": password }).to_string();
-    let session = ask("POST /v1/sessions").json(session).send(address).await;
-    assert_eq!(session.status, 201, "{handle}: {session:?}");
-    let mut texts = Vec::new();
-    // Posts reach feeds a moment after they are acknowledged.
-    for _ in 0..POLLS_MAX {
-        let feed = ask("GET /v1/me/feed?limit=100")
-            .token(&session.field("token"))
-            .send(address)
-            .await
-            .json();
-        let items = feed["items"].as_array().expect("a list").iter();
-        texts = items.filter_map(|it| it["body"].as_str().map(str::to_owned)).collect();
-        if texts.len() >= POSTS {
-            break;
+impl Demo {
+    async fn start(data: &Path, nodes: &str, worker: &Path) -> Self {
+        let mut command = roost(&["dev", "--demo", "--listen", "127.0.0.1:0", "--shards", "2"]);
+        command.args(["--nodes", nodes, "--data"]).arg(data).stdout(Stdio::piped());
+        command.env("ROOST_VIDEO", format!("{{worker = '{}'}}", worker.display()));
+        let mut child = command.spawn().expect("it starts");
+        let mut output = BufReader::new(child.stdout.as_mut().expect("it is piped"));
+        let mut said = String::new();
+        while !said.contains("log in as") {
+            let bytes = output.read_line(&mut said).expect("it is UTF-8");
+            assert!(bytes > 0 && !said.contains("demo failed"), "{said}");
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        let line = said.split_once("Open http://").expect("an address").1;
+        let (address, rest) = line.split_once(' ').expect("more words");
+        assert_eq!(rest, "and log in as ann, ben, cho, dev; the password is: correct horse\n");
+        let address = address.parse().expect("it is an address");
+        let session = json!({ "handle": "ann", "password": "correct horse" }).to_string();
+        let token = ask("POST /v1/sessions").json(session).send(address).await.field("token");
+        Self { child, said, address, token }
     }
-    texts
+
+    /// Reads a route until its answer has all of some texts.
+    async fn read(&self, path: &str, wanted: &[&str]) -> Value {
+        let request = ask(&format!("GET {path}")).token(&self.token);
+        let mut answer = request.send(self.address).await;
+        for _ in 0..POLLS_MAX {
+            if answer.status == 200 && wanted.iter().all(|it| answer.text().contains(it)) {
+                return answer.json();
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+            answer = request.send(self.address).await;
+        }
+        panic!("{path} lacks some of {wanted:?}: {answer:?}");
+    }
+
+    fn stop(mut self) {
+        signal(&self.child, "-TERM");
+        assert!(self.child.wait().expect("it ends").success());
+    }
+}
+
+fn created_at(of: &Value) -> Time {
+    serde_json::from_value(of["created_at"].clone()).expect("a time")
 }
 
 #[tokio::test]
-async fn demo_users_can_log_in_and_see_all_posts_also_after_a_restart() {
+async fn the_demo_spans_days_and_is_written_once() {
     let data = folder("dev-demo");
-    let data = data.to_str().expect("it is UTF-8");
-    for _day in 0..2 {
-        let (mut child, line) = start(data);
-        let line = line.strip_prefix("Open http://").expect("a place");
-        let (address, line) = line.split_once(" and log in as ").expect("names");
-        let (people, password) = line.split_once("; the password is: ").expect("a password");
-        let address = address.parse().expect("it is an address");
-        assert_eq!(people, "ann, ben, cho, dev");
-        for person in people.split(", ") {
-            let texts = feed(address, person, password).await;
-            assert_eq!(texts.len(), POSTS, "{person} sees {texts:?}");
-            for beginning in ["Hello from", "Following ann", "안녕하세요", "Guten Morgen"] {
-                let is_there = texts.iter().any(|it| it.starts_with(beginning));
-                assert!(is_there, "{person} does not see {beginning}: {texts:?}");
-            }
-        }
-        signal(&child, "-TERM");
-        assert!(child.wait().expect("it ends").success());
+    for _start in 0..2 {
+        let demo = Demo::start(&data, "3", Path::new("/no/such/program")).await;
+        let reason = "The demo leaves out its video: /no/such/program does not work";
+        assert!(demo.said.contains(reason), "{}", demo.said);
+
+        let wanted = ["Hello from", "안녕하세요", "New here?", "Ann Heron", "blurhash", "\"poll\""];
+        let feed = demo.read("/v1/me/feed?limit=100", &wanted).await;
+        assert_eq!(feed.to_string().matches("Hello from").count(), 1);
+        let posts = feed["items"].as_array().expect("a list").iter();
+        let days = posts.map(|it| world::now().since(created_at(it)).as_secs() / (24 * 60 * 60));
+        assert_eq!(days.collect::<BTreeSet<_>>(), (0..=6).collect());
+
+        demo.read("/v1/trends/tags", &["birds", "riverwalk", "bread"]).await;
+        demo.read("/v1/trends/posts", &["The same lake"]).await;
+        demo.read("/v1/me/conversations", &["River walk", "Keep them until Sunday"]).await;
+        demo.read("/v1/me/notifications", &["\"like\"", "\"comment\"", "\"mention\""]).await;
+        let profile = demo.read("/v1/me/profile", &["fictional"]).await;
+        assert!(world::now().since(created_at(&profile)) > Duration::from_hours(6 * 24));
+
+        // The clocks have reached the present.
+        let before = world::now();
+        let post = ask("POST /v1/me/feed").token(&demo.token).json(r#"{"body": "Now"}"#);
+        let post = post.send(demo.address).await.field("post");
+        let path = format!("/v1/users/{}/posts/{post}", profile["user"].as_str().expect("an id"));
+        assert!(created_at(&demo.read(&path, &[]).await) >= before);
+        demo.stop();
     }
+}
+
+#[tokio::test]
+async fn the_demo_has_a_video_where_media_worker_is() {
+    let Some(worker) = media_worker() else { return };
+    let demo = Demo::start(&folder("dev-demo-video"), "1", &worker).await;
+    let feed = demo.read("/v1/me/feed?limit=100", &["Cinco grullas"]).await;
+    let posts = feed["items"].as_array().expect("a list").iter();
+    let mut files = posts.map(|it| &it["attachments"][0]["files"][0]);
+    let video = files.find(|it| it["duration_ms"] == 3_000).expect("a video of three seconds");
+    let path = format!("/v1/videos/{}", video["file"].as_str().expect("an id"));
+    assert_eq!(demo.read(&path, &[]).await["is_playable"], true);
+    demo.stop();
 }

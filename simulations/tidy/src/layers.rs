@@ -12,7 +12,7 @@ const RUNTIME: &str = "cluster config entity probe runtime tasks";
 
 /// Folders of crates, and which of our crates those are built with: names, or folders. `a/*` stands for the crates
 /// directly in `a`. The first row that fits counts. A new edge is a decision; what tests use is free.
-const LAYERS: [(&str, &[&str]); 30] = [
+const LAYERS: [(&str, &[&str]); 31] = [
     ("cluster/entity", &["entity-derive"]),
     ("cluster", &["entity probe"]),
     ("cluster/wal", &["probe"]),
@@ -27,10 +27,11 @@ const LAYERS: [(&str, &[&str]); 30] = [
     ("actors", &["actors/* entity probe workload"]),
     ("node/boot", &["cluster cluster/* engine-fjall"]),
     ("node/client", &[RUNTIME, "actors/* boot"]),
+    ("node/demo", &["boot client"]),
     ("node/libs/*", &[RUNTIME, "actors/* node/libs/*"]),
     ("node/workers/pool", &[RUNTIME, "base"]),
     ("node/gateway", &[RUNTIME, "base boot pool"]),
-    ("node/operator", &[RUNTIME, "base boot client gateway pool web"]),
+    ("node/operator", &[RUNTIME, "base boot client files gateway pool social web"]),
     ("node/workers/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool"]),
     // Protocols do not use each other, but for the cache and for responses with the bytes of a file.
     ("node/protocols/streaming", &[RUNTIME, "files gateway node/libs/* proxy uploads"]),

@@ -1,5 +1,6 @@
 //! The processes of `roost dev`.
 
+use std::convert::Infallible;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io;
@@ -8,10 +9,12 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
-use tokio::io::{AsyncBufReadExt, BufReader, Lines};
-use tokio::process::{Child, ChildStdout, Command};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
+use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
+
+use super::lag::{APPLIED, NodeLag};
 
 /// Pause before a node that has ended is started again: long enough to see that the others go on.
 pub(super) const RESTART_PAUSE: Duration = Duration::from_secs(3);
@@ -48,14 +51,17 @@ pub(super) enum Event {
 /// Keeps a node running until `stop` says so.
 pub(super) async fn keep(
     spec: Spec,
+    mut lag: NodeLag,
     events: mpsc::Sender<Event>,
     mut stop: watch::Receiver<bool>,
 ) -> io::Result<()> {
     let name = || spec.name.clone();
     loop {
-        let (mut child, mut said) = start(&spec)?;
+        let first_lag = *lag.wanted.borrow_and_update();
+        let (mut child, mut said) = start(&spec, first_lag)?;
+        lag.applied.send_replace(first_lag);
         // Held here: the process ends when it is let go, and waiting for it would let it go.
-        let leash = child.stdin.take();
+        let mut leash = child.stdin.take().expect("it is piped");
         let pid = child.id().unwrap_or_default();
         let served = tokio::select! {
             address = address(&mut said) => address?,
@@ -69,6 +75,8 @@ pub(super) async fn keep(
         check_sent(events.send(Event::Serves { name: name(), pid, address }).await)?;
         let how = tokio::select! {
             status = child.wait() => status?,
+            // It ends only with an error, when the node has ended: the first branch reports that.
+            Ok(never) = forward(&mut lag, &mut leash, &mut said) => match never {},
             () = stop_requested(&mut stop) => return end(child).await,
         };
         drop(leash);
@@ -77,6 +85,21 @@ pub(super) async fn keep(
             () = sleep(RESTART_PAUSE) => {}
             () = stop_requested(&mut stop) => return Ok(()),
         }
+    }
+}
+
+/// Sends each change of the lag to a node, and waits until the node has applied it.
+async fn forward(
+    lag: &mut NodeLag,
+    to: &mut ChildStdin,
+    said: &mut Lines<BufReader<ChildStdout>>,
+) -> io::Result<Infallible> {
+    loop {
+        lag.wanted.changed().await.map_err(io::Error::other)?;
+        let wanted = *lag.wanted.borrow_and_update();
+        to.write_all(format!("{}\n", wanted.as_secs()).as_bytes()).await?;
+        while said.next_line().await?.ok_or(io::ErrorKind::UnexpectedEof)? != APPLIED {}
+        lag.applied.send_replace(wanted);
     }
 }
 
@@ -90,10 +113,11 @@ fn check_sent(sent: Result<(), mpsc::error::SendError<Event>>) -> io::Result<()>
     sent.map_err(io::Error::other)
 }
 
-fn start(spec: &Spec) -> io::Result<(Child, Lines<BufReader<ChildStdout>>)> {
+fn start(spec: &Spec, lag: Duration) -> io::Result<(Child, Lines<BufReader<ChildStdout>>)> {
     let log = File::options().create(true).append(true).open(&spec.log)?;
     let mut child = Command::new(std::env::current_exe()?)
         .args(&spec.arguments)
+        .args((!lag.is_zero()).then(|| format!("--lag-seconds={}", lag.as_secs())))
         .envs(spec.variables.iter().map(|[name, value]| (name, value)))
         // Its end tells the child that its parent is gone.
         .stdin(Stdio::piped())
@@ -109,7 +133,8 @@ fn start(spec: &Spec) -> io::Result<(Child, Lines<BufReader<ChildStdout>>)> {
 async fn address(said: &mut Lines<BufReader<ChildStdout>>) -> io::Result<Option<String>> {
     while let Some(line) = said.next_line().await? {
         if let Some(rest) = line.strip_prefix("roost serves ") {
-            return Ok(rest.split(' ').next().map(str::to_owned));
+            // A node with TLS also takes plain HTTP from this machine, where no browser warns of its certificate.
+            return Ok(rest.split(' ').next().map(|it| it.replacen("https://", "http://", 1)));
         }
     }
     Ok(None)

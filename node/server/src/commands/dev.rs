@@ -6,19 +6,23 @@ use std::ffi::OsString;
 use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use boot::secret::{OperatorToken, Secret};
 use clap::Args;
 use client::operate::status::TWO_NODES;
 use config::Config;
+use demo::Script;
 use entity::Setting;
+use gateway::part::Part;
 use social::posts::api::PublicFeed;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
+use video::Video;
 
 use super::children::{Event, RESTART_PAUSE, Spec, keep};
-use super::demo;
 use super::error::CommandError;
+use super::lag::Lag;
 use super::places::Places;
 use super::process::{check, stop_signal};
 use super::tls::Files;
@@ -44,7 +48,7 @@ pub struct Dev {
     /// Data folder of all nodes.
     #[arg(long, value_name = "DIR", default_value = "data")]
     data: PathBuf,
-    /// Creates demo users with follows and posts.
+    /// Creates fictional accounts with a week of posts, pictures, a video, a poll and chats.
     #[arg(long)]
     demo: bool,
     /// Configuration file; see config/roost.toml for all settings.
@@ -80,12 +84,16 @@ impl Dev {
         let (events, mut happens) = mpsc::channel(16);
         let mut running = JoinSet::new();
         let tls = Files::made(&self.data, &config)?;
+        // A cluster that has run before cannot go back in time: its demo is dated now.
+        let is_new_demo = self.demo && !self.data.join("n1").exists();
+        let mut lag = Lag::new(if is_new_demo { Script::built_in().age() } else { Duration::ZERO });
         for spec in self.specs(&config, &places, &tls) {
-            running.spawn(keep(spec, events.clone(), stopped.clone()));
+            running.spawn(keep(spec, lag.add_node(), events.clone(), stopped.clone()));
         }
         drop(events);
+        let on_ready = async |address: &str| self.write_demo(address, &config, &lag).await;
         let ended = tokio::select! {
-            ended = self.watch(&mut happens, &secret, &tls) => ended,
+            ended = self.watch(&mut happens, &secret, &tls, on_ready) => ended,
             () = stopping => Ok(()),
         };
         // Without a receiver they have all ended already.
@@ -155,6 +163,7 @@ impl Dev {
         happens: &mut mpsc::Receiver<Event>,
         secret: &Secret,
         tls: &Files,
+        on_ready: impl AsyncFn(&str) -> Result<(), CommandError>,
     ) -> Result<(), CommandError> {
         let mut first = BTreeMap::new();
         while let Some(event) = happens.recv().await {
@@ -165,7 +174,7 @@ impl Dev {
                     if first.len() == usize::from(self.nodes) {
                         self.greet(&mut to, &first, secret, tls)?;
                         drop(to);
-                        self.show_around(&first).await?;
+                        on_ready(&first["n1"].1).await?;
                         continue;
                     }
                 }
@@ -184,17 +193,31 @@ impl Dev {
         Ok(())
     }
 
-    /// Makes a few people, if that was asked for.
-    async fn show_around(&self, nodes: &BTreeMap<String, (u32, String)>) -> io::Result<()> {
-        let Some((_, address)) = nodes.values().next().filter(|_| self.demo) else { return Ok(()) };
-        let said = match demo::fill(address).await {
+    /// Writes the demo, if that was asked for.
+    async fn write_demo(
+        &self,
+        address: &str,
+        config: &Config,
+        lag: &Lag,
+    ) -> Result<(), CommandError> {
+        if !self.demo {
+            return Ok(());
+        }
+        let mut script = Script::built_in();
+        if let Err(why) = Video::read(config)?.check_worker().await {
+            writeln!(io::stdout(), "The demo leaves out its video: {why}.")?;
+            script.remove_videos();
+        }
+        let played = demo::play(&script, address, async |age| lag.reduce_to(age).await).await;
+        lag.reduce_to(Duration::ZERO).await;
+        let said = match played {
             Ok(()) => {
-                let (people, password) = (demo::named(), demo::PASSWORD);
+                let (people, password) = (script.handles(), demo::PASSWORD);
                 format!("Open {address} and log in as {people}; the password is: {password}")
             }
-            Err(error) => format!("Creating the demo users failed: {error}"),
+            Err(error) => format!("Creating the demo failed: {error}"),
         };
-        writeln!(io::stdout(), "{said}")
+        Ok(writeln!(io::stdout(), "{said}")?)
     }
 
     fn greet(

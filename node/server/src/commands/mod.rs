@@ -3,7 +3,7 @@
 //! - [`node`]: `roost node`: one node of a cluster
 //! - [`dev`]: `roost dev`: a cluster on this machine, each node a process of its own
 //! - `children`: the processes of `roost dev`
-//! - `demo`: a few people for trying it out
+//! - `lag`: the clocks of those processes while the demo is written
 //! - `places`: where those processes are found, the same whenever they start
 //! - `log`, `log_filter`: what a process logs, and how
 //! - `process`: what a process checks, opens and listens to before anything else
@@ -11,9 +11,9 @@
 //! - `error`: why a command fails
 
 mod children;
-mod demo;
 pub mod dev;
 mod error;
+mod lag;
 mod log;
 mod log_filter;
 pub mod node;

@@ -1,11 +1,12 @@
 //! `roost node`: one node of a cluster.
 
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
 use std::thread::Builder;
+use std::time::Duration;
 
 use boot::open_files::Files;
 use boot::secret::Secret;
@@ -17,6 +18,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::spawn_blocking;
 
 use super::error::CommandError;
+use super::lag::APPLIED;
 use super::log::log;
 use super::process::{check, stop_signal};
 use crate::launch::{self, Serving};
@@ -73,6 +75,9 @@ pub struct Node {
     /// Ends when the standard input does: the parent process is gone then.
     #[arg(long, hide = true)]
     leashed: bool,
+    /// How far the clock is set back at the start. Each line of the standard input has a new value.
+    #[arg(long, hide = true, requires = "leashed")]
+    lag_seconds: Option<u64>,
 }
 
 const EXAMPLES: &str = "\
@@ -89,6 +94,7 @@ impl Node {
     ///
     /// [`CommandError`]
     pub async fn run(self) -> Result<(), CommandError> {
+        world::set_lag(Duration::from_secs(self.lag_seconds.unwrap_or(0)));
         let mut config = self.config()?;
         check(&config)?;
         log(&config, &launch::name(&config)?)?;
@@ -102,7 +108,7 @@ impl Node {
             return Err(CommandError::NoSecret);
         }
         let secret = Secret::read(&config.secret_file)?;
-        let (stop, leash) = (stop_signal()?, leash(self.leashed));
+        let (stop, leash) = (stop_signal()?, leash(&self));
         let stop = async move {
             tokio::select! {
                 () = stop => {}
@@ -142,13 +148,20 @@ impl Node {
 }
 
 /// Resolves when the standard input ends, if that is to end the node.
-async fn leash(is_leashed: bool) -> io::Result<()> {
-    if !is_leashed {
+async fn leash(node: &Node) -> io::Result<()> {
+    if !node.leashed {
         return std::future::pending().await;
     }
     let (sender, ended) = oneshot::channel::<()>();
+    let has_lag = node.lag_seconds.is_some();
     let watch = move || {
-        while matches!(io::stdin().read(&mut [0; 64]), Ok(1..)) {}
+        let lines = io::stdin().lines().map_while(Result::ok);
+        for seconds in lines.filter_map(|it| it.parse().ok().filter(|_| has_lag)) {
+            world::set_lag(Duration::from_secs(seconds));
+            if writeln!(io::stdout(), "{APPLIED}").is_err() {
+                break;
+            }
+        }
         drop(sender);
     };
     // A thread of its own: the process does not wait for it when it ends otherwise.
@@ -203,7 +216,8 @@ async fn serve(
 fn greet(config: &Config, serving: &Serving, address: SocketAddr) -> io::Result<()> {
     let mut to = io::stdout().lock();
     let (cluster, number) = (&config.cluster, serving.number().0);
-    writeln!(to, "roost serves http://{address} as node {number} of the cluster {cluster}")?;
+    let scheme = if config.tls_cert_file.as_os_str().is_empty() { "http" } else { "https" };
+    writeln!(to, "roost serves {scheme}://{address} as node {number} of the cluster {cluster}")?;
     if serving.founders() == 2 {
         writeln!(to, "{TWO_NODES}")?;
     }

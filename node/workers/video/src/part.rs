@@ -67,6 +67,20 @@ impl Part for Video {
     }
 }
 
+impl Video {
+    /// Checks that a node with these settings processes videos on this machine.
+    ///
+    /// # Errors
+    ///
+    /// The reason why it does not.
+    pub async fn check_worker(self) -> Result<(), String> {
+        let program = self.worker.or_else(|| find_program(PROGRAM));
+        let program = program.ok_or("no media-worker beside roost or in the PATH")?;
+        let checked = check(&program).await;
+        checked.map(drop).map_err(|why| format!("{} does not work: {why}", program.display()))
+    }
+}
+
 fn avif_encoder(program: PathBuf) -> AvifEncoder {
     AvifEncoder(Arc::new(move |pixels, timeout| {
         let program = program.clone();

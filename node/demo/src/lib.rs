@@ -1,0 +1,17 @@
+//! Demo data of `roost dev --demo`: fictional accounts with a week of posts and chats, written through the HTTP API.
+//!
+//! - `script`: what the accounts do, and when; it is read from `script.toml`
+//! - `play`: sends the script to a cluster
+//! - `account`: requests and uploads of one account
+//! - `drawing`: landscapes, as pictures and as frames of a video
+//! - `matroska`: the container of the video
+
+mod account;
+mod drawing;
+mod matroska;
+mod play;
+mod script;
+
+pub use account::{DemoError, PASSWORD};
+pub use play::play;
+pub use script::Script;

@@ -1,0 +1,170 @@
+//! Playback of the script: accounts and uploads first, then one scene after another.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use client::api::{Api, ApiError};
+use futures::future::{try_join_all, try_join3};
+use serde_json::{Value, json};
+
+use crate::account::{Account, DemoError, text};
+use crate::script::{Chat, Person, Post, Script};
+
+/// How long polls take votes, in seconds: the most that is allowed.
+const POLL_SECONDS: u32 = 7 * 24 * 60 * 60;
+
+/// The accounts, by handle.
+struct Cast<'a>(BTreeMap<&'a str, Account>);
+
+/// Writes the demo to the cluster at an address, unless its first account exists.
+///
+/// `set_lag` is called before each scene with its age, to set the clocks of the cluster that far back.
+///
+/// # Errors
+///
+/// [`DemoError`]; what was written until then stays.
+pub async fn play(
+    script: &Script,
+    address: &str,
+    set_lag: impl AsyncFn(Duration),
+) -> Result<(), DemoError> {
+    let Some(cast) = Cast::register(&Api::new(address)?, &script.people).await? else {
+        return Ok(());
+    };
+    // All uploads are processed before the clocks move, which would end the leases of their jobs.
+    let posts = script.scenes.iter().flat_map(|it| &it.posts);
+    let files = try_join_all(posts.map(|it| cast.upload(it)));
+    let profiles = try_join_all(script.people.iter().map(|it| cast.describe(it)));
+    let follows = try_join_all(cast.0.values().map(|it| cast.follow_all(it)));
+    let mut files = try_join3(files, profiles, follows).await?.0.into_iter();
+
+    for scene in &script.scenes {
+        set_lag(scene.age()).await;
+        for (post, files) in scene.posts.iter().zip(&mut files) {
+            cast.publish(post, &files, &Value::Null).await?;
+        }
+        if let Some(chat) = &scene.chat {
+            cast.talk(chat).await?;
+        }
+    }
+    Ok(())
+}
+
+impl<'a> Cast<'a> {
+    /// Returns `None` if the first handle is taken: the demo is from an earlier start.
+    async fn register(api: &Api, people: &'a [Person]) -> Result<Option<Self>, ApiError> {
+        let (first, others) = people.split_first().expect("the script has accounts");
+        let first = match Account::register(api, &first.handle).await {
+            Err(ApiError::Refused { status: 409, .. }) => return Ok(None),
+            first => first?,
+        };
+        let mut accounts = vec![first];
+        for person in others {
+            accounts.push(Account::register(api, &person.handle).await?);
+        }
+        Ok(Some(Self(people.iter().map(|it| it.handle.as_str()).zip(accounts).collect())))
+    }
+
+    fn account(&self, handle: &str) -> &Account {
+        self.0.get(handle).expect("the script names only its own accounts")
+    }
+
+    async fn describe(&self, person: &Person) -> Result<(), DemoError> {
+        let account = self.account(&person.handle);
+        let avatar = try_join_all(person.avatar.map(|it| account.picture(it))).await?;
+        let profile = json!({
+            "display_name": person.name,
+            "about": format!("{}\nA fictional account of the roost demo.", person.about),
+            "avatar": avatar.first(),
+            "links": [{ "label": "Home", "url": format!("https://{}.example", person.handle) }],
+            "is_locked": false,
+        });
+        account.put("/v1/me/profile", profile).await?;
+        Ok(())
+    }
+
+    async fn follow_all(&self, account: &Account) -> Result<(), DemoError> {
+        for other in self.0.values().filter(|it| it.user != account.user) {
+            account.put(&format!("/v1/me/following/{}", other.user), json!({})).await?;
+        }
+        Ok(())
+    }
+
+    /// Uploads the pictures and the video of a post, and returns their ids.
+    async fn upload(&self, post: &Post) -> Result<Vec<String>, DemoError> {
+        let author = self.account(&post.by);
+        let mut files = try_join_all(post.pictures.iter().map(|it| author.picture(*it))).await?;
+        files.extend(try_join_all(post.video.map(|it| author.video(it))).await?);
+        Ok(files)
+    }
+
+    /// Publishes a post with its votes, reactions and answers.
+    async fn publish(
+        &self,
+        post: &Post,
+        files: &[String],
+        reply_to: &Value,
+    ) -> Result<(), ApiError> {
+        let author = self.account(&post.by);
+        let mut attachments = Vec::new();
+        if !files.is_empty() {
+            attachments.push(json!({ "files": files }));
+        }
+        let poll = self.open_poll(post).await?;
+        attachments.extend(poll.iter().map(|it| json!({ "poll": it })));
+        let new = json!({
+            "body": post.text, "warning": post.warning, "reply_to": reply_to, "attachments": attachments,
+        });
+        let id = text(&author.post("/v1/me/feed", new).await?, "post");
+
+        if let Some(poll) = poll {
+            let path = format!("/v1/polls/{poll}/votes");
+            for (choice, (_, voters)) in post.poll.iter().enumerate() {
+                let votes = voters.iter().map(|it| self.account(it));
+                try_join_all(votes.map(|it| it.post(&path, json!({ "choice": choice })))).await?;
+            }
+        }
+        for (reaction, handles) in [("like", &post.likes), ("share", &post.shares)] {
+            let path = format!("/v1/users/{}/posts/{id}/reactions/{reaction}", author.user);
+            try_join_all(handles.iter().map(|it| self.account(it).put(&path, json!({})))).await?;
+        }
+        let published = json!({ "author": author.user, "post": id });
+        for answer in &post.answers {
+            Box::pin(self.publish(answer, &[], &published)).await?;
+        }
+        Ok(())
+    }
+
+    /// Opens the poll of a post, if it has one, and returns its id.
+    async fn open_poll(&self, post: &Post) -> Result<Option<String>, ApiError> {
+        if post.poll.is_empty() {
+            return Ok(None);
+        }
+        let choices: Vec<&String> = post.poll.iter().map(|it| &it.0).collect();
+        let poll =
+            json!({ "question": post.text, "choices": choices, "lasting_seconds": POLL_SECONDS });
+        Ok(Some(text(&self.account(&post.by).post("/v1/polls", poll).await?, "poll")))
+    }
+
+    async fn talk(&self, chat: &Chat) -> Result<(), ApiError> {
+        let members: Vec<&Account> = chat.members.iter().map(|it| self.account(it)).collect();
+        let (first, others) = members.split_first().expect("a chat has members");
+        let invited: Vec<&str> = others.iter().map(|it| it.user.as_str()).collect();
+        let opened = match &chat.name {
+            Some(name) => {
+                first.post("/v1/conversations", json!({ "name": name, "invited": invited })).await?
+            }
+            None => first.put(&format!("/v1/me/conversations/{}", invited[0]), json!({})).await?,
+        };
+        let path = format!("/v1/conversations/{}", text(&opened, "conversation"));
+        if chat.name.is_some() {
+            let join = format!("{path}/members");
+            try_join_all(others.iter().map(|it| it.post(&join, json!({})))).await?;
+        }
+        for (number, (author, body)) in chat.messages.iter().enumerate() {
+            let message = json!({ "client_id": format!("demo-{number}"), "body": body });
+            self.account(author).post(&format!("{path}/messages"), message).await?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,93 @@
+//! Script of the demo: accounts, and scenes in the order of their times.
+
+use std::time::Duration;
+
+use serde::Deserialize;
+
+use crate::drawing::Landscape;
+
+/// Accounts that the greeting names: a few are enough.
+const NAMED_COUNT: usize = 4;
+
+/// Accounts of the demo, which all follow each other, and what they do.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Script {
+    pub(crate) people: Vec<Person>,
+    pub(crate) scenes: Vec<Scene>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Person {
+    pub(crate) handle: String,
+    pub(crate) name: String,
+    pub(crate) about: String,
+    pub(crate) avatar: Option<Landscape>,
+}
+
+/// Posts and chats of one moment.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Scene {
+    minutes_ago: u64,
+    #[serde(default)]
+    pub(crate) posts: Vec<Post>,
+    pub(crate) chat: Option<Chat>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Post {
+    pub(crate) by: String,
+    pub(crate) text: String,
+    pub(crate) warning: Option<String>,
+    pub(crate) pictures: Vec<Landscape>,
+    pub(crate) video: Option<Landscape>,
+    /// Choices of a poll whose question is the text, each with its voters.
+    pub(crate) poll: Vec<(String, Vec<String>)>,
+    pub(crate) likes: Vec<String>,
+    pub(crate) shares: Vec<String>,
+    pub(crate) answers: Vec<Post>,
+}
+
+/// A group if it has a name, otherwise a direct conversation. The first member starts it.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Chat {
+    pub(crate) name: Option<String>,
+    pub(crate) members: Vec<String>,
+    /// Authors and texts.
+    pub(crate) messages: Vec<(String, String)>,
+}
+
+impl Script {
+    /// The script within the program.
+    pub fn built_in() -> Self {
+        toml::from_str(include_str!("script.toml")).expect("the script is valid")
+    }
+
+    /// Removes the posts that have a video.
+    pub fn remove_videos(&mut self) {
+        for scene in &mut self.scenes {
+            scene.posts.retain(|it| it.video.is_none());
+        }
+    }
+
+    /// How long ago the first scene is.
+    pub fn age(&self) -> Duration {
+        self.scenes.first().map_or(Duration::ZERO, Scene::age)
+    }
+
+    /// Some handles to log in with, separated by commas.
+    pub fn handles(&self) -> String {
+        let named = self.people.iter().take(NAMED_COUNT);
+        named.map(|it| it.handle.as_str()).collect::<Vec<_>>().join(", ")
+    }
+}
+
+impl Scene {
+    pub(crate) fn age(&self) -> Duration {
+        Duration::from_mins(self.minutes_ago)
+    }
+}

@@ -1,0 +1,49 @@
+//! Clock lag of the nodes of `roost dev`. A new demo cluster starts days in the past, and its clocks move forward while
+//! the demo is written, so that posts have different ages.
+//!
+//! The lag travels over the standard input of a node, which only its parent has: no setting or route changes a clock.
+
+use std::time::Duration;
+
+use tokio::sync::watch;
+
+/// What a node prints when it has applied a lag.
+pub(super) const APPLIED: &str = "clock set";
+
+/// The lag of all nodes.
+#[derive(Debug)]
+pub(super) struct Lag {
+    wanted: watch::Sender<Duration>,
+    applied: Vec<watch::Receiver<Duration>>,
+}
+
+/// The lag of one node, for the task that keeps it running.
+#[derive(Debug)]
+pub(super) struct NodeLag {
+    pub(super) wanted: watch::Receiver<Duration>,
+    pub(super) applied: watch::Sender<Duration>,
+}
+
+impl Lag {
+    pub(super) fn new(lag: Duration) -> Self {
+        Self { wanted: watch::Sender::new(lag), applied: Vec::new() }
+    }
+
+    pub(super) fn add_node(&mut self) -> NodeLag {
+        let (applied, receiver) = watch::channel(*self.wanted.borrow());
+        self.applied.push(receiver);
+        NodeLag { wanted: self.wanted.subscribe(), applied }
+    }
+
+    /// Reduces the lag, and waits until all nodes have applied it. Clocks never move back.
+    pub(super) async fn reduce_to(&self, lag: Duration) {
+        if lag >= *self.wanted.borrow() {
+            return;
+        }
+        self.wanted.send_replace(lag);
+        for mut applied in self.applied.iter().cloned() {
+            // A node that is not started again has no clock.
+            applied.wait_for(|it| *it <= lag).await.map(drop).ok();
+        }
+    }
+}
