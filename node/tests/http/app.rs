@@ -2,9 +2,10 @@
 //!
 //! Covers: `operator`, `web`.
 
+use config::Config;
 use serde_json::json;
 
-use crate::rig::{ask, browse, rig};
+use crate::rig::{Rig, ask, browse, quick, rig};
 
 #[tokio::test]
 async fn browsers_get_the_app_at_every_address_without_a_route() {
@@ -90,6 +91,23 @@ async fn pictures_are_posted_and_looked_at_in_a_browser() {
         "isBack": true,
         "isTooWide": false,
         "files": ["me.jpg", "nest.jpg", "leaf.jpg", "sky.jpg"],
+        "errors": [],
+    });
+    assert_eq!(told, expected);
+}
+
+#[tokio::test]
+async fn a_visitor_reads_a_thread_joins_and_manages_the_account() {
+    let settings = [("posts.public_feed".to_owned(), 1)].into();
+    let rig = Rig::start(&Config { settings, ..quick() }).await;
+    let Some(told) = browse("visitor.mjs", &[&rig.url(), &rig.operator]).await else { return };
+    let expected = json!({
+        "unavailable": "This post is not available",
+        "answer": "which river, @wren",
+        "visibility": "followers",
+        "isPostNearTop": true,
+        "entries": 5,
+        "refused": "This is not your password.",
         "errors": [],
     });
     assert_eq!(told, expected);

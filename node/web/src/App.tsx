@@ -3,7 +3,7 @@ import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { hasEnded } from './account';
 import { place, type Routes, routeIn } from './address';
-import { Connection, Rail, Side } from './frame';
+import { Rail, Side, Top } from './frame';
 import { later } from './later';
 import { Bookmarks } from './pages/Bookmarks';
 import { Enter } from './pages/Enter';
@@ -16,7 +16,6 @@ import { Settings } from './pages/Settings';
 import { Tag } from './pages/Tag';
 import { Trends } from './pages/Trends';
 import { Welcome } from './pages/Welcome';
-import { Perched } from './parts/Bird';
 import { Ghosts } from './parts/Ghosts';
 import { Sent } from './posts/Sent';
 import { me } from './state';
@@ -42,6 +41,13 @@ const Blocked = later(async () => (await people()).Blocked, <Ghosts />);
 const Muted = later(async () => (await people()).Muted, <Ghosts />);
 const Files = later(async () => (await people()).Files, <Ghosts />);
 const MyData = later(async () => (await people()).MyData, <Ghosts />);
+const Reactors = later(async () => (await people()).Reactors, <Ghosts />);
+
+const account = () => import('./account-pages/pages');
+const ChangeHandle = later(async () => (await account()).ChangeHandle, <Ghosts />);
+const ChangePassword = later(async () => (await account()).ChangePassword, <Ghosts />);
+const DeleteAccount = later(async () => (await account()).DeleteAccount, <Ghosts />);
+const ResetCode = later(async () => (await account()).ResetCode, <Ghosts />);
 
 const Chat = later(async () => (await import('./chat/Chat')).Chat, <Ghosts />);
 
@@ -54,6 +60,7 @@ const FOR_ALL: Routes<ComponentChildren> = {
   '/join': () => <Join />,
   '/about': () => <About />,
   '/settings': () => <Settings />,
+  '/reset-code': () => <ResetCode />,
 };
 const FOR_ACCOUNTS: Routes<ComponentChildren> = {
   '/': () => <Home />,
@@ -72,6 +79,9 @@ const FOR_ACCOUNTS: Routes<ComponentChildren> = {
   '/lists/:list': ({ list }) => <ListPage key={list} list={list!} />,
   '/lists/:list/members': ({ list }) => <ListMembers key={list} list={list!} />,
   '/settings/profile': () => <EditProfile />,
+  '/settings/handle': () => <ChangeHandle />,
+  '/settings/password': () => <ChangePassword />,
+  '/settings/deletion': () => <DeleteAccount />,
   '/settings/privacy': () => <Privacy />,
   '/settings/blocked': () => <Blocked />,
   '/settings/muted': () => <Muted />,
@@ -81,10 +91,17 @@ const FOR_ACCOUNTS: Routes<ComponentChildren> = {
   '/sessions': () => <Sessions />,
   '/bookmarks': () => <Bookmarks />,
   '/trends': () => <Trends />,
-  '/tags/:tag': ({ tag }) => <Tag key={tag} tag={tag!} />,
-  '/u/:handle': ({ handle }) => <Profile key={handle} handle={handle!.toLowerCase()} />,
   '/u/:handle/followers': ({ handle }) => <FollowersPage key={handle} handle={handle!.toLowerCase()} />,
   '/u/:handle/following': ({ handle }) => <FollowingPage key={handle} handle={handle!.toLowerCase()} />,
+  '/u/:handle/:post/likes': ({ handle, post }) => <Reactors key={post} handle={handle!} post={post!} reaction="like" />,
+  '/u/:handle/:post/shares': ({ handle, post }) => (
+    <Reactors key={post} handle={handle!} post={post!} reaction="share" />
+  ),
+};
+/** Pages that visitors read without an account. They show an account more, so they wait until that is known. */
+const PUBLIC: Routes<ComponentChildren> = {
+  '/tags/:tag': ({ tag }) => <Tag key={tag} tag={tag!} />,
+  '/u/:handle': ({ handle }) => <Profile key={handle} handle={handle!.toLowerCase()} />,
   '/u/:handle/:post': ({ handle, post }) => <PostPage key={post} handle={handle!.toLowerCase()} post={post!} />,
 };
 
@@ -92,10 +109,12 @@ const Page = () => {
   const { path } = place.value;
   const forAll = routeIn(FOR_ALL, path);
   if (forAll) return <>{forAll}</>;
-  const page = routeIn(FOR_ACCOUNTS, path) ?? <NotFound />;
-  if (me.value) return <>{page}</>;
   if (me.value === undefined) return <Ghosts />;
-  return path === '/' && !hasEnded.value ? <Welcome /> : <Enter key="login" isNew={false} />;
+  const forAccounts = routeIn(FOR_ACCOUNTS, path);
+  if (!me.value && (forAccounts || hasEnded.value)) {
+    return path === '/' && !hasEnded.value ? <Welcome /> : <Enter key="login" isNew={false} />;
+  }
+  return <>{forAccounts ?? routeIn(PUBLIC, path) ?? <NotFound />}</>;
 };
 
 export const App = () => {
@@ -113,13 +132,7 @@ export const App = () => {
       <a class="button jump" href="#main">
         {texts.value.skip}
       </a>
-      <header class="top">
-        <a class="name" href="/">
-          <Perched />
-          roost
-        </a>
-        <Connection />
-      </header>
+      <Top />
       <Rail />
       {/* Another account begins with other pages. */}
       <main class="frame" id="main" tabIndex={-1} ref={main} key={me.value?.user}>

@@ -8,6 +8,7 @@ import { watchConversations } from './chat/conversations';
 import { loadFollowing } from './following';
 import { turnOffPush, watchPush } from './notifications/device';
 import { countUnread } from './notifications/unread';
+import { learnPeople } from './people';
 import { forgetEngagement } from './posts/engagement';
 import { forgetLists, homeList, publicList, showSent } from './posts/lists';
 import { forgetPolls } from './posts/polls';
@@ -24,7 +25,9 @@ const CHECK_AGAIN = 2_000;
 /** Begins with the account that was logged in last, and finds out whether it still is. */
 export async function start() {
   onDismissed(check);
-  whenSessionEnds(() => void leave(true));
+  whenSessionEnds(() => {
+    if (!isRenewing()) void leave(true);
+  });
   onOtherTab(begin);
   begin();
   watchPush();
@@ -51,6 +54,36 @@ export async function logOut() {
   await leave(false);
   // The server may have told that it has ended before it answered.
   hasEnded.value = false;
+}
+
+// A change of the password ends this session before the browser has the next one. All tabs ignore that end meanwhile.
+const RENEWING = 'renewing-until';
+const [RENEWAL_MS_MAX, LATE_REFUSAL_MS] = [60_000, 2_000];
+const isRenewing = () => Date.now() < Number(localStorage.getItem(RENEWING));
+
+/** Runs a request that replaces this session, and goes on with the new one. */
+export async function renewSession(request: () => Promise<Omit<Entered, 'until'>>) {
+  localStorage.setItem(RENEWING, String(Date.now() + RENEWAL_MS_MAX));
+  try {
+    await enter(await request());
+  } finally {
+    localStorage.setItem(RENEWING, String(Date.now() + LATE_REFUSAL_MS));
+  }
+}
+
+/** Deletes the account for good, and logs out. */
+export async function deleteAccount(password: string) {
+  await call('post', '/v1/me/deletion', { body: { password } });
+  await leave(false);
+  hasEnded.value = false;
+}
+
+/** Takes over the account's new handle. Loaded posts have the old one. */
+export function showHandle(handle: string) {
+  if (!me.value || me.value.handle === handle) return;
+  learnPeople([{ user: me.value.user, handle }]);
+  forgetLists();
+  become({ ...me.value, handle });
 }
 
 type Entered = Account & { token: string; expires_at: string };
@@ -97,8 +130,9 @@ async function check(): Promise<void> {
       become({ user, handle, until: '' });
       begin();
     }
+    showHandle(handle);
   } catch (error) {
-    if (isPassing(error)) return void setTimeout(check, CHECK_AGAIN);
+    if (isPassing(error) || isRenewing()) return void setTimeout(check, CHECK_AGAIN);
     if (me.value === null) return;
     me.value = null;
     if (error instanceof Refusal && error.code === 'unauthenticated') return;

@@ -1,20 +1,34 @@
 // What stands around every page.
-import { useEffect } from 'preact/hooks';
 import { place } from './address';
 import { connection } from './api/live';
 import { unreadInChat } from './chat/conversations';
-import { following } from './following';
 import { unread } from './notifications/unread';
 import { Looks } from './pages/Settings';
+import { Perched } from './parts/Bird';
 import { Icon, type IconName } from './parts/Icon';
-import { Person } from './parts/Person';
-import { publicList } from './posts/lists';
+import { Suggested } from './people/Suggested';
 import { TrendingTags } from './posts/TrendingTags';
 import { me } from './state';
 import { texts } from './texts';
 
+/** The site's name. On phones it also leads to the settings, for which the bottom bar has no room. */
+export const Top = () => (
+  <header class="top">
+    <a class="name" href="/">
+      <Perched />
+      roost
+    </a>
+    <Connection />
+    {me.value && (
+      <a class="plain narrow-only" href="/settings" aria-label={texts.value.settings}>
+        <Icon name="settings" />
+      </a>
+    )}
+  </header>
+);
+
 /** Whether what one sees is live. */
-export const Connection = () => (
+const Connection = () => (
   <p class={`state ${connection.value}`} role="status">
     {texts.value[connection.value]}
   </p>
@@ -26,7 +40,7 @@ function currentOf(address: string, path: string) {
   return address !== '/' && path.startsWith(`${address}/`) ? 'true' : undefined;
 }
 
-type Item = [address: string, icon: IconName, text: string];
+type Item = [address: string, icon: IconName, text: string, look?: 'wide-only'];
 
 export const Rail = () => {
   const said = texts.value;
@@ -38,9 +52,9 @@ export const Rail = () => {
         ['/notifications', 'bell', said.notifications],
         ['/chat', 'chat', said.chat],
         ['/people', 'people', said.people],
-        ['/links', 'link', said.links],
+        ['/links', 'link', said.links, 'wide-only'],
         [`/u/${account.handle}`, 'user', said.profile],
-        ['/settings', 'settings', said.settings],
+        ['/settings', 'settings', said.settings, 'wide-only'],
       ]
     : [
         ['/', 'home', said.home],
@@ -49,8 +63,8 @@ export const Rail = () => {
       ];
   return (
     <nav class="rail" aria-label={said.mainMenu}>
-      {items.map(([address, icon, text]) => (
-        <a key={address} href={address} aria-current={currentOf(address, path)}>
+      {items.map(([address, icon, text, look]) => (
+        <a key={address} class={look} href={address} aria-current={currentOf(address, path)}>
           <Icon name={icon} />
           {text}
           {icon === 'bell' && <Unread count={unread.value} />}
@@ -76,8 +90,8 @@ const Unread = ({ count }: { count: number }) =>
 /** What wide screens have room for. */
 export const Side = () => (
   <aside class="side" aria-label={texts.value.aside}>
-    {me.value && isWide.matches && place.value.path !== '/trends' && <TrendingTags most={AROUND_MAX} />}
-    {me.value ? <Around /> : place.value.path !== '/settings' && <Looks place="side" />}
+    {me.value && isWide.matches && place.value.path !== '/trends' && <TrendingTags most={TAGS_MAX} />}
+    {me.value ? isWide.matches && <Suggested /> : place.value.path !== '/settings' && <Looks place="side" />}
     <p>
       <a href="/docs">{texts.value.docs}</a>
       <a href="/console">{texts.value.console}</a>
@@ -85,26 +99,5 @@ export const Side = () => (
   </aside>
 );
 
-const AROUND_MAX = 5;
+const TAGS_MAX = 5;
 const isWide = matchMedia('(min-width: 64rem)');
-
-/** Who posts now and is not followed yet. */
-const Around = () => {
-  const list = publicList();
-  const known = following.value;
-  useEffect(() => {
-    if (isWide.matches) void list.more();
-  }, [list]);
-  if (!known) return null;
-  const authors = new Set(list.items.value.map((it) => it.author));
-  const strangers = [...authors].filter((it) => it !== me.value?.user && !known.includes(it)).slice(0, AROUND_MAX);
-  if (!strangers.length) return null;
-  return (
-    <section class="around">
-      <h2>{texts.value.postingNow}</h2>
-      {strangers.map((it) => (
-        <Person key={it} user={it} />
-      ))}
-    </section>
-  );
-};

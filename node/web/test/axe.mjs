@@ -14,6 +14,8 @@ const GUEST = {
   welcome: '/',
   login: '/login',
   join: '/join',
+  reset: '/reset-code',
+  'profile-guest': '/u/ben',
   'log-in-first': '/people',
   'settings-guest': '/settings',
 };
@@ -34,6 +36,9 @@ const MEMBER = {
   muted: '/settings/muted',
   blocked: '/settings/blocked',
   files: '/settings/files',
+  handle: '/settings/handle',
+  password: '/settings/password',
+  deletion: '/settings/deletion',
   data: '/settings/data',
   links: '/links',
   sessions: '/sessions',
@@ -107,6 +112,31 @@ async function chatPages(ann) {
   ];
 }
 
+/** Has ann write a nested thread. Yields pages, as `chatPages` does. */
+async function threadPages(ann) {
+  const { user: author } = await request(ann, 'GET', '/me');
+  const posts = [];
+  for (const body of [
+    'Cranes at the river',
+    'How many?',
+    'About forty, and more are coming',
+    '내일도 올까요?',
+    'They stay until March',
+  ]) {
+    const more = posts.length ? { reply_to: { author, post: posts.at(-1) } } : {};
+    posts.push((await request(ann, 'POST', '/me/feed', { body, ...more })).post);
+  }
+  await request(ann, 'PUT', `/me/posts/${posts[0]}`, { body: 'Cranes at the river, at last' });
+  await request(ann, 'PUT', `/users/${author}/posts/${posts[0]}/reactions/like`);
+  const address = `/u/ann/${posts[0]}`;
+  return [
+    ['thread', address, '.replies .replies .replies .replies .comment'],
+    ['history', address, '.times button'],
+    ['likes', `${address}/likes`],
+    ['unavailable', `/u/ben/${posts[0]}`],
+  ];
+}
+
 async function tour(pages, isMember) {
   const context = await browser.newContext({ locale: process.env.ROOST_LOCALE ?? 'en-GB' });
   const page = await context.newPage();
@@ -116,7 +146,10 @@ async function tour(pages, isMember) {
   });
   await page.goto(base);
   if (isMember) await enter(page, base, 'login', 'ann', 'correct horse');
-  const all = [...Object.entries(pages), ...(isMember ? await chatPages(page) : [])];
+  const all = [
+    ...Object.entries(pages),
+    ...(isMember ? [...(await chatPages(page)), ...(await threadPages(page))] : []),
+  ];
   for (const [name, [from, link]] of Object.entries(isMember ? FOUND : {})) {
     await page.goto(base + from);
     all.push([name, await page.locator(link).first().getAttribute('href')]);

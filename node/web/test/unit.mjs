@@ -19,6 +19,7 @@ const { rowsOf, runningTasks } = await load('pages/console/tasks.ts');
 const { endsSoon, movedTo } = await load('videos/address.ts');
 const { labelOf, marksOf } = await load('posts/markup.ts');
 const { contained, isolated } = await load('userText.ts');
+const posts = await load('posts/rules.ts');
 const chat = await load('chat/rules.ts');
 
 test('links, mentions and tags are found as the server finds them', () => {
@@ -295,4 +296,39 @@ test('Enter sends, but not with Shift or for an input method', () => {
     keys.map((it) => chat.isSendKey({ key: 'Enter', ...it })),
     [true, false, false, false, false],
   );
+});
+
+test('a mention suggests each person once, by handle or name, and the exact handle first', () => {
+  const [anna, ann, cho] = [['anna'], ['ann'], ['cho', '초 Annie']].map(([handle, display_name]) => ({
+    user: handle,
+    handle,
+    display_name,
+  }));
+  const handlesFor = (begun) => posts.fitting([anna, cho, ann, anna], begun).map((it) => it.handle);
+  assert.deepEqual(['', 'ann', 'c', 'nn'].map(handlesFor), [
+    ['anna', 'cho', 'ann'],
+    ['ann', 'anna', 'cho'],
+    ['cho'],
+    [],
+  ]);
+});
+
+test('a choice of a poll may not repeat another one', () => {
+  const cases = [
+    ['soup', 'salad'],
+    ['', ''],
+    ['soup', 'salad', ' Soup '],
+    ['caf\u00e9', 'cafe\u0301'],
+  ];
+  assert.deepEqual(cases.map(posts.repeatedChoice), [-1, -1, 2, 1]);
+});
+
+test('a chain of single answers loads deeper than a branching thread', () => {
+  const opens = [
+    [2, 9],
+    [3, 2],
+    [8, 1],
+    [9, 1],
+  ].map((it) => posts.opensItself(...it));
+  assert.deepEqual(opens, [true, false, true, false]);
 });

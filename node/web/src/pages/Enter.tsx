@@ -1,5 +1,5 @@
 import { type Credentials, hasEnded, join, logIn } from '../account';
-import { go, place } from '../address';
+import { place, resumeReading } from '../address';
 import { Perched } from '../parts/Bird';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
@@ -24,7 +24,7 @@ export const Enter = ({ isNew }: Props) => {
     };
     void run(async () => {
       await (isNew ? join : logIn)(credentials);
-      if (isOwnPage) go('/');
+      if (isOwnPage) resumeReading();
     });
   };
   return (

@@ -1,11 +1,14 @@
+import type { ComponentChildren } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
 import { following } from '../following';
 import { Perched } from '../parts/Bird';
 import { Empty } from '../parts/Empty';
 import { Face } from '../parts/Face';
 import { Icon } from '../parts/Icon';
 import { type Person, personOf } from '../people';
+import { Suggested } from '../people/Suggested';
 import { Composer } from '../posts/Composer';
-import { chooseOrder, type FeedOrder, feedOrder, homeList, publicList } from '../posts/lists';
+import { chooseOrder, type FeedOrder, feedOrder, homeList, type PostList, publicList } from '../posts/lists';
 import { Posts } from '../posts/Posts';
 import { me } from '../state';
 import { texts } from '../texts';
@@ -22,11 +25,24 @@ export const Home = () => {
       <h1 class="unseen">{texts.value.home}</h1>
       <Wire />
       <Composer />
-      <Tabs at="/" />
-      <Order />
+      <Tabs at="/">
+        <Order />
+      </Tabs>
+      <FirstFollows list={list} />
       <Posts list={list} channel={`feed:${me.value!.user}`} empty={<NoFeed />} />
     </>
   );
+};
+
+/** Suggests people when the feed is empty, and stays while their posts fill it. */
+const FirstFollows = ({ list }: { list: PostList }) => {
+  const wasEmpty = useRef(false);
+  wasEmpty.current ||= list.items.value.length === 0 && !list.isLoading.value && list.isWhole;
+  const count = following.value?.length;
+  useEffect(() => {
+    if (wasEmpty.current && count) void list.refresh(true);
+  }, [count]);
+  return wasEmpty.current ? <Suggested /> : null;
 };
 
 /** What everybody has written. */
@@ -49,7 +65,7 @@ const Wire = () => {
   const users = following.value;
   const rest = (users?.length ?? 0) - PERCHED_MAX;
   return (
-    <ul class="wire" aria-label={texts.value.youFollow}>
+    <ul class="wire wide-only" aria-label={texts.value.youFollow}>
       {users?.slice(0, PERCHED_MAX).map((user) => (
         <Sitting key={user} person={personOf(user)} />
       ))}
@@ -105,8 +121,8 @@ const Order = () => {
   );
 };
 
-export const Tabs = ({ at }: { at: string }) => (
-  <nav class="tabs" aria-label={texts.value.posts}>
+export const Tabs = ({ at, children }: { at: string; children?: ComponentChildren }) => (
+  <nav class="tabs feeds" aria-label={texts.value.posts}>
     <a href="/" aria-current={at === '/' ? 'page' : undefined}>
       {texts.value.following}
     </a>
@@ -116,6 +132,7 @@ export const Tabs = ({ at }: { at: string }) => (
     <a href="/trends" aria-current={at === '/trends' ? 'page' : undefined}>
       {texts.value.trends}
     </a>
+    {children}
   </nav>
 );
 

@@ -9,6 +9,7 @@ import { Icon } from '../parts/Icon';
 import { LongList } from '../parts/LongList';
 import { Person } from '../parts/Person';
 import { Problem } from '../parts/Problem';
+import { Suggested } from '../people/Suggested';
 import { PeopleTabs } from '../people/Tabs';
 import { texts } from '../texts';
 import { useTitle } from '../title';
@@ -22,6 +23,7 @@ export const People = () => {
       <h1 class="title">{people}</h1>
       <PeopleTabs at="/people" />
       <Search row={row} />
+      <Suggested />
       <h2 class="section">
         {youFollow} {following.value && <span class="count">{following.value.length}</span>}
       </h2>

@@ -1,5 +1,5 @@
 import { useSignal } from '@preact/signals';
-import { useEffect, useLayoutEffect, useRef } from 'preact/hooks';
+import { useCallback, useEffect, useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { place } from '../address';
 import { type Post, Refusal } from '../api/client';
 import { Face } from '../parts/Face';
@@ -9,12 +9,26 @@ import { Ghosts } from '../parts/Ghosts';
 import { Name } from '../parts/Name';
 import { Problem } from '../parts/Problem';
 import { Actions } from '../posts/Actions';
+import { addressOf } from '../posts/address';
 import { Attached } from '../posts/Attached';
-import { CommentBox, Comments, InThread } from '../posts/Comments';
+import { CommentBox } from '../posts/CommentBox';
+import { Comments, InThread } from '../posts/Comments';
+import { engagementOf } from '../posts/engagement';
+import { HistoryButton } from '../posts/History';
+import { removed } from '../posts/lists';
 import { OwnActions } from '../posts/OwnActions';
 import { ReadBy } from '../posts/PostCard';
 import { Text } from '../posts/Text';
-import { commentsOn, followThread, readThread, type Thread } from '../posts/thread';
+import {
+  branchOf,
+  commenters,
+  commentsOn,
+  followThread,
+  forgetBranches,
+  readThread,
+  type Thread,
+} from '../posts/thread';
+import { me } from '../state';
 import { dateAndTime, texts } from '../texts';
 import { useTitle } from '../title';
 import { NotFound } from './NotFound';
@@ -24,15 +38,37 @@ import { useLoaded } from './useLoaded';
 export const PostPage = ({ handle, post }: { handle: string; post: string }) => {
   const { value, error, load } = useLoaded(`post ${post}`, () => readThread(handle, post));
   useTitle(texts.value.postBy(handle));
-  if (error.value instanceof Refusal && error.value.status < 500) return <NotFound />;
+  // A reader who comes back finds the thread as it was.
+  useMemo(() => place.value.top === null && forgetBranches(), []);
+  const status = error.value instanceof Refusal ? error.value.status : null;
+  if (status === 403) return <Unavailable handle={handle} />;
+  if (status === 404 || status === 422) return <NotFound />;
   if (value.value) return <Whole key={post} thread={value.value} id={post} />;
   return error.value ? <Problem error={error.value} onRetry={load} /> : <Ghosts count={1} />;
 };
 
+/** The server does not tell a deleted post from one that the reader may not see. */
+const Unavailable = ({ handle }: { handle: string }) => {
+  const { postUnavailable, postUnavailableMore, logIn, moreBy } = texts.value;
+  return (
+    <Empty title={postUnavailable} isPage>
+      <p>{postUnavailableMore}</p>
+      <a class="button" href={me.value ? `/u/${handle}` : '/login'}>
+        {me.value ? moreBy(handle) : logIn}
+      </a>
+    </Empty>
+  );
+};
+
 const Whole = ({ thread, id }: { thread: Thread; id: string }) => {
-  const { postDeleted, moreBy, noComments, above, showMore } = texts.value;
+  const { postUnavailable, noComments, above, showMore, logInToComment } = texts.value;
   const post = useSignal(thread.post);
   const comments = commentsOn(thread.author, id);
+  const branch = branchOf({ author: thread.author, post: id });
+  const people = useCallback(
+    () => [thread.author, ...thread.above.map((it) => it.author), ...commenters(comments)],
+    [thread, comments],
+  );
   const element = useRef<HTMLDivElement>(null);
   useEffect(() => {
     post.value = thread.post;
@@ -45,6 +81,8 @@ const Whole = ({ thread, id }: { thread: Thread; id: string }) => {
   const edit = (edited: Post) => {
     post.value = edited;
   };
+  const write = () => element.current?.querySelector('textarea')?.focus();
+  const shown = removed.value.includes(id) && post.value?.author === me.value?.user ? null : post.value;
   const [first] = thread.above;
   return (
     <>
@@ -61,34 +99,30 @@ const Whole = ({ thread, id }: { thread: Thread; id: string }) => {
         </section>
       )}
       <div ref={element} class="thread">
-        {post.value ? (
-          <>
-            <Article post={post.value} onEdited={edit} />
-            <CommentBox of={thread} list={comments} />
-            <Comments list={comments} empty={<Empty title={noComments} />} />
-          </>
-        ) : (
-          <>
-            {comments.items.value.length > 0 && <p class="gap">{postDeleted}</p>}
-            <Comments
-              list={comments}
-              empty={
-                <Empty title={postDeleted} isPage>
-                  <a class="button" href={`/u/${thread.handle}`}>
-                    {moreBy(thread.handle)}
-                  </a>
-                </Empty>
-              }
-            />
-          </>
+        {shown && <Article post={shown} onEdited={edit} onComment={write} />}
+        {shown && me.value && <CommentBox of={shown} people={people} />}
+        {shown && !me.value && (
+          <a class="button wide" href="/login">
+            {logInToComment}
+          </a>
         )}
+        {!shown && comments.items.value.length > 0 && <h1 class="gap">{postUnavailable}</h1>}
+        <Comments
+          list={comments}
+          branch={branch}
+          people={people}
+          empty={shown ? <Empty title={noComments} /> : <Unavailable handle={thread.handle} />}
+        />
       </div>
     </>
   );
 };
 
-const Article = ({ post, onEdited }: { post: Post; onEdited: (post: Post) => void }) => {
-  const { postBy, copyAddress, editedAt } = texts.value;
+type ArticleProps = { post: Post; onEdited: (post: Post) => void; onComment: () => void };
+
+const Article = ({ post, onEdited, onComment }: ArticleProps) => {
+  const { likes = 0, shares = 0 } = engagementOf(post.post).value ?? {};
+  const { postBy, copyAddress, likeCount, shareCount } = texts.value;
   return (
     <article class="whole">
       <h1 class="unseen">{postBy(post.handle)}</h1>
@@ -101,11 +135,13 @@ const Article = ({ post, onEdited }: { post: Post; onEdited: (post: Post) => voi
       </header>
       <Text post={post} />
       {!post.warning && <Attached post={post} />}
-      <p class="times">
+      <div class="times">
         <time dateTime={post.created_at}>{dateAndTime(post.created_at)}</time>
-        {post.edited_at && <span>{editedAt(dateAndTime(post.edited_at))}</span>}
-      </p>
-      <Actions post={post} />
+        <HistoryButton post={post} />
+        {likes > 0 && <a href={`${addressOf(post)}/likes`}>{likeCount(likes)}</a>}
+        {shares > 0 && <a href={`${addressOf(post)}/shares`}>{shareCount(shares)}</a>}
+      </div>
+      <Actions post={post} onComment={onComment} />
       <footer>
         <CopyButton text={location.href} label={copyAddress} />
         <OwnActions post={post} onEdited={onEdited} />

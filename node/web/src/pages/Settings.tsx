@@ -54,7 +54,7 @@ export const Looks = ({ place }: { place: string }) => {
 const AccountPart = () => {
   const { isBusy, error, run } = useWork();
   const { account, notifications, sessions, logOut: name } = texts.value;
-  const { editProfile, privacy, files, myData } = texts.value;
+  const { editProfile, privacy, files, links, myData, changeHandle, changePassword, deleteAccount } = texts.value;
   const leave = () =>
     run(async () => {
       await logOut();
@@ -66,6 +66,14 @@ const AccountPart = () => {
       <a class="line" href="/settings/profile">
         <Icon name="edit" />
         {editProfile}
+      </a>
+      <a class="line" href="/settings/handle">
+        <Icon name="mention" />
+        {changeHandle}
+      </a>
+      <a class="line" href="/settings/password">
+        <Icon name="password" />
+        {changePassword}
       </a>
       <a class="line" href="/settings/privacy">
         <Icon name="locked" />
@@ -83,9 +91,17 @@ const AccountPart = () => {
         <Icon name="files" />
         {files}
       </a>
+      <a class="line" href="/links">
+        <Icon name="link" />
+        {links}
+      </a>
       <a class="line" href="/settings/data">
         <Icon name="download" />
         {myData}
+      </a>
+      <a class="line" href="/settings/deletion">
+        <Icon name="delete" />
+        {deleteAccount}
       </a>
       <button type="button" class="line" disabled={isBusy} onClick={leave}>
         <Icon name="leave" />

@@ -22,6 +22,13 @@ export const FollowButton = ({ user, handle, onChange }: Props) => {
     if (mayHaveRequest && !relation) readRelation(user).catch(() => {});
   }, [mayHaveRequest]);
   if (user === me.value?.user) return <span class="badge">{said.thisIsYou}</span>;
+  if (!me.value) {
+    return (
+      <a class="button fruit" href="/login" aria-label={said.followOf(handle)}>
+        {said.follow}
+      </a>
+    );
+  }
   // Not known yet whether one does.
   if (isFollowed === undefined) return null;
   const isRequested = !isFollowed && relation?.is_requested;

@@ -1,6 +1,5 @@
 import { call, Refusal } from '../api/client';
 import { openDirect } from '../chat/conversations';
-import { following } from '../following';
 import { NotFound } from '../pages/NotFound';
 import { useLoaded } from '../pages/useLoaded';
 import { BellButton } from '../parts/BellButton';
@@ -32,7 +31,7 @@ async function read(handle: string) {
   const [profile, counts] = await Promise.all([
     call('get', '/v1/users/{user}', { path: { user } }),
     call('get', '/v1/users/{user}/counts', { path: { user } }),
-    user !== me.value?.user && readRelation(user),
+    me.value && user !== me.value.user && readRelation(user),
     // Above all others, so they come first.
     pinList(user, handle).refresh(true),
   ]);
@@ -58,7 +57,7 @@ export const Profile = ({ handle }: { handle: string }) => {
           <Pins person={person} />
           <Posts
             list={authorList(person.user, person.handle)}
-            channel={`posts:${person.user}`}
+            channel={me.value ? `posts:${person.user}` : undefined}
             author={{ author: person.user, handle: person.handle }}
             empty={<Empty title={common.value.noPosts(person.handle)} />}
           />
@@ -128,6 +127,7 @@ const OwnButtons = () => (
 
 const Buttons = ({ person: { user, handle }, onChange }: Props) => {
   const relation = relationOf(user).value;
+  if (!me.value) return <FollowButton user={user} handle={handle} />;
   const isOpen = !relation?.is_blocked && !relation?.is_blocking;
   return (
     <>
@@ -173,9 +173,7 @@ const About = ({ person: { about, links = [] } }: { person: Person }) =>
 
 const Counts = ({ person }: { person: Person }) => {
   const { followerCount, postCount } = common.value;
-  const { handle, user } = person;
-  // The server tells how many one follows oneself.
-  const followed = user === me.value?.user ? following.value?.length : undefined;
+  const { handle } = person;
   return (
     <ul class="counts">
       <li>
@@ -188,7 +186,7 @@ const Counts = ({ person }: { person: Person }) => {
       </li>
       <li>
         <a href={`/u/${handle}/following`}>
-          {followed !== undefined && <b>{short(followed)}</b>} {texts.value.followedCount}
+          <b>{short(person.following)}</b> {texts.value.followedCount}
         </a>
       </li>
     </ul>

@@ -55,6 +55,9 @@ export function personOf(user: string): Person | null {
   return person;
 }
 
+/** What is known of a user, without a request to the server. */
+export const knownPerson = (user: string) => people.get(user)?.peek() ?? null;
+
 /** The user's handle, or `null` until the server has told it. */
 export const handleOf = (user: string) => personOf(user)?.handle ?? null;
 

@@ -9,5 +9,6 @@ export { Lists } from './lists/Lists';
 export { MyData } from './MyData';
 export { Privacy } from './Privacy';
 export { Profile } from './Profile';
+export { Reactors } from './Reactors';
 export { FollowersPage, FollowingPage } from './Relatives';
 export { Requests } from './Requests';

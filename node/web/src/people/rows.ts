@@ -38,6 +38,10 @@ export const followersOf = (user: string) =>
   peopleOf(`followers ${user}`, (query) => call('get', '/v1/users/{user}/followers', { path: { user }, query }));
 export const followedBy = (user: string) =>
   peopleOf(`following ${user}`, (query) => call('get', '/v1/users/{user}/following', { path: { user }, query }));
+export const reactorsOf = (user: string, post: string, reaction: 'like' | 'share') =>
+  peopleOf(`${reaction} ${post}`, (query) =>
+    call('get', '/v1/users/{user}/posts/{post}/reactions/{reaction}', { path: { user, post, reaction }, query }),
+  );
 export const requests = () => peopleOf('requests', (query) => call('get', '/v1/me/follow-requests', { query }));
 export const blocked = () => peopleOf('blocked', (query) => call('get', '/v1/me/blocks', { query }));
 export const muted = () => peopleOf('muted', (query) => call('get', '/v1/me/mutes', { query }));

@@ -1,129 +1,108 @@
-import { signal, useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import { useRef } from 'preact/hooks';
-import { call } from '../api/client';
-import type { Visibility } from '../api/posts';
-import { Face } from '../parts/Face';
+import { useCallback, useEffect, useMemo, useRef } from 'preact/hooks';
 import { Fresh } from '../parts/Fresh';
 import { Ghosts } from '../parts/Ghosts';
 import { LongList } from '../parts/LongList';
 import { Problem } from '../parts/Problem';
-import { useWork } from '../parts/work';
 import { handleOf } from '../people';
-import { me } from '../state';
 import { texts } from '../texts';
+import { CommentBox } from './CommentBox';
+import { engagementOf } from './engagement';
+import { removed } from './lists';
 import { PostCard } from './PostCard';
-import { type CommentList, itemOf, type Thread, type ThreadItem } from './thread';
+import { opensItself } from './rules';
+import { type Branch, branchOf, type CommentList, type ThreadItem } from './thread';
+
+/** Deeper answers are not indented further: a phone has no room for it. */
+const INDENTED_DEPTH_MAX = 3;
 
 const keyOf = (item: ThreadItem) => item.post;
-const row = (item: ThreadItem) => <InThread item={item} />;
 
-/** A post of a thread, or the gap that it left: what answers it is still there. */
-export const InThread = ({ item }: { item: ThreadItem }) => {
-  if (item.card) return <PostCard post={item.card} />;
+/** A post of a thread, or the gap of one that is deleted or not for the reader. */
+export const InThread = ({ item, onComment }: { item: ThreadItem; onComment?: () => void }) => {
+  if (item.card) return <PostCard post={item.card} onComment={onComment} />;
   const handle = handleOf(item.author);
-  return (
-    <article class="gap">
-      {handle ? <a href={`/u/${handle}/${item.post}`}>{texts.value.postDeleted}</a> : texts.value.postDeleted}
-    </article>
-  );
+  const text = texts.value.postUnavailable;
+  return <article class="gap">{handle ? <a href={`/u/${handle}/${item.post}`}>{text}</a> : text}</article>;
 };
 
-/** The comments on a post. `empty`: what to show when there are none. */
-export const Comments = ({ list, empty }: { list: CommentList; empty: ComponentChildren }) => {
+type People = { people: () => readonly string[] };
+type Props = People & { list: CommentList; branch: Branch; empty: ComponentChildren };
+
+/** The comments on a post, newest first, each with its answers. `empty`: what to show when there are none. */
+export const Comments = ({ list, branch, people, empty }: Props) => {
   const { newComments, comments } = texts.value;
-  const items = list.items.value;
+  const listed = list.items.value;
+  const items = useMemo(() => branch.merge(listed).reverse(), [listed, branch.sent.value, removed.value]);
+  const row = useCallback((item: ThreadItem) => <Comment item={item} depth={1} people={people} />, [people]);
   const isLoading = list.isLoading.value;
   return (
     <>
       <Fresh list={list} text={newComments} />
-      <LongList items={items} keyOf={keyOf} label={comments} onEnd={list.more} heights={list.heights}>
+      <LongList items={items} keyOf={keyOf} role="list" label={comments} onEnd={list.more} heights={list.heights}>
         {row}
       </LongList>
       <Problem error={list.problem.value} onRetry={list.retry} />
       {!items.length && isLoading && <Ghosts count={2} />}
-      {!items.length && !isLoading && list.isWhole && empty}
+      {!items.length && !list.fresh.value.length && !isLoading && list.isWhole && empty}
     </>
   );
 };
 
-// What is being written stays while one looks at another page.
-const written = signal<{ post: string; text: string | null }>({ post: '', text: null });
+type CommentProps = People & { item: ThreadItem; depth: number };
 
-/** Where one answers a post. */
-export const CommentBox = ({ of, list }: { of: Thread; list: CommentList }) => {
-  const post = of.post!.post;
-  const field = useRef<HTMLTextAreaElement>(null);
-  const { isBusy, error, run } = useWork();
-  const visibility = of.post!.visibility ?? 'public';
-  const kept = written.value.post === post ? written.value.text : null;
-  // What is for those only who are mentioned would not reach its author.
-  const begun = visibility === 'mentioned' && of.author !== me.value!.user ? `@${of.handle} ` : '';
-  const text = kept ?? begun;
-  const isOpen = useSignal(!!kept);
-  const isReady = text.trim() !== begun.trim() && text.trim() !== '' && !isBusy.value;
-  const { comment, commentOn, writeComment } = texts.value;
-
-  const write = (it: string | null) => {
-    written.value = { post, text: it };
+const Comment = ({ item, depth, people }: CommentProps) => {
+  const { isAnswering } = branchOf(item);
+  const element = useRef<HTMLDivElement>(null);
+  // A form that scrolls back into sight does not take the focus again.
+  const isClicked = useRef(false);
+  const toggle = () => {
+    isClicked.current = true;
+    isAnswering.value = !isAnswering.value;
   };
-  const send = () =>
-    run(async () => {
-      const body = text.trim();
-      // An answer is for no more people than what it answers.
-      const more = visibility === 'public' ? {} : { visibility };
-      const sent = await call('post', '/v1/me/feed', {
-        body: { body, reply_to: { author: of.author, post }, ...more },
-      });
-      write(null);
-      field.current?.focus();
-      list.add(itemOf(ownCard(sent.post, body, visibility)), true);
-    });
+  const close = () => {
+    isAnswering.value = false;
+    element.current?.querySelector<HTMLElement>('.comment')?.focus();
+  };
   return (
-    <form
-      class="composer"
-      onSubmit={(event) => {
-        event.preventDefault();
-        if (isReady) void send();
-      }}
-    >
-      <Face {...me.value!} />
-      <textarea
-        ref={field}
-        name="comment"
-        dir="auto"
-        rows={1}
-        value={text}
-        aria-label={commentOn(of.handle)}
-        placeholder={writeComment}
-        onInput={(event) => write(event.currentTarget.value)}
-        onKeyDown={(event) => {
-          if (event.key === 'Enter' && (event.ctrlKey || event.metaKey) && isReady) void send();
-        }}
-        onFocus={() => {
-          isOpen.value = true;
-        }}
-      />
-      <div class="row" hidden={!isOpen.value}>
-        <span />
-        <button type="submit" class="button fruit" disabled={!isReady}>
-          {comment}
-        </button>
-      </div>
-      <Problem error={error.value} />
-    </form>
+    <div class="branch" ref={element}>
+      <InThread item={item} onComment={toggle} />
+      {isAnswering.value && item.card && (
+        <CommentBox of={item.card} people={people} isOpen={isClicked.current} onSent={close} />
+      )}
+      <Answers item={item} depth={depth} people={people} />
+    </div>
   );
 };
 
-// Shown without waiting to be told.
-const ownCard = (post: string, body: string, visibility: Visibility) => ({
-  post,
-  author: me.value!.user,
-  handle: me.value!.handle,
-  body,
-  created_at: new Date().toISOString(),
-  mentions: [],
-  attachments: [],
-  visibility,
-  engagement: { likes: 0, shares: 0, comments: 0, is_liked: false, is_shared: false, is_bookmarked: false },
-});
+/** The answers to a comment, oldest first. */
+const Answers = ({ item, depth, people }: CommentProps) => {
+  const branch = branchOf(item);
+  const { answers, isOpened } = branch;
+  const items = branch.merge(answers.items.value);
+  // A gap is listed only because it has answers.
+  const count = item.card ? (engagementOf(item.post).value?.comments ?? 0) : 1;
+  const isOpen = count > 0 && (isOpened.value || opensItself(depth, count));
+  useEffect(() => {
+    if (isOpen && !answers.items.value.length) void answers.more();
+  }, [isOpen, answers]);
+  const isLoading = answers.isLoading.value;
+  const hasMore = isOpen ? !answers.isWhole && answers.items.value.length > 0 : count > items.length;
+  const showMore = () => {
+    isOpened.value = true;
+    void answers.more();
+  };
+  return (
+    <div class={depth <= INDENTED_DEPTH_MAX ? 'replies indented' : 'replies'}>
+      {items.map((it) => (
+        <Comment key={it.post} item={it} depth={depth + 1} people={people} />
+      ))}
+      {hasMore && (
+        <button type="button" class="plain more" aria-busy={isOpen && isLoading} onClick={showMore}>
+          {texts.value.moreAnswers}
+        </button>
+      )}
+      {answers.problem.value !== null && <Problem error={answers.problem.value} onRetry={answers.retry} />}
+    </div>
+  );
+};

@@ -1,5 +1,6 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
+import { go } from '../address';
 import { call } from '../api/client';
 import type { Poll } from '../api/posts';
 import { Icon } from '../parts/Icon';
@@ -20,10 +21,11 @@ export const PollBox = ({ id, text }: Props) => {
   const { isBusy, error, run } = useWork();
   const chosen = useSignal<number | null>(null);
   useEffect(() => {
-    if (!me.value) return;
-    return followPoll(id, (reason) => {
+    const onProblem = (reason: unknown) => {
       error.value = reason;
-    });
+    };
+    // The channel is for accounts.
+    return me.value ? followPoll(id, onProblem) : void refreshPoll(id).catch(onProblem);
   }, [id]);
   const poll = pollOf(id).value;
   if (!poll) return <Problem error={error.value} />;
@@ -31,6 +33,7 @@ export const PollBox = ({ id, text }: Props) => {
   const canVote = !poll.is_closed && typeof poll.chosen !== 'number';
   const send = () =>
     run(async () => {
+      if (!me.value) return go('/login');
       if (chosen.value === null) return;
       try {
         await call('post', '/v1/polls/{poll}/votes', { path: { poll: id }, body: { choice: chosen.value } });

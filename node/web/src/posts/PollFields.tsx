@@ -1,6 +1,7 @@
 import type { Written } from '../api/outbox';
 import { Icon } from '../parts/Icon';
 import { texts } from '../texts';
+import { repeatedChoice } from './rules';
 
 type Poll = NonNullable<Written['poll']>;
 
@@ -13,13 +14,14 @@ const LASTING = [HOUR, 6 * HOUR, DAY, 3 * DAY, 7 * DAY];
 
 export const NEW_POLL: Poll = { choices: ['', ''], lasting_seconds: DAY };
 
-/** Whether it can be sent: every choice has a text. */
-export const isWhole = ({ choices }: Poll) => choices.every((it) => it.trim() !== '');
+/** Whether it can be sent: every choice has a text of its own. */
+export const isWhole = ({ choices }: Poll) => choices.every((it) => it.trim() !== '') && repeatedChoice(choices) < 0;
 
 /** The choices of a new poll, and how long it takes votes. */
 export const PollFields = ({ poll, onChange }: { poll: Poll; onChange: (poll: Poll) => void }) => {
   const { choiceOf, removeChoice, addChoice, pollLasting, hours, days } = texts.value;
   const { choices } = poll;
+  const repeated = repeatedChoice(choices);
   const set = (at: number, text: string) =>
     onChange({ ...poll, choices: choices.map((it, other) => (other === at ? text : it)) });
   return (
@@ -32,6 +34,7 @@ export const PollFields = ({ poll, onChange }: { poll: Poll; onChange: (poll: Po
             maxLength={CHOICE_MAX}
             value={text}
             aria-label={choiceOf(at + 1)}
+            aria-invalid={at === repeated}
             placeholder={choiceOf(at + 1)}
             onInput={(event) => set(at, event.currentTarget.value)}
           />
@@ -47,6 +50,9 @@ export const PollFields = ({ poll, onChange }: { poll: Poll; onChange: (poll: Po
           )}
         </div>
       ))}
+      <p class="wrong" role="status">
+        {repeated >= 0 && texts.value.choiceRepeated(repeated + 1)}
+      </p>
       <div class="row">
         {choices.length < CHOICES_MAX && (
           <button type="button" class="plain" onClick={() => onChange({ ...poll, choices: [...choices, ''] })}>

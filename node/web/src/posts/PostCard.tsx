@@ -18,8 +18,8 @@ import { VISIBILITY_ICONS } from './WriteForm';
 // More than fits a small screen is shown on the post's own page.
 const isLong = ({ body, warning }: Post) => !warning && (body.length > 600 || body.split('\n').length > 11);
 
-/** A post in a list. */
-export const PostCard = ({ post }: { post: Post }) => (
+/** A post in a list. `onComment` opens a form for a comment in place. */
+export const PostCard = ({ post, onComment }: { post: Post; onComment?: (() => void) | undefined }) => (
   <article class="post" aria-labelledby={`by-${post.post}`}>
     {post.share && <SharedBy share={post.share} />}
     <Face user={post.author} handle={post.handle} />
@@ -47,7 +47,7 @@ export const PostCard = ({ post }: { post: Post }) => (
         </a>
       )}
       {!post.warning && <Attached post={post} />}
-      <Actions post={post} />
+      <Actions post={post} onComment={onComment} />
     </div>
   </article>
 );
@@ -86,16 +86,26 @@ const Answered = ({ of }: { of: NonNullable<Post['reply_to']> }) => {
   );
 };
 
-/** Deletes a post of one's own; on others there is nothing. */
+/** Deletes a post of one's own, or removes a comment from below one. On other posts there is nothing. */
 export const DeleteButton = ({ post }: { post: Post }) => {
   const isAsking = useSignal(false);
-  if (post.author !== me.value?.user) return null;
-  const { deletePost, deletePostSure } = texts.value;
+  const user = me.value?.user;
+  const answered = post.author !== user && post.reply_to?.author === user ? post.reply_to : null;
+  if (post.author !== user && !answered) return null;
+  const said = texts.value;
+  const [title, text, action] = answered
+    ? [said.removeComment, said.removeCommentSure, said.removeComment]
+    : [said.deletePost, said.deletePostSure, said.delete];
   const close = () => {
     isAsking.value = false;
   };
   const remove = async () => {
-    await call('delete', '/v1/me/posts/{post}', { path: { post: post.post } });
+    if (answered) {
+      const path = { user: answered.author, post: answered.post, comment: post.post };
+      await call('delete', '/v1/users/{user}/posts/{post}/comments/{comment}' as never, ...([{ path }] as never as []));
+    } else {
+      await call('delete', '/v1/me/posts/{post}', { path: { post: post.post } });
+    }
     close();
     removeEverywhere(post.post);
     // The button that was pressed is gone.
@@ -106,14 +116,14 @@ export const DeleteButton = ({ post }: { post: Post }) => {
       <button
         type="button"
         class="plain last"
-        aria-label={deletePost}
+        aria-label={title}
         onClick={() => {
           isAsking.value = true;
         }}
       >
         <Icon name="delete" />
       </button>
-      {isAsking.value && <Sure title={deletePost} text={deletePostSure} onDelete={remove} onClose={close} />}
+      {isAsking.value && <Sure title={title} text={text} action={action} onDelete={remove} onClose={close} />}
     </>
   );
 };

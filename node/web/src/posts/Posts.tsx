@@ -17,7 +17,7 @@ type Channel = `feed:${string}` | `posts:${string}` | 'public:all';
 type Props = {
   list: PostList;
   /** Where new ones are told. Without one, they come when the list is opened. */
-  channel?: Channel;
+  channel?: Channel | undefined;
   /** Who has written all of them, where posts do not say. */
   author?: { author: string; handle: string };
   /** What to show when there are none. */

@@ -1,7 +1,7 @@
 import { type Signal, useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { connection } from '../api/live';
-import { BLANK, publish, type Written } from '../api/outbox';
+import { BLANK, type Finished, publish, type Written } from '../api/outbox';
 import type { Visibility } from '../api/posts';
 import { Face } from '../parts/Face';
 import { Icon, type IconName } from '../parts/Icon';
@@ -10,6 +10,7 @@ import { useWork } from '../parts/work';
 import { ChooseButton } from '../pictures/ChooseButton';
 import { me } from '../state';
 import { texts } from '../texts';
+import { useMentions } from './Mentions';
 import { isWhole, NEW_POLL, PollFields } from './PollFields';
 import { PICTURES_MAX, PictureFields, usePictures } from './PictureFields';
 import { QuotedText } from './Quoted';
@@ -25,16 +26,29 @@ type Props = {
   /** Whether one has come here to write. */
   isOpen: boolean;
   onSent?: () => void;
+  /** Makes it the form for a comment. */
+  comment?: CommentOptions;
 };
 
-/** Where one writes a post, with all that one can have. */
-export const WriteForm = ({ writing, isOpen, onSent }: Props) => {
+export type CommentOptions = {
+  /** The handle of the answered author. */
+  handle: string;
+  /** What the form has when nothing is written. */
+  blank: Written;
+  /** The users of the thread, whom `@` suggests first. */
+  people: () => readonly string[];
+  publish: (written: Finished) => Promise<void>;
+};
+
+/** Where one writes a post or a comment, with all that one can have. */
+export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
+  const blank = comment?.blank ?? BLANK;
   const field = useRef<HTMLTextAreaElement>(null);
   const { isBusy, error, run } = useWork();
   const written = writing.value;
   const { body, warning, quote, poll, pictures } = written;
   // One line until one begins to write. It does not close again: what is below would move under one's finger.
-  const isBegun = useSignal(isOpen || written !== BLANK);
+  const isBegun = useSignal(isOpen || body !== '' || pictures.length > 0 || poll !== null || warning !== null);
   const left = CHARACTERS_MAX - charactersOf(body);
   const ready = pictures.map((it) => it.ready).filter((it) => it !== null);
   const isComplete = body.trim() !== '' || (pictures.length > 0 && !poll);
@@ -48,11 +62,14 @@ export const WriteForm = ({ writing, isOpen, onSent }: Props) => {
     if (isOpen) field.current?.focus();
   }, []);
   const { isOver, hasMore, add, handlers } = usePictures(writing);
+  const mentions = useMentions(field, (text) => change({ body: text }), comment?.people);
+  const hint = hasMore ? said.picturesFull(PICTURES_MAX) : hintFor(written, comment);
 
   const send = () =>
     run(async () => {
-      await publish({ ...written, body: body.trim(), warning: warning?.trim() || null, pictures: ready });
-      writing.value = BLANK;
+      const finished = { ...written, body: body.trim(), warning: warning?.trim() || null, pictures: ready };
+      await (comment?.publish ?? publish)(finished);
+      writing.value = blank;
       for (const it of pictures) it.close();
       field.current?.focus();
       onSent?.();
@@ -81,13 +98,18 @@ export const WriteForm = ({ writing, isOpen, onSent }: Props) => {
         )}
         <textarea
           ref={field}
-          name="body"
+          name={comment ? 'comment' : 'body'}
           dir="auto"
           rows={1}
           value={body}
-          aria-label={said.newPost}
-          placeholder={poll ? said.askSomething : said.whatIsNew}
-          onInput={(event) => change({ body: event.currentTarget.value })}
+          aria-label={comment ? said.commentOn(comment.handle) : said.newPost}
+          placeholder={poll ? said.askSomething : comment ? said.writeComment : said.whatIsNew}
+          onInput={(event) => {
+            change({ body: event.currentTarget.value });
+            mentions.update();
+          }}
+          onKeyUp={mentions.update}
+          onClick={mentions.update}
           onKeyDown={(event) => {
             if (event.key === 'Enter' && (event.ctrlKey || event.metaKey) && isReady) void send();
           }}
@@ -95,6 +117,7 @@ export const WriteForm = ({ writing, isOpen, onSent }: Props) => {
             isBegun.value = true;
           }}
         />
+        {body !== '' && mentions.list}
         {pictures.length > 0 && <PictureFields pictures={pictures} onChange={(it) => change({ pictures: it })} />}
         {poll && <PollFields poll={poll} onChange={(it) => change({ poll: it })} />}
         {quote && (
@@ -107,7 +130,7 @@ export const WriteForm = ({ writing, isOpen, onSent }: Props) => {
         )}
       </div>
       <p class={left < 0 ? 'wrong' : 'hint'} role="status">
-        {left < WARN_BELOW ? said.charactersLeft(left) : hasMore ? said.picturesFull(PICTURES_MAX) : hintFor(written)}
+        {left < WARN_BELOW ? said.charactersLeft(left) : hint}
       </p>
       <div class="row" hidden={!isBegun.value && !pictures.length}>
         <ChooseButton
@@ -126,15 +149,17 @@ export const WriteForm = ({ writing, isOpen, onSent }: Props) => {
           isOn={warning !== null}
           onClick={() => change({ warning: warning === null ? '' : null })}
         />
-        <Toggle
-          icon="poll"
-          name={said.poll}
-          isOn={poll !== null}
-          onClick={() => change({ poll: poll ? null : NEW_POLL })}
-        />
+        {!comment && (
+          <Toggle
+            icon="poll"
+            name={said.poll}
+            isOn={poll !== null}
+            onClick={() => change({ poll: poll ? null : NEW_POLL })}
+          />
+        )}
         <Readers value={written.visibility} onChoose={(visibility) => change({ visibility })} />
         <button type="submit" class="button fruit" disabled={!isReady}>
-          {said.publish}
+          {comment ? said.comment : said.publish}
         </button>
       </div>
       <Problem error={error.value} />
@@ -143,10 +168,11 @@ export const WriteForm = ({ writing, isOpen, onSent }: Props) => {
 };
 
 /** What one should know before one sends it. */
-function hintFor({ visibility, body, pictures }: Written) {
+function hintFor({ visibility, body, pictures }: Written, comment: CommentOptions | undefined) {
   const { sentLater, mentionSomebody, describePictures } = texts.value;
-  if (visibility === 'mentioned' && body && !body.includes('@')) return mentionSomebody;
-  if (connection.value === 'offline' && body) return sentLater;
+  // A comment always reaches the answered author, and is not queued offline.
+  if (!comment && visibility === 'mentioned' && body && !body.includes('@')) return mentionSomebody;
+  if (!comment && connection.value === 'offline' && body) return sentLater;
   return pictures.some((it) => it.ready && !it.ready.description) ? describePictures : '';
 }
 

@@ -82,12 +82,19 @@ export const pinList = (author: string, handle: string) =>
     return { items: posts.map((it) => ({ ...it, author, handle })) };
   });
 
-export const forgetLists = () => lists.clear();
+export const forgetLists = () => {
+  lists.clear();
+  removed.value = [];
+};
 
 const sharesOf = (post: string, list: PostList) => list.items.value.filter((it) => it.share && it.post === post);
 
+/** The posts that the user has deleted, and the comments that the user has removed, in this tab. */
+export const removed = signal<readonly string[]>([]);
+
 /** Takes a deleted post out of all lists. */
 export const removeEverywhere = (post: string) => {
+  removed.value = [...removed.value, post];
   for (const list of lists.values()) {
     list.remove(post);
     for (const it of sharesOf(post, list)) list.remove(it.share!.post);

@@ -1,5 +1,5 @@
 // A thread: a post, what it answers, and the comments on it.
-import type { Signal } from '@preact/signals';
+import { type Signal, signal } from '@preact/signals';
 import { place } from '../address';
 import { call, type Post, Refusal } from '../api/client';
 import { follow } from '../api/live';
@@ -8,6 +8,7 @@ import { LiveList } from '../list';
 import { learn } from '../people';
 import { me } from '../state';
 import { engagementOf, learnEngagement } from './engagement';
+import { removed } from './lists';
 
 /** A post of a thread. A deleted one has no card, and leaves a gap. */
 export type ThreadItem = components['schemas']['ThreadItem'];
@@ -15,7 +16,7 @@ export type CommentList = LiveList<ThreadItem>;
 export type Thread = Awaited<ReturnType<typeof readThread>>;
 type Card = components['schemas']['PostCard'];
 
-const PAGE = 30;
+const [COMMENTS_PAGE, ANSWERS_PAGE] = [30, 5];
 const LISTS_MAX = 20;
 const lists = new Map<string, CommentList>();
 
@@ -41,7 +42,6 @@ export async function readThread(handle: string, post: string) {
     ifThere(call('get', '/v1/users/{user}/posts/{post}', { path })),
     ifThere(call('get', '/v1/users/{user}/posts/{post}/ancestors', { path })),
   ]);
-  if (!found) await call('get', '/v1/users/{user}/posts/{post}/comments', { path, query: { limit: 1 } });
   const read: Post | null = found && { ...found, author: user, handle };
   return {
     author: user,
@@ -52,21 +52,27 @@ export async function readThread(handle: string, post: string) {
   };
 }
 
-/** The comments on a post, newest first. */
+const listOf = (user: string, post: string, order: 'newest' | 'oldest', limit: number): CommentList =>
+  new LiveList({
+    read: async (cursor) => {
+      const [path, query] = [
+        { user, post },
+        { order, limit, ...(cursor !== null && { cursor: String(cursor) }) },
+      ];
+      // A deleted post has no thread once its last comment is gone.
+      const page = await ifThere(call('get', '/v1/users/{user}/posts/{post}/comments', { path, query }));
+      return { items: learned(page?.items ?? []), next: page?.next };
+    },
+    keyOf: (it) => it.post,
+  });
+
+// What one account was shown is not for the next one.
+const keyOf = (post: string) => `${me.value?.user} ${post}`;
+
+/** The comments on the post of a page, newest first. */
 export function commentsOn(user: string, post: string): CommentList {
-  const path = { user, post };
-  // What one account was shown is not for the next one.
-  const key = `${me.value?.user} ${post}`;
-  const list =
-    lists.get(key) ??
-    new LiveList<ThreadItem>({
-      read: async (cursor) => {
-        const query = { order: 'newest' as const, limit: PAGE, ...(cursor !== null && { cursor: String(cursor) }) };
-        const { items, next } = await call('get', '/v1/users/{user}/posts/{post}/comments', { path, query });
-        return { items: learned(items), next };
-      },
-      keyOf: (it) => it.post,
-    });
+  const key = keyOf(post);
+  const list = lists.get(key) ?? listOf(user, post, 'newest', COMMENTS_PAGE);
   lists.delete(key);
   lists.set(key, list);
   const [oldest] = lists.keys();
@@ -74,16 +80,62 @@ export function commentsOn(user: string, post: string): CommentList {
   return list;
 }
 
+/** What a page keeps for each post of its thread. Rows that scroll out of sight lose their own state. */
+export class Branch {
+  /** The answers to a comment, oldest first. */
+  readonly answers: CommentList;
+  /** Whether the reader has asked for the answers. */
+  readonly isOpened = signal(false);
+  /** Whether the form for an answer is open. */
+  readonly isAnswering = signal(false);
+  /** Answers that the user has just sent: the server lists them a moment later. */
+  readonly sent = signal<readonly ThreadItem[]>([]);
+
+  constructor(author: string, post: string) {
+    this.answers = listOf(author, post, 'oldest', ANSWERS_PAGE);
+  }
+
+  /** The listed answers and the sent ones, without those that were deleted here; oldest first. */
+  merge(listed: readonly ThreadItem[]) {
+    const all = new Map([...this.sent.value, ...listed].map((it) => [it.post, it]));
+    for (const post of removed.value) {
+      const item = all.get(post);
+      if (item && hasAnswers(post)) all.set(post, { ...item, card: null });
+      else all.delete(post);
+    }
+    return [...all.values()].sort((one, other) => (one.post < other.post ? -1 : 1));
+  }
+}
+
+const branches = new Map<string, Branch>();
+
+export function branchOf({ author, post }: Pick<Post, 'author' | 'post'>) {
+  const branch = branches.get(keyOf(post)) ?? new Branch(author, post);
+  branches.set(keyOf(post), branch);
+  return branch;
+}
+
+/** Has nested answers read anew. */
+export const forgetBranches = () => branches.clear();
+
+/** The authors of the loaded comments below a post. */
+export const commenters = (comments: CommentList) =>
+  [comments, ...[...branches.values()].map((it) => it.answers)].flatMap((it) => it.items.value).map((it) => it.author);
+
+const hasAnswers = (post: string) => !!engagementOf(post).peek()?.comments;
+
 /** Takes a deleted comment out of the list, unless something answers it. */
 function leaveGap(comments: CommentList, post: string) {
   const found = comments.items.value.find((it) => it.post === post);
-  if (found && engagementOf(post).value?.comments) comments.replace({ ...found, card: null });
+  if (found && hasAnswers(post)) comments.replace({ ...found, card: null });
   else comments.remove(post);
 }
 
 /** Shows what happens to a post while it is looked at, until the returned function is called. */
 export function followThread(author: string, id: string, post: Signal<Post | null>, comments: CommentList) {
   let isShown = place.value.top === null;
+  // The channels are for accounts: visitors read the comments once.
+  if (!me.value) return void comments.refresh(true);
   const ends = [
     follow(`post:${id}`, {
       onNews: (news) => {

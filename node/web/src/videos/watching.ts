@@ -1,5 +1,6 @@
 // Tells the server that a video is watched, and where one is in it: one goes on from there, on any device.
 import { call } from '../api/client';
+import { me } from '../state';
 import { positionFor } from './time';
 
 const NOTE_EVERY_MS = 10_000;
@@ -15,7 +16,7 @@ export function noteWatching(element: HTMLVideoElement, video: string) {
 
   const note = () => {
     // Before it plays, and while it is loaded anew, it is not where the user is.
-    if (!played || !element.duration || element.currentTime === noted) return;
+    if (!me.value || !played || !element.duration || element.currentTime === noted) return;
     [noted, notedAt] = [element.currentTime, Date.now()];
     const position_ms = positionFor(element.currentTime, element.duration);
     // When it is lost, the next one comes soon. Sent again, it might overtake that.

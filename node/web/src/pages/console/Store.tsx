@@ -18,11 +18,15 @@ export const Store = () => {
   const { check, space } = useWatched('blob-store', readStore).value.value ?? {};
   if (!check || !space) return null;
   const { bytes: taken, blobs, damaged } = check;
+  const said = texts.value;
+  const at = new Date(check.ended_at).toLocaleString();
+  // Sizes of zero would read as if later uploads were lost.
+  if (blobs === 0 && damaged === 0 && space.cold_bytes === 0) return <p id="store">{said.storeWasEmpty(at)}</p>;
   return (
     <p id="store" class={damaged > 0 ? 'error' : undefined}>
-      {texts.value.store(bytes(taken), number(blobs), number(damaged), new Date(check.ended_at).toLocaleString())}{' '}
-      {texts.value.space(bytes(space.picture_bytes), bytes(space.file_bytes), bytes(space.object_bytes))}
-      {space.cold_bytes > 0 && ` ${texts.value.cold(bytes(space.cold_bytes))}`}
+      {said.store(bytes(taken), number(blobs), number(damaged), at)}{' '}
+      {said.space(bytes(space.picture_bytes), bytes(space.file_bytes), bytes(space.object_bytes))}
+      {space.cold_bytes > 0 && ` ${said.cold(bytes(space.cold_bytes))}`} {said.storeLater}
     </p>
   );
 };

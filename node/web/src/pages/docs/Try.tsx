@@ -6,17 +6,7 @@ import { Answered } from './Answered';
 import { Copy } from './Copy';
 import type { Route } from './entries';
 import { type Api, exampleOf, type Parameter, resolved } from './openapi';
-import {
-  type Answer,
-  type Body,
-  curlOf,
-  isKey,
-  isOurs,
-  type Request,
-  requestOf,
-  send,
-  type Values,
-} from './request';
+import { type Answer, type Body, curlOf, isKey, isOurs, type Request, requestOf, send, type Values } from './request';
 import { texts } from './texts';
 import { token } from './Who';
 

@@ -74,7 +74,10 @@ export const en = {
     `Edge cache of this node: hits ${hits}, misses ${misses}, memory ${memory}, disk ${disk}.`,
 
   store: (space: string, blobs: string, damaged: string, at: string) =>
-    `Blob store of the cluster: ${space}, blobs ${blobs}, damaged ${damaged} (checked ${at}).`,
+    `Blob store at its last check (${at}): ${space}, blobs ${blobs}, damaged ${damaged}.`,
+  storeLater: 'Later uploads are counted by the next check.',
+  storeWasEmpty: (at: string) =>
+    `Blob store: its current size is unknown. The last check (${at}) found no blobs; the next one counts later uploads.`,
   space: (pictures: string, files: string, objects: string) =>
     `Pictures ${pictures}, videos and other files ${files}, S3 objects ${objects}.`,
   cold: (space: string) => `In cold storage ${space}.`,

@@ -69,7 +69,10 @@ export const ko: Texts = {
     `이 노드의 에지 캐시: 적중 ${hits}, 실패 ${misses}, 메모리 ${memory}, 디스크 ${disk}.`,
 
   store: (space, blobs, damaged, at) =>
-    `클러스터의 블롭 저장소: ${space}, 블롭 ${blobs}, 손상 ${damaged} (${at} 검사).`,
+    `마지막 검사(${at}) 때의 블롭 저장소: ${space}, 블롭 ${blobs}, 손상 ${damaged}.`,
+  storeLater: '그 뒤에 올린 파일은 다음 검사에서 집계돼요.',
+  storeWasEmpty: (at) =>
+    `블롭 저장소의 현재 크기는 알 수 없어요. 마지막 검사(${at}) 때는 블롭이 없었고, 그 뒤에 올린 파일은 다음 검사에서 집계돼요.`,
   space: (pictures, files, objects) => `사진 ${pictures}, 동영상과 기타 파일 ${files}, S3 객체 ${objects}.`,
   cold: (space) => `콜드 스토리지에 ${space}.`,
 

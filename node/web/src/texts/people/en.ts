@@ -11,6 +11,8 @@ export const en = {
   followedCount: 'following',
   nobodyFollows: (handle: string) => `Nobody follows ${handle} yet`,
   followsNobody: (handle: string) => `${handle} follows nobody yet`,
+  reactors: { like: 'Likes', share: 'Shares' },
+  noReactors: 'Nobody yet',
 
   // What one can do about a person.
   moreOf: (name: string) => `More about ${name}`,

@@ -10,6 +10,8 @@ export const ko: Texts = {
   followedCount: '팔로잉',
   nobodyFollows: (handle) => `아직 아무도 ${handle} 님을 팔로우하지 않아요`,
   followsNobody: (handle) => `${handle} 님은 아직 아무도 팔로우하지 않아요`,
+  reactors: { like: '좋아요', share: '공유' },
+  noReactors: '아직 아무도 없어요',
 
   moreOf: (name) => `${name} 더 보기`,
   mute: '뮤트',

@@ -1,0 +1,39 @@
+import { renewSession } from '../account';
+import { call } from '../api/client';
+import { me } from '../state';
+import { texts as common } from '../texts';
+import { CurrentPassword, Form, NewPassword } from './Form';
+import { texts } from './texts';
+
+export const ChangePassword = () => {
+  const said = texts.value;
+  const title = common.value.changePassword;
+  const send = async (field: (name: string) => string) => {
+    // Nodes of earlier releases refuse these fields, and end all sessions.
+    const kept = {
+      ...(!field('end_sessions') && { keep_sessions: true }),
+      ...(!field('end_keys') && { keep_access_keys: true }),
+    };
+    const body = { old: field('old'), new: field('new'), ...kept };
+    await renewSession(() => call('put', '/v1/me/password', { body }));
+    return said.passwordChanged;
+  };
+  return (
+    <Form title={title} intro={said.passwordIntro} action={title} onSend={send}>
+      {/* Password managers learn from it whose password changes. */}
+      <input hidden readOnly autocomplete="username" value={me.value!.handle} />
+      <CurrentPassword name="old" label={said.currentPassword} />
+      <NewPassword name="new" label={said.newPassword} />
+      <div>
+        <label class="check">
+          <input type="checkbox" name="end_sessions" defaultChecked />
+          {said.endSessions}
+        </label>
+        <label class="check">
+          <input type="checkbox" name="end_keys" defaultChecked />
+          {said.endAccessKeys}
+        </label>
+      </div>
+    </Form>
+  );
+};

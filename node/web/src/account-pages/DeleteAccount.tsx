@@ -1,0 +1,28 @@
+import { deleteAccount } from '../account';
+import { go } from '../address';
+import { me } from '../state';
+import { texts as common } from '../texts';
+import { CurrentPassword, Form } from './Form';
+import { texts } from './texts';
+
+export const DeleteAccount = () => {
+  const said = texts.value;
+  const { deleteAccount: title, myData, password } = common.value;
+  const send = async (field: (name: string) => string) => {
+    await deleteAccount(field('password'));
+    go('/');
+    return null;
+  };
+  return (
+    <Form title={title} intro={said.deletionIntro} action={title} isDanger onSend={send}>
+      <a class="button" href="/settings/data">
+        {myData}
+      </a>
+      <CurrentPassword name="password" label={password} />
+      <label class="check">
+        <input type="checkbox" name="sure" required />
+        {said.deletionSure(me.value!.handle)}
+      </label>
+    </Form>
+  );
+};

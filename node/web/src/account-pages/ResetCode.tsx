@@ -1,0 +1,24 @@
+import { call } from '../api/client';
+import { texts as common } from '../texts';
+import { Form, HandleField, handleIn, NewPassword } from './Form';
+import { texts } from './texts';
+
+/** Sets a new password with a reset code. */
+export const ResetCode = () => {
+  const said = texts.value;
+  const send = async (field: (name: string) => string) => {
+    const body = { handle: handleIn(field('handle')), code: field('code').trim(), password: field('password') };
+    await call('post', '/v1/password-resets', { body });
+    return said.passwordReset;
+  };
+  return (
+    <Form title={said.reset} intro={said.resetIntro} action={said.reset} onSend={send}>
+      <HandleField name="handle" label={common.value.handle} />
+      <label class="field">
+        {said.resetCode}
+        <input name="code" autocomplete="one-time-code" autocapitalize="none" spellcheck={false} required />
+      </label>
+      <NewPassword name="password" label={said.newPassword} />
+    </Form>
+  );
+};

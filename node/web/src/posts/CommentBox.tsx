@@ -1,0 +1,39 @@
+import { type Signal, signal } from '@preact/signals';
+import { useMemo } from 'preact/hooks';
+import type { Post } from '../api/client';
+import { BLANK, type Finished, publishComment, type Written } from '../api/outbox';
+import { me } from '../state';
+import { branchOf, itemOf } from './thread';
+import { WriteForm } from './WriteForm';
+
+// What is being written stays while one looks at another page.
+const unsent = new Map<string, Signal<Written>>();
+
+type Props = {
+  of: Post;
+  /** The users of the thread. */
+  people: () => readonly string[];
+  /** Whether it was opened by a click, and takes the focus. */
+  isOpen?: boolean;
+  onSent?: () => void;
+};
+
+/** The form for a comment. It begins with the visibility of the answered post. */
+export const CommentBox = ({ of, people, isOpen = false, onSent = () => {} }: Props) => {
+  const { user, handle } = me.value!;
+  const blank = useMemo(() => ({ ...BLANK, visibility: of.visibility ?? 'public' }), [of.visibility]);
+  const key = `${user} ${of.post}`;
+  const writing = unsent.get(key) ?? signal<Written>(blank);
+  unsent.set(key, writing);
+  const publish = async (written: Finished) => {
+    const { post, attachments } = await publishComment(written, of);
+    const { body, warning, visibility } = written;
+    const engagement = { likes: 0, shares: 0, comments: 0, is_liked: false, is_shared: false, is_bookmarked: false };
+    const reply_to = { author: of.author, post: of.post };
+    const card = { post, author: user, handle, body, warning, visibility, attachments, reply_to, engagement };
+    const { sent } = branchOf(of);
+    sent.value = [...sent.value, itemOf({ ...card, created_at: new Date().toISOString(), mentions: [] })];
+  };
+  const comment = { handle: of.handle, blank, people: () => [of.author, ...people()], publish };
+  return <WriteForm writing={writing} isOpen={isOpen} onSent={onSent} comment={comment} />;
+};
