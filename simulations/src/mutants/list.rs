@@ -4,6 +4,7 @@
 use probe::Mutant;
 
 use crate::case::Realm;
+use crate::nodes::plan::PRIVACY;
 
 /// What is expected of the hunt for a mutant.
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +29,11 @@ const fn nodes(mutant: Mutant, budget: u64, oracles: &'static [&'static str]) ->
 
 const fn executors(mutant: Mutant, budget: u64, oracles: &'static [&'static str]) -> Game {
     Game { mutant, realm: Realm::Executors, budget, oracles, faults: None, workload: None }
+}
+
+/// A way out that does not ask the access rule. It takes no fault to see that.
+const fn privacy(mutant: Mutant) -> Game {
+    nodes(mutant, 30, &[PRIVACY]).of(PRIVACY).under(&[])
 }
 
 impl Game {
@@ -108,6 +114,15 @@ pub const GAMES: &[Game] = &[
     executors(Mutant::HiddenFollowLost, 300, &["feeds"]).of("feeds"),
     executors(Mutant::BlockForgotten, 100, &["blocks"]),
     executors(Mutant::FollowersPostShown, 100, &["posts"]).of("posts"),
+    privacy(Mutant::BlockedReadsPost),
+    privacy(Mutant::TakenDownPostShown),
+    privacy(Mutant::RevisionsUnchecked),
+    privacy(Mutant::ThreadUnchecked),
+    privacy(Mutant::PollUnchecked),
+    privacy(Mutant::FeedUnchecked),
+    privacy(Mutant::LiveItemsUnchecked),
+    privacy(Mutant::HistoryUnchecked),
+    privacy(Mutant::SubscriberUnchecked),
 ];
 
 /// The game of a mutant.

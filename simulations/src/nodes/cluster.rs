@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use centrifugo::Knobs;
 use cluster::meta::api::Found;
 use cluster::meta::{Member, NodeRecord};
 use cluster::placement::{Candidate, place};
@@ -27,8 +28,10 @@ use super::machine::{Machine, Parts, Running};
 use super::mishap::true_time;
 use super::net::Net;
 use super::plan::Plan;
+use super::privacy::Site;
 use super::readers::{self, Readers};
 use super::recorder::{Recorder, lane};
+use super::sockets::door::Door;
 use super::sockets::state::Sockets;
 use super::watch::Witness;
 use crate::case::Look;
@@ -54,6 +57,8 @@ pub struct World {
     pub readers: Arc<Shared<Readers>>,
     /// The connected clients, if the seed has any.
     pub sockets: Option<Rc<Sockets>>,
+    /// The clients of the privacy workload, if the seed has it.
+    pub privacy: Option<Rc<Site>>,
     pub(super) phase: Cell<Phase>,
     pub(super) machines: RefCell<BTreeMap<NodeId, Machine>>,
     /// The nodes that run, for the network.
@@ -106,6 +111,7 @@ impl World {
         let founders = placed.into_iter().map(|it| Member { node: it.0, life: 1 }).collect();
         let crews = catalogue::crews(plan.seed, &plan.workloads, &shape, &plan.scenario);
         let sockets = plan.sockets.clone().map(|it| Rc::new(Sockets::new(it)));
+        let privacy = plan.has_privacy().then(Rc::default);
         let (net, bustle) = (Net::new(plan.seed), Arc::new(Bustle::begin()));
         let parts = Parts { began: Instant::now(), plan, net, bustle, registry, founders };
         let machines = nodes.iter().map(|it| (*it, Machine::new(&parts, *it))).collect();
@@ -117,6 +123,7 @@ impl World {
             witness: Arc::default(),
             readers: Arc::default(),
             sockets,
+            privacy,
             phase: Cell::new(Phase::Setup),
             machines: RefCell::new(machines),
             up: RefCell::default(),
@@ -251,6 +258,11 @@ impl World {
         let running = machines.get(&node).and_then(|it| it.running.as_ref());
         if let (Some(sockets), Some(running)) = (&self.sockets, running) {
             sockets.open(node, &running.context, &running.client, &running.clock);
+        }
+        if let (Some(site), Some(running)) = (&self.privacy, running) {
+            let door =
+                Door::open(&running.context, &running.client, &running.clock, Knobs::default());
+            site.doors.borrow_mut().insert(node, door);
         }
     }
 

@@ -83,7 +83,12 @@ impl World {
 
     /// Repeats a call until its outcome is known, or can never be: first through the client's own node,
     /// if it has one.
-    async fn call(&self, call: &Call, context: Option<usize>, chance: &mut Chance) -> Done {
+    pub(super) async fn call(
+        &self,
+        call: &Call,
+        context: Option<usize>,
+        chance: &mut Chance,
+    ) -> Done {
         let number = self.counts.calls.get() + 1;
         self.counts.calls.set(number);
         let is_keyed = call.is_command && chance.hits(self.parts.plan.keyed);

@@ -12,6 +12,7 @@
 //! - [`load`]: clients, and what they learn
 //! - [`readers`]: what nodes follow and keep
 //! - [`sockets`]: clients of the gateway, which connect and reconnect
+//! - [`privacy`]: clients that try to see what is not for them
 //! - [`mishap`]: what goes wrong while the seed says so
 //! - `stillness`: a node that stands still, and goes on
 //! - `power`: power that fails, and what disks hold when it is back
@@ -39,6 +40,7 @@ pub mod mishap;
 pub mod net;
 pub mod plan;
 mod power;
+pub mod privacy;
 pub mod readers;
 pub mod recorder;
 mod replicas;

@@ -101,12 +101,25 @@ impl Plan {
     /// The names of all that runs.
     pub fn names(&self) -> Vec<&'static str> {
         let sockets = self.sockets.as_ref().map(|_| SOCKETS);
-        self.workloads.iter().copied().chain(sockets).collect()
+        self.workloads
+            .iter()
+            .copied()
+            .chain(sockets)
+            .chain(self.has_privacy().then_some(PRIVACY))
+            .collect()
+    }
+
+    /// Whether the privacy workload runs. It does only where a scenario names it.
+    pub fn has_privacy(&self) -> bool {
+        self.scenario.workloads.as_ref().is_some_and(|it| it.contains(PRIVACY))
     }
 }
 
 /// Name of the workload of connected clients.
 pub const SOCKETS: &str = "sockets";
+
+/// Name of the workload of clients that try to see what is not for them.
+pub const PRIVACY: &str = "privacy";
 
 /// What runs here of [`catalogue::FIRST`]. Wake-ups of a minute are left to the world of executors: an hour of
 /// heartbeats proves nothing more.

@@ -185,8 +185,15 @@ async fn live(world: &Rc<World>) {
             working.push(tokio::task::spawn_local(Rc::clone(world).work(crew, client)));
         }
     }
+    let privacy =
+        world.privacy.clone().map(|it| tokio::task::spawn_local(it.run(Rc::clone(world))));
     tokio::time::sleep(world.parts.plan.duration).await;
     world.calm_down().await;
+    if let Some(privacy) = privacy
+        && privacy.await.is_err()
+    {
+        world.blame(Oracle::Panic.finds("the privacy workload panicked"));
+    }
     for client in working {
         match tokio::time::timeout(ANSWERED_WITHIN, client).await {
             Ok(Ok(())) => {}

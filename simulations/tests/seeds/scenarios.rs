@@ -84,7 +84,7 @@ fn scenarios_name_what_there_is() {
         assert!(scenario.what.is_some(), "{name} says nothing");
         assert!(scenario.faults.unwrap().iter().all(is_known), "{name}: faults");
         let mut known = workloads::catalogue::names();
-        known.push(nodes::plan::SOCKETS);
+        known.extend([nodes::plan::SOCKETS, nodes::plan::PRIVACY]);
         let mut workloads = scenario.workloads.unwrap().into_iter();
         assert!(workloads.all(|it| known.contains(&it.as_str())), "{name}: workloads");
     }

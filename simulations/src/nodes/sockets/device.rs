@@ -201,7 +201,7 @@ impl Device {
         let outcome = match self.connect() {
             None => Outcome::Again,
             Some((_, pipe)) => {
-                let asked = http::exchange(pipe, &hand.deed, &self.token, &hand.key);
+                let asked = http::request(pipe, hand.deed.http(), &self.token, &hand.key);
                 timeout(ANSWER_MAX, asked).await.unwrap_or(Outcome::Again)
             }
         };

@@ -3,12 +3,16 @@
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use super::deed::{Deed, Outcome};
+use super::deed::Outcome;
 use super::pipe::Pipe;
 
 /// Asks, and reads the answer. What breaks on the way may have happened or not: it is asked for again.
-pub async fn exchange(mut pipe: Pipe, deed: &Deed, token: &str, key: &str) -> Outcome {
-    let (method, path, body) = deed.http();
+pub async fn request(
+    mut pipe: Pipe,
+    (method, path, body): (&str, String, Option<Value>),
+    token: &str,
+    key: &str,
+) -> Outcome {
     let body = body.map(|it| it.to_string()).unwrap_or_default();
     let mut head = vec![format!("{method} {path} HTTP/1.1"), "host: roost".to_owned()];
     head.push("connection: close".to_owned());

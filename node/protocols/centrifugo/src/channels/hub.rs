@@ -359,8 +359,9 @@ impl Hub {
             let items: Vec<Item> =
                 page.items.into_iter().map(|(offset, item)| (offset, item.into())).collect();
             if let Source::Service(channel) | Source::Owned(channel, _) = source {
+                let reader = found.reader.filter(|_| !probe::mutant!(HistoryUnchecked));
                 for items in items.chunks(SHOWN_MAX) {
-                    let shown = self.0.showing.show(channel, items, found.reader).await;
+                    let shown = self.0.showing.show(channel, items, reader).await;
                     past.publications.extend(shown.map_err(|_problem| Refused::NotNow)?);
                 }
             } else {

@@ -1,0 +1,105 @@
+//! The oracle: what users have done, and who may therefore see what. It shares no code with the services.
+
+use std::collections::BTreeSet;
+
+/// A user, by index. The first one owns the conversation.
+pub(super) type User = usize;
+
+/// A text that was written once. It is sent as [`text`].
+pub(super) type Text = u32;
+
+/// What a user may or may not learn.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Secret {
+    /// A text of a post, a poll or a message.
+    Text(Text),
+    /// The comments and counts of a post, by its index.
+    Thread(usize),
+    /// What a user does.
+    Activity(User),
+}
+
+/// Who a post is for, in the words of the API.
+pub(super) const VISIBILITIES: [&str; 3] = ["public", "followers", "mentioned"];
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Facts {
+    /// (follower, author)
+    pub(super) follows: BTreeSet<(User, User)>,
+    /// Both ways.
+    pub(super) blocks: BTreeSet<(User, User)>,
+    pub(super) posts: Vec<Post>,
+    /// Who is banned from the conversation.
+    pub(super) banned: BTreeSet<User>,
+    /// The messages of the conversation: author, and the text unless it is deleted.
+    pub(super) messages: Vec<(User, Option<Text>)>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Post {
+    pub(super) author: User,
+    pub(super) visibility: &'static str,
+    /// The author of the post that it answers.
+    pub(super) answered: Option<User>,
+    /// Its texts, the current one last, each with the user whom it mentions.
+    pub(super) texts: Vec<(Text, Option<User>)>,
+    /// The question of its poll.
+    pub(super) poll: Option<Text>,
+    /// Whether it is deleted or taken down.
+    pub(super) is_gone: bool,
+}
+
+impl Facts {
+    /// Whether a user may see something.
+    pub(super) fn allows(&self, reader: User, secret: Secret) -> bool {
+        match secret {
+            Secret::Text(text) => {
+                let is_message = self.messages.iter().any(|(_, it)| *it == Some(text));
+                is_message && !self.banned.contains(&reader)
+                    || self.posts.iter().any(|it| self.shows(it, text, reader))
+            }
+            Secret::Thread(post) => self.posts.get(post).is_some_and(|it| {
+                let is_open = it.visibility == "public" || it.author == reader;
+                self.reads(it, reader) || is_open && !self.is_blocked(reader, it.author)
+            }),
+            Secret::Activity(user) => !self.is_blocked(reader, user),
+        }
+    }
+
+    /// Whether a user may read the current text of a post.
+    pub(super) fn reads(&self, post: &Post, reader: User) -> bool {
+        !post.is_gone && self.is_for(post, post.texts.len() - 1, reader)
+    }
+
+    pub(super) fn is_blocked(&self, one: User, other: User) -> bool {
+        self.blocks.contains(&(one, other))
+    }
+
+    /// Whether a text is one of a post, and the user may read it there: it and all later ones are for the user.
+    fn shows(&self, post: &Post, text: Text, reader: User) -> bool {
+        if post.poll == Some(text) {
+            return post.author == reader || self.reads(post, reader);
+        }
+        let edit = post.texts.iter().position(|(it, _)| *it == text).filter(|_| !post.is_gone);
+        edit.is_some_and(|edit| (edit..post.texts.len()).all(|it| self.is_for(post, it, reader)))
+    }
+
+    fn is_for(&self, post: &Post, edit: usize, reader: User) -> bool {
+        let is_named =
+            [Some(post.author), post.answered, post.texts[edit].1].contains(&Some(reader));
+        let is_follower = self.follows.contains(&(reader, post.author));
+        let is_admitted =
+            post.visibility == "public" || post.visibility == "followers" && is_follower;
+        (is_named || is_admitted) && !self.is_blocked(reader, post.author)
+    }
+}
+
+/// A text as it is written. No id or number looks like it.
+pub(super) fn text(text: Text) -> String {
+    format!("~{text}~")
+}
+
+/// The texts within an answer or a frame.
+pub(super) fn texts_in(received: &str) -> impl Iterator<Item = Text> {
+    received.split('~').filter_map(|it| it.parse().ok())
+}

@@ -1,0 +1,149 @@
+//! The readers of the privacy workload: each user tries every route and channel, whether allowed or not.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures::{SinkExt, StreamExt};
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep, timeout};
+use tokio_tungstenite::client_async;
+use tokio_tungstenite::tungstenite::Message;
+
+use super::facts::{Secret, User};
+use super::site::{RETRY_PAUSE, Site, blame};
+use crate::chance::Chance;
+use crate::nodes::cluster::World;
+
+/// Pause between two requests of a user.
+const REQUEST_PAUSE: Duration = Duration::from_millis(300);
+
+/// How long a connection lasts at most, in microseconds: over several changes.
+const CONNECTED_MICROS_MAX: u64 = 20_000_000;
+
+/// A path or a channel, and what an answer from it gives away besides its texts.
+type WayOut = (String, Option<Secret>);
+
+pub(super) struct Visitor {
+    site: Rc<Site>,
+    world: Rc<World>,
+    user: User,
+    chance: Chance,
+}
+
+impl Visitor {
+    pub(super) fn new(site: &Rc<Site>, world: &Rc<World>, user: User, role: &str) -> Self {
+        let chance = Chance::of(world.parts.plan.seed, &format!("privacy: {role} {user}"));
+        Self { site: Rc::clone(site), world: Rc::clone(world), user, chance }
+    }
+
+    /// Asks one route after the other, until it is aborted.
+    pub(super) async fn ask_routes(mut self) {
+        loop {
+            let routes = self.routes();
+            let (path, implied) = self.chance.pick(&routes).clone();
+            let (since, request) = (Instant::now(), ("GET", path, None));
+            let (received, implied) =
+                match self.site.ask(&self.world, self.user, &request, &mut self.chance).await {
+                    Ok(reply) => (reply.to_string(), implied),
+                    Err(refusal) => (refusal, None),
+                };
+            self.check(&request.1, since, &received, implied);
+            sleep(REQUEST_PAUSE).await;
+        }
+    }
+
+    /// Connects again and again, until it is aborted.
+    pub(super) async fn follow_channels(mut self) {
+        loop {
+            let connected = self.chance.duration(1_000_000..=CONNECTED_MICROS_MAX);
+            // The connection may end first, and faults may leave it silent.
+            timeout(connected, self.listen()).await.ok();
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Recovers all channels from their beginning, reads their history, and follows them.
+    async fn listen(&mut self) -> Option<()> {
+        let (since, channels) = (Instant::now(), self.channels());
+        let pipe = self.site.connect(&self.world, &mut self.chance)?;
+        let (mut socket, _) = client_async("ws://roost/connection/websocket", pipe).await.ok()?;
+        let token = self.site.accounts.borrow()[self.user].1.clone();
+        let mut commands = vec![json!({ "id": 1, "connect": { "token": token } })];
+        for (index, (channel, _)) in channels.iter().enumerate() {
+            let (name, fields) = if self.chance.below(4) == 0 {
+                ("history", json!({ "channel": channel, "limit": 100 }))
+            } else {
+                (
+                    "subscribe",
+                    json!({ "channel": channel, "recover": true, "epoch": "", "offset": 0 }),
+                )
+            };
+            commands.push(json!({ "id": index + 2, name: fields }));
+        }
+        for command in commands {
+            socket.send(Message::text(command.to_string())).await.ok()?;
+        }
+
+        loop {
+            let Message::Text(frame) = socket.next().await?.ok()? else { continue };
+            for line in frame.lines() {
+                let message: Value = serde_json::from_str(line).expect("nodes send JSON");
+                let id = message["id"].as_u64().filter(|_| message["error"].is_null());
+                let granted =
+                    id.and_then(|it| channels.get(usize::try_from(it.checked_sub(2)?).ok()?));
+                let (channel, implied) = granted.map_or(("a push", None), |it| (&it.0, it.1));
+                self.check(channel, since, line, implied);
+                if line == "{}" {
+                    socket.send(Message::text("{}")).await.ok()?;
+                }
+            }
+        }
+    }
+
+    fn routes(&self) -> Vec<WayOut> {
+        let own = ["feed", "feed?order=ranked", "notifications", "conversations", "export"];
+        let mut routes = Vec::from(own.map(|it| (format!("/v1/me/{it}"), None)));
+        routes.push((format!("{}/messages", self.site.conversation.borrow()), None));
+        for (user, (id, _)) in self.site.accounts.borrow().iter().enumerate() {
+            let parts = ["posts", "comments", "counts"];
+            routes.extend(
+                parts.map(|it| (format!("/v1/users/{id}/{it}"), Some(Secret::Activity(user)))),
+            );
+        }
+        for (post, ids) in self.site.posts.borrow().iter().enumerate() {
+            let parts = ["", "/history", "/comments", "/ancestors", "/reactions"];
+            routes.extend(parts.map(|it| (ids.path() + it, Some(Secret::Thread(post)))));
+            routes.extend(ids.poll.iter().map(|it| (format!("/v1/polls/{it}"), None)));
+        }
+        routes
+    }
+
+    fn channels(&self) -> Vec<WayOut> {
+        let (accounts, states) = (self.site.accounts.borrow(), self.site.states.borrow());
+        let own = ["feed", "notifications", "chat"]
+            .map(|it| (format!("{it}:{}", accounts[self.user].0), None));
+        let mut channels = Vec::from(own);
+        channels.push((
+            self.site.conversation.borrow().replace("/v1/conversations/", "conversation:"),
+            None,
+        ));
+        let authors = accounts.iter().enumerate();
+        channels.extend(
+            authors.map(|(user, (id, _))| (format!("posts:{id}"), Some(Secret::Activity(user)))),
+        );
+        let posts = self.site.posts.borrow();
+        let facts = states.last().into_iter().flat_map(|(facts, _)| &facts.posts);
+        for (post, (ids, facts)) in posts.iter().zip(facts).enumerate() {
+            // The channel of a public post is open to all for as long as it is empty.
+            let implied = (facts.visibility != "public").then_some(Secret::Thread(post));
+            channels.push((format!("post:{}", ids.post), implied));
+        }
+        channels
+    }
+
+    fn check(&self, way: &str, since: Instant, received: &str, implied: Option<Secret>) {
+        if let Err(what) = self.site.check(self.user, since, received, implied) {
+            blame(&self.world, format!("{way}: {what}"));
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! The site of the privacy workload: its gateways and accounts, and the facts over time.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use actors::accounts::api::UserId;
+use cluster::transport::NodeId;
+use serde_json::Value;
+use tokio::task::spawn_local;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::facts::{Facts, Secret, User, texts_in};
+use super::readers::Visitor;
+use super::writer::Writer;
+use crate::chance::Chance;
+use crate::finding::Oracle;
+use crate::nodes::cluster::World;
+use crate::nodes::plan::PRIVACY;
+use crate::nodes::sockets::deed::Outcome;
+use crate::nodes::sockets::door::Door;
+use crate::nodes::sockets::http::request;
+use crate::nodes::sockets::pipe::{Nature, Pipe};
+
+/// Number of users.
+pub(super) const USERS: usize = 4;
+
+/// How long a client waits for an answer before it tries another node.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Pause before the next attempt.
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
+
+/// Most attempts of a request: far longer than faults last.
+pub(super) const ATTEMPTS_MAX: u32 = 1_000;
+
+/// A request: method, path, and JSON body.
+pub(super) type Request = (&'static str, String, Option<Value>);
+
+/// What the writer and the readers share.
+#[derive(Default)]
+pub struct Site {
+    /// The gateway of each node.
+    pub(in crate::nodes) doors: RefCell<BTreeMap<NodeId, Door>>,
+    /// The id and the token of each user.
+    pub(super) accounts: RefCell<Vec<(UserId, String)>>,
+    /// The ids of the posts, as far as readers know them.
+    pub(super) posts: RefCell<Vec<PostIds>>,
+    /// The path of the conversation.
+    pub(super) conversation: RefCell<String>,
+    /// All states of the facts, each with the time at which the next one had reached all nodes.
+    pub(super) states: RefCell<Vec<(Facts, Option<Instant>)>>,
+    keys: Cell<u64>,
+}
+
+/// How a post is asked for.
+#[derive(Clone, Debug)]
+pub(super) struct PostIds {
+    pub(super) author: UserId,
+    pub(super) post: String,
+    pub(super) poll: Option<String>,
+}
+
+impl PostIds {
+    pub(super) fn path(&self) -> String {
+        format!("/v1/users/{}/posts/{}", self.author, self.post)
+    }
+}
+
+impl Site {
+    /// Lets the users write and read until the faults are over.
+    pub(in crate::nodes) async fn run(self: Rc<Self>, world: Rc<World>) {
+        let mut writer = Writer::new(&self, &world);
+        let mut readers = Vec::new();
+        let lived = async {
+            writer.register().await?;
+            for user in 0..USERS {
+                readers.push(spawn_local(Visitor::new(&self, &world, user, "routes").ask_routes()));
+                readers.push(spawn_local(
+                    Visitor::new(&self, &world, user, "channels").follow_channels(),
+                ));
+            }
+            writer.write().await?;
+            writer.check_nothing_is_withheld().await
+        };
+        if let Err(what) = lived.await {
+            blame(&world, what);
+        }
+        for reader in readers {
+            if reader.is_finished() {
+                world.blame(Oracle::Panic.finds("a reader panicked"));
+            }
+            reader.abort();
+        }
+    }
+
+    /// A connection to any node that runs.
+    pub(super) fn connect(&self, world: &World, chance: &mut Chance) -> Option<Pipe> {
+        let running = world.running();
+        let node = (!running.is_empty()).then(|| *chance.pick(&running))?;
+        self.doors.borrow().get(&node)?.connect(&Nature::calm(), chance)
+    }
+
+    /// Repeats a request until a node answers it: the reply, or the refusal.
+    pub(super) async fn ask(
+        &self,
+        world: &World,
+        user: User,
+        asked: &Request,
+        chance: &mut Chance,
+    ) -> Result<Value, String> {
+        let token = self.accounts.borrow().get(user).map(|it| it.1.clone()).unwrap_or_default();
+        let key = format!("privacy-{}", self.keys.replace(self.keys.get() + 1));
+        for _ in 0..ATTEMPTS_MAX {
+            if let Some(pipe) = self.connect(world, chance) {
+                match timeout(TIMEOUT, request(pipe, asked.clone(), &token, &key)).await {
+                    Ok(Outcome::Done(reply)) => return Ok(reply),
+                    Ok(Outcome::Refused(why)) => return Err(format!("{asked:?}: {why}")),
+                    Ok(Outcome::Again) | Err(_) => {}
+                }
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+        Err(format!("{asked:?} is never answered"))
+    }
+
+    /// Checks what a user has received in answer to something that began at a time, and a secret that it implies.
+    pub(super) fn check(
+        &self,
+        reader: User,
+        since: Instant,
+        received: &str,
+        implied: Option<Secret>,
+    ) -> Result<(), String> {
+        let states = self.states.borrow();
+        let possible = states.iter().filter(|(_, until)| until.is_none_or(|it| it >= since));
+        let is_leaked = |it: &Secret| !possible.clone().any(|(facts, _)| facts.allows(reader, *it));
+        match texts_in(received).map(Secret::Text).chain(implied).find(is_leaked) {
+            None => Ok(()),
+            Some(secret) => Err(format!("user {reader} sees {secret:?}: {received}")),
+        }
+    }
+}
+
+/// Fails the seed.
+pub(super) fn blame(world: &World, what: String) {
+    world.blame(Oracle::Workload(PRIVACY).finds(what));
+}
