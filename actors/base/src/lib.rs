@@ -1,6 +1,6 @@
 //! Foundation of all services: accounts, jobs, sagas, schedules, ids, rate limits and realtime channels.
 //!
-//! Each folder is a service. Helpers for all services are in [`closing`], [`page`], [`text`], [`url`], [`waiting`] and [`zone`].
+//! Each folder is a service. Helpers for all services are in [`closing`], [`page`], [`qr`], [`text`], [`url`], [`waiting`] and [`zone`].
 
 pub mod accounts;
 pub mod closing;
@@ -8,6 +8,7 @@ pub mod ids;
 pub mod jobs;
 pub mod limits;
 pub mod page;
+pub mod qr;
 pub mod realtime;
 pub mod sagas;
 pub mod schedules;

@@ -64,9 +64,11 @@ const LAYERS: [(&str, &[&str]); 31] = [
 const PURE: [&str; 4] = ["actors", "actors/*", "cluster/entity", "simulations/workload"];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
-const PURE_DEPENDENCIES: [&str; 11] = [
+const PURE_DEPENDENCIES: [&str; 14] = [
     "bytes",
     "crc32c",
+    "data-encoding",
+    "hmac",
     "ipnet",
     "jiff",
     "qrcodegen",
@@ -74,6 +76,7 @@ const PURE_DEPENDENCIES: [&str; 11] = [
     "schemars",
     "serde",
     "serde_json",
+    "sha1",
     "sha2",
     "unicode-normalization",
 ];

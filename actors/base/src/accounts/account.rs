@@ -3,16 +3,19 @@
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
+use crate::accounts::admission::is_password_enough;
 use crate::accounts::api::{
     AccountOpened, AccountStatus, Accounts, Confirm, Credentials, Digest, EndSession,
     EndSessionError, HandleName, HandleOwned, HandleReserved, HandleTaken, LABEL_CHARS_MAX,
     ListSessions, Open, OpenError, Opened, PASSWORD_HASH_BYTES_MAX, PasswordHash, ProfileError,
-    Reserve, SESSIONS_MAX, SessionId, SessionList, SessionView, StartSession, StartSessionError,
-    Status, VerifySession, VerifySessionError,
+    Reserve, SESSIONS_MAX, SessionId, SessionList, SessionView, Standing, StandingChanged,
+    StartSession, StartSessionError, Status, VerifySession, VerifySessionError,
 };
 use crate::accounts::credentials::ResetCodes;
 use crate::accounts::handle_change::HandleChanges;
 use crate::accounts::profile::{Abouts, Names};
+use crate::accounts::second_factor::SecondFactors;
+use crate::accounts::standing::{Standings, remove_standing, standing};
 
 /// An account, from its reservation to its deletion.
 #[data]
@@ -46,8 +49,15 @@ pub enum Account {
 
 impl Entity for Account {
     type Kind = Accounts;
-    type Tables =
-        (Rows<Sessions>, Rows<HandleChanges>, Rows<ResetCodes>, Rows<Names>, Rows<Abouts>);
+    type Tables = (
+        Rows<Sessions>,
+        Rows<HandleChanges>,
+        Rows<ResetCodes>,
+        Rows<Names>,
+        Rows<Abouts>,
+        Rows<Standings>,
+        Rows<SecondFactors>,
+    );
 }
 
 /// The account's sessions, oldest first. Expired ones stay until the next one starts.
@@ -103,15 +113,19 @@ impl Handle<HandleOwned> for Account {
         if let Self::Opening { handle, password_hash } = self.clone() {
             *self = Self::Active { handle: handle.clone(), password_hash, created_at: cx.now() };
             cx.publish(&AccountOpened { user: cx.key(), handle });
+            if standing(cx) == Standing::Pending {
+                cx.publish(&StandingChanged { user: cx.key(), standing: Standing::Pending });
+            }
         }
         Ok(())
     }
 }
 
 impl Handle<HandleTaken> for Account {
-    fn handle(&mut self, _: HandleTaken, _: &mut Context<'_, Self>) -> Result<(), Never> {
+    fn handle(&mut self, _: HandleTaken, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         if let Self::Opening { handle, .. } = self.clone() {
             *self = Self::Refused { handle };
+            remove_standing(cx);
         }
         Ok(())
     }
@@ -124,15 +138,10 @@ impl Handle<StartSession> for Account {
         cx: &mut Context<'_, Self>,
     ) -> Result<SessionId, StartSessionError> {
         self.check(&start)?;
-
-        for session in surplus(cx.scan_all::<Sessions>(SESSIONS_MAX), cx.now()) {
-            cx.remove::<Sessions>(&session);
+        if !is_password_enough(cx) {
+            return Err(StartSessionError::NotActive);
         }
-        let session = SessionId(cx.id());
-        let StartSession { digest, label } = start;
-        let (created_at, expires_at) = (cx.now(), session.expires_at());
-        cx.put::<Sessions>(&session, &Session { digest, label, created_at, expires_at });
-        Ok(session)
+        Ok(add_session(start, cx))
     }
 }
 
@@ -205,10 +214,22 @@ impl Account {
         }
     }
 
-    fn check(&self, start: &StartSession) -> Result<(), StartSessionError> {
+    pub(super) fn check(&self, start: &StartSession) -> Result<(), StartSessionError> {
         let Self::Active { .. } = self else { return Err(StartSessionError::NotActive) };
         check_label(&start.label)
     }
+}
+
+/// Stores a session that was checked.
+pub(super) fn add_session(start: StartSession, cx: &mut Context<'_, Account>) -> SessionId {
+    for session in surplus(cx.scan_all::<Sessions>(SESSIONS_MAX), cx.now()) {
+        cx.remove::<Sessions>(&session);
+    }
+    let session = SessionId(cx.id());
+    let StartSession { digest, label } = start;
+    let (created_at, expires_at) = (cx.now(), session.expires_at());
+    cx.put::<Sessions>(&session, &Session { digest, label, created_at, expires_at });
+    session
 }
 
 /// Checks the label of a session before anything changes.

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use entity::{Id, Time, Upgrade, contract, data, event};
 
+pub use crate::accounts::admission::{Admission, AdmitSession, Proof};
+pub use crate::accounts::credentials::{ChangePasswordKeeping, PasswordChanged};
 pub use crate::accounts::handle_name::HandleName;
 pub use crate::accounts::password::{PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, Password};
 pub use crate::accounts::profile::{
@@ -11,13 +13,22 @@ pub use crate::accounts::profile::{
     PROFILE_LINKS_MAX, ProfileLink, PutProfile, ReadProfile, UserProfile,
 };
 pub use crate::accounts::refusals::{
-    ChangeHandleError, CredentialsError, EndSessionError, FindOwnerError, LogInError, OpenError,
-    PasswordError, PasswordWrongError, ProfileError, PutProfileError, RegisterError, ResetError,
-    StartSessionError, TakenError, VerifySessionError,
+    AdmissionError, ChangeHandleError, CredentialsError, EndSessionError, FactorCodeError,
+    FindOwnerError, IssuerError, LogInError, OpenError, PasswordError, PasswordWrongError,
+    ProfileError, PutProfileError, RegisterError, ResetError, SecondFactorError, StartSessionError,
+    TakenError, VerifySessionError,
 };
 pub use crate::accounts::reserved_list::{
     AddReservedHandle, IsReservedHandle, ListReservedHandles, RemoveReservedHandle,
     ReservedHandlesPage, ReservedListId,
+};
+pub use crate::accounts::second_factor::{
+    BeginSecondFactor, CodeDigest, CodeOutcome, FactorCode, IssueRecoveryCodes, RECOVERY_CODES_MAX,
+    ReadSecondFactor, RemoveSecondFactor, SecondFactorView,
+};
+pub use crate::accounts::standing::{
+    InspectAccount, InspectedAccount, OpenPending, ReadStanding, SetStanding, Standing,
+    StandingChanged,
 };
 pub use crate::accounts::token::{Digest, Secret, Token};
 pub use crate::accounts::users::UserIds;
@@ -43,6 +54,13 @@ contract! {
             #[frees_space]
             14: Close -> () | CredentialsError,
             15: PutProfile -> () | PutProfileError,
+            16: SetStanding -> () | ProfileError,
+            17: OpenPending -> Opened | OpenError,
+            18: AdmitSession -> Admission | StartSessionError,
+            19: ChangePasswordKeeping -> () | CredentialsError,
+            20: BeginSecondFactor -> () | SecondFactorError,
+            21: IssueRecoveryCodes -> CodeOutcome | SecondFactorError,
+            22: RemoveSecondFactor -> (),
         }
         queries {
             1: Status -> AccountStatus,
@@ -51,6 +69,9 @@ contract! {
             4: Profile -> AccountProfile | ProfileError,
             5: ListSessions -> SessionList,
             6: ReadProfile -> UserProfile | ProfileError,
+            7: ReadStanding -> Standing | ProfileError,
+            8: InspectAccount -> InspectedAccount | ProfileError,
+            9: ReadSecondFactor -> SecondFactorView,
         }
     }
 
@@ -86,6 +107,8 @@ event! {
     AccountOpened "accounts.opened"
     HandleChanged "accounts.handle_changed"
     AccountClosed "accounts.closed"
+    PasswordChanged "accounts.password_changed"
+    StandingChanged "accounts.standing_changed"
 }
 
 /// An account was opened: it has its handle.
@@ -218,7 +241,8 @@ pub struct HandleOwned {}
 #[data]
 pub struct HandleTaken {}
 
-/// Starts a session. Beyond [`SESSIONS_MAX`] of them the oldest ends.
+/// Starts a session. Beyond [`SESSIONS_MAX`] of them the oldest ends. Refused if the password alone is not enough: see
+/// [`AdmitSession`].
 #[data]
 pub struct StartSession {
     /// What the secret of its token is checked against.
@@ -269,7 +293,7 @@ pub struct SwitchHandle {}
 #[data]
 pub struct HandleChangeEnded {}
 
-/// Replaces the password and ends all sessions. Refused if the account no longer has the hash `from`.
+/// Replaces the password and ends all sessions and access keys. Refused if the account no longer has the hash `from`.
 #[data]
 pub struct ChangePassword {
     /// The hash that it has.
@@ -285,7 +309,7 @@ pub struct OpenReset {
     pub digest: Digest,
 }
 
-/// Replaces the password and ends all sessions, if the code is right.
+/// Replaces the password and ends all sessions and access keys, if the code is right.
 #[data]
 pub struct Reset {
     /// The digest of the code.
@@ -342,7 +366,7 @@ pub struct VerifySession {
     pub digest: Digest,
 }
 
-/// Asks what everybody may know of an account.
+/// Asks what everybody may know of an account. A pending or suspended account is unknown.
 #[data]
 pub struct Profile {}
 

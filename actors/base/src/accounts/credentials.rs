@@ -5,11 +5,33 @@ use entity::{Context, Handle, Never, Table, Time, data};
 use crate::accounts::api::{
     AccountClosed, ChangePassword, Close, CredentialsError, Digest, HANDLE_KEPT, OpenReset,
     PASSWORD_HASH_BYTES_MAX, PasswordHash, ProfileError, RESET_ATTEMPTS_MAX, RESET_LASTING,
-    ReleaseHandle, ReplacePasswordHash, Reset, ResetOutcome, SESSIONS_MAX,
+    ReleaseHandle, ReplacePasswordHash, Reset, ResetOutcome, SESSIONS_MAX, UserId,
 };
 use crate::accounts::handle_change::{HandleChanges, changes};
 use crate::accounts::profile::remove_profile;
+use crate::accounts::second_factor::remove_second_factor;
+use crate::accounts::standing::remove_standing;
 use crate::accounts::{Account, Sessions};
+
+/// As [`ChangePassword`], but sessions or access keys may stay.
+#[data]
+pub struct ChangePasswordKeeping {
+    /// The old and the new hash.
+    pub change: ChangePassword,
+    /// Whether the sessions stay.
+    pub keep_sessions: bool,
+    /// Whether the access keys stay.
+    pub keep_access_keys: bool,
+}
+
+/// An account has another password, by a change or a reset.
+#[data]
+pub struct PasswordChanged {
+    /// The account.
+    pub user: UserId,
+    /// Whether its access keys stay.
+    pub keep_access_keys: bool,
+}
 
 /// The code that may set another password; one at most.
 pub enum ResetCodes {}
@@ -55,12 +77,31 @@ impl Handle<ChangePassword> for Account {
         change: ChangePassword,
         cx: &mut Context<'_, Self>,
     ) -> Result<(), CredentialsError> {
+        let keeping =
+            ChangePasswordKeeping { change, keep_sessions: false, keep_access_keys: false };
+        self.handle(keeping, cx)
+    }
+}
+
+impl Handle<ChangePasswordKeeping> for Account {
+    fn handle(
+        &mut self,
+        keeping: ChangePasswordKeeping,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), CredentialsError> {
+        let ChangePasswordKeeping { change, keep_sessions, keep_access_keys } = keeping;
         let ChangePassword { from, to } = change;
         to.check()?;
         let password_hash = self.password_hash().filter(|it| **it == from);
 
         *password_hash.ok_or(CredentialsError::Changed)? = to;
-        end_sessions(cx);
+        if keep_sessions {
+            cx.remove::<ResetCodes>(&());
+        } else {
+            end_sessions(cx);
+        }
+
+        cx.publish(&PasswordChanged { user: cx.key(), keep_access_keys });
         Ok(())
     }
 }
@@ -95,6 +136,7 @@ impl Handle<Reset> for Account {
         if code.digest.is(&reset.digest) {
             *password_hash = reset.to;
             end_sessions(cx);
+            cx.publish(&PasswordChanged { user: cx.key(), keep_access_keys: false });
             return Ok(ResetOutcome::Done);
         }
         match code.failures + 1 {
@@ -119,6 +161,8 @@ impl Handle<Close> for Account {
         *self = Self::Nobody;
         end_sessions(cx);
         remove_profile(cx);
+        remove_second_factor(cx);
+        remove_standing(cx);
         for (saga, _) in changes(cx) {
             cx.remove::<HandleChanges>(&saga);
         }
@@ -150,7 +194,7 @@ impl PasswordHash {
 }
 
 /// Ends all that the old password has opened: sessions, and the reset code.
-fn end_sessions(cx: &mut Context<'_, Account>) {
+pub(super) fn end_sessions(cx: &mut Context<'_, Account>) {
     for (session, _) in cx.scan_all::<Sessions>(SESSIONS_MAX) {
         cx.remove::<Sessions>(&session);
     }

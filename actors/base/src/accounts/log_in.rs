@@ -2,9 +2,11 @@
 
 use entity::{Gather, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
+use crate::accounts::admission::admit;
 use crate::accounts::api::{
-    Credentials, EndSession, FindOwner, HandleName, LABEL_CHARS_MAX, LogInError, Password,
-    PasswordHash, ReplacePasswordHash, Secret, StartSession, StartSessionError, Token, UserId,
+    AdmissionError, Credentials, EndSession, FactorCode, FactorCodeError, FindOwner, HandleName,
+    LABEL_CHARS_MAX, LogInError, Password, PasswordHash, Proof, ReplacePasswordHash, Secret,
+    StartSessionError, Token, UserId,
 };
 use crate::accounts::password::Verified;
 
@@ -20,6 +22,8 @@ pub struct LogIn {
     /// What the list of sessions calls the new one, at most 100 characters. Empty when not given.
     #[schemars(length(max = LABEL_CHARS_MAX))]
     pub label: Option<String>,
+    /// For an account with a second factor: the code that the authenticator app shows, or a recovery code.
+    pub code: Option<FactorCode>,
 }
 
 /// A session has started.
@@ -39,13 +43,15 @@ impl Operation for LogIn {
     type Reply = LoggedIn;
 
     fn problems() -> Vec<ProblemClass> {
-        [LogInError::PROBLEMS, StartSessionError::PROBLEMS].concat()
+        let of_admission = [AdmissionError::PROBLEMS, FactorCodeError::PROBLEMS].concat();
+        [LogInError::PROBLEMS, StartSessionError::PROBLEMS, &of_admission].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
         let secret = Secret(cx.secret()?);
         let Proved { user, hash, replace } = self.prove(cx)?.ok_or(LogInError::CredentialsWrong)?;
-        let token = start_session(user, secret, self.label.clone().unwrap_or_default(), cx)?;
+        let proof = self.code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
+        let token = admit(user, secret, self.label.clone().unwrap_or_default(), proof, cx)?;
         self.prove_again(&token, &hash, cx)?;
         if let Some(replace) = replace {
             cx.gather(&user, replace);
@@ -69,7 +75,7 @@ impl LogIn {
             Verified::Wrong => return Ok(None),
             Verified::Normalized => None,
             Verified::AsTyped => {
-                let to = PasswordHash(cx.hash_password(&self.password.normalized())?);
+                let to = self.password.hash(cx)?;
                 Some(ReplacePasswordHash { from: hash.clone(), to })
             }
         };
@@ -122,6 +128,5 @@ pub(crate) fn start_session(
     label: String,
     cx: &mut Operating<'_>,
 ) -> Result<Token, Stop> {
-    let session = cx.call(&user, &StartSession { digest: secret.digest(), label })??;
-    Ok(Token { user, session, secret })
+    admit(user, secret, label, Proof::None, cx)
 }

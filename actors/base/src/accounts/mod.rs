@@ -8,12 +8,14 @@
 //! - `password`: normal form and length of passwords
 //! - `reserved`: handles that cannot be registered; `reserved_list`: those that operators add
 //! - `account`, with `credentials`, `handle_change`, and `profile` with `profile_text` and `unlocking`; `handle`: the entities
+//! - `standing`, `second_factor` with [`totp`], and `admission`: what a session needs besides the password
 //! - [`register`], [`log_in`], [`me`], [`users`], [`change_handle`], [`change_password`], [`reset_password`],
-//!   [`delete_account`]: operations
+//!   [`manage_second_factor`], [`delete_account`]: operations
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 
 mod account;
+mod admission;
 pub mod api;
 pub mod change_handle;
 pub mod change_password;
@@ -23,6 +25,7 @@ mod handle;
 mod handle_change;
 pub mod handle_name;
 pub mod log_in;
+pub mod manage_second_factor;
 pub mod me;
 mod password;
 mod profile;
@@ -32,8 +35,11 @@ pub mod register;
 mod reserved;
 mod reserved_list;
 pub mod reset_password;
+mod second_factor;
 mod service;
+mod standing;
 pub mod token;
+pub mod totp;
 mod unlocking;
 pub mod users;
 #[cfg(feature = "simulated")]
@@ -44,4 +50,6 @@ pub use credentials::{ResetCodeRow, ResetCodes};
 pub use handle::Holder;
 pub use handle_change::{HandleChangeRow, HandleChanges, Stage};
 pub use profile::{AboutRow, Abouts, NameRow, Names};
+pub use second_factor::{SecondFactor, SecondFactors};
 pub use service::service;
+pub use standing::Standings;

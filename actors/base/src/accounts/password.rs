@@ -36,7 +36,11 @@ impl Password {
     }
 
     /// Whether an account may have it from now on.
-    pub(crate) fn check(&self) -> Result<(), PasswordError> {
+    ///
+    /// # Errors
+    ///
+    /// [`PasswordError`]
+    pub fn check(&self) -> Result<(), PasswordError> {
         let (typed, normalized) = (self.0.chars().count(), self.normalized());
         let size = |chars: usize| Err(PasswordError::PasswordSize { chars: chars as u64 });
         if typed > PASSWORD_CHARS_MAX {
@@ -49,8 +53,21 @@ impl Password {
         }
     }
 
-    /// Refuses unless it is the password of an account, and yields the hash that the account has.
-    pub(crate) fn prove(&self, user: UserId, cx: &mut Operating<'_>) -> Result<PasswordHash, Stop> {
+    /// Hashes its normal form with a new salt.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`]
+    pub fn hash(&self, cx: &mut Operating<'_>) -> Result<PasswordHash, Stop> {
+        Ok(PasswordHash(cx.hash_password(&self.normalized())?))
+    }
+
+    /// Yields the hash that an account has, if this is its password.
+    ///
+    /// # Errors
+    ///
+    /// [`PasswordWrongError`], or [`ProfileError`](crate::accounts::api::ProfileError) if there is no such account.
+    pub fn prove(&self, user: UserId, cx: &mut Operating<'_>) -> Result<PasswordHash, Stop> {
         let hash = cx.ask(&user, &Credentials {})??;
         match self.verify(Some(&hash), cx)? {
             Verified::Normalized | Verified::AsTyped => Ok(hash),

@@ -3,9 +3,10 @@
 use entity::{Answer, Context, Handle, Id, Table, Time, data};
 
 use crate::accounts::Account;
-use crate::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, UserId};
+use crate::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, Standing, UserId};
 use crate::accounts::profile_text::{check_line, check_paragraphs, check_url};
 use crate::accounts::refusals::PutProfileError;
+use crate::accounts::standing::standing;
 use crate::accounts::unlocking::accept_follow_requests;
 
 /// Longest name that is shown beside the handle, in characters.
@@ -147,6 +148,35 @@ impl Handle<PutProfile> for Account {
 
 impl Answer<Profile> for Account {
     fn answer(&self, _: Profile, view: &Context<'_, Self>) -> Result<AccountProfile, ProfileError> {
+        check_shown(view)?;
+        self.short_profile(view)
+    }
+}
+
+impl Answer<ReadProfile> for Account {
+    fn answer(
+        &self,
+        _: ReadProfile,
+        view: &Context<'_, Self>,
+    ) -> Result<UserProfile, ProfileError> {
+        check_shown(view)?;
+        self.whole_profile(view)
+    }
+}
+
+impl Account {
+    /// The whole profile, whatever the standing is.
+    pub(super) fn whole_profile(
+        &self,
+        view: &Context<'_, Self>,
+    ) -> Result<UserProfile, ProfileError> {
+        let AccountProfile { user, handle, created_at, display_name, avatar, is_locked } =
+            self.short_profile(view)?;
+        let AboutRow { about, links } = view.get::<Abouts>(&()).unwrap_or_default();
+        Ok(UserProfile { user, handle, created_at, display_name, about, avatar, links, is_locked })
+    }
+
+    fn short_profile(&self, view: &Context<'_, Self>) -> Result<AccountProfile, ProfileError> {
         let Self::Active { handle, created_at, .. } = self else {
             return Err(ProfileError::Unknown);
         };
@@ -157,17 +187,9 @@ impl Answer<Profile> for Account {
     }
 }
 
-impl Answer<ReadProfile> for Account {
-    fn answer(
-        &self,
-        _: ReadProfile,
-        view: &Context<'_, Self>,
-    ) -> Result<UserProfile, ProfileError> {
-        let AccountProfile { user, handle, created_at, display_name, avatar, is_locked } =
-            self.answer(Profile {}, view)?;
-        let AboutRow { about, links } = view.get::<Abouts>(&()).unwrap_or_default();
-        Ok(UserProfile { user, handle, created_at, display_name, about, avatar, links, is_locked })
-    }
+/// Others see a pending or suspended account as they see a deleted one.
+fn check_shown(view: &Context<'_, Account>) -> Result<(), ProfileError> {
+    (standing(view) == Standing::Active).then_some(()).ok_or(ProfileError::Unknown)
 }
 
 /// Removes the profile, because the account is deleted.

@@ -7,6 +7,7 @@ use crate::accounts::api::{
     LINK_LABEL_CHARS_MAX, LINK_URL_CHARS_MAX, PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN,
     PASSWORD_HASH_BYTES_MAX, PROFILE_LINKS_MAX,
 };
+use crate::accounts::manage_second_factor::ISSUER_CHARS_MAX;
 
 refusals! {
     /// Why an account is not opened.
@@ -66,6 +67,31 @@ refusals! {
     /// Why no session started.
     pub LogInError {
         CredentialsWrong => 401 "credentials_wrong" "Wrong handle or password.",
+    }
+
+    /// Why the right password starts no session.
+    pub AdmissionError {
+        Pending => 403 "account_pending" "The account waits for the approval of a moderator; try again later.",
+        Suspended => 403 "account_suspended" "The account is suspended; contact the operator of the site.",
+        SecondFactorRequired => 403 "second_factor_required" "The account has a second factor; log in with `code`, from the authenticator app or a recovery code.",
+    }
+
+    /// Why a code of the second factor is not accepted.
+    pub FactorCodeError {
+        Wrong => 403 "second_factor_wrong" "The code is wrong or was used already; enter the next one.",
+        Locked { seconds: u64 } => 403 "second_factor_locked" "Too many codes were wrong; wait {seconds} seconds, or use a recovery code.",
+    }
+
+    /// Why the second factor stays as it is.
+    pub SecondFactorError {
+        NotActive => 409 "account_not_active" "The account is not active; register it first.",
+        On => 409 "second_factor_on" "The account has a second factor already; turn it off first.",
+        Off => 409 "second_factor_off" "The account has no second factor; set one up first.",
+    }
+
+    /// Why an authenticator app cannot call the site so.
+    pub IssuerError {
+        Size { chars: u64 } => 422 "second_factor_issuer_size" "The issuer has {chars} characters; use 1 to {ISSUER_CHARS_MAX}.",
     }
 
     /// Why no account may have a password.

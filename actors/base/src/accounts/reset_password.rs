@@ -5,7 +5,7 @@ use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::accounts::api::{
     CredentialsError, Digest, FindOwner, FindOwnerError, HandleName, OpenReset, Password,
-    PasswordError, PasswordHash, ProfileError, Reset, ResetError, ResetOutcome,
+    PasswordError, ProfileError, Reset, ResetError, ResetOutcome,
 };
 
 /// Sets another password once, within an hour. Only a digest of it is stored.
@@ -32,7 +32,7 @@ pub struct ResetCodeMade {
     pub expires_at: Time,
 }
 
-/// Replaces a forgotten password and ends all sessions. Log in with the new password then.
+/// Replaces a forgotten password and ends all sessions and access keys. Log in with the new password then.
 ///
 /// A code is valid once, for an hour, and at most for 5 attempts.
 #[data]
@@ -77,7 +77,7 @@ impl Operation for ResetPassword {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         self.password.check()?;
-        let to = PasswordHash(cx.hash_password(&self.password.normalized())?);
+        let to = self.password.hash(cx)?;
         let owner = cx.ask(&self.handle, &FindOwner {})?;
         let owner = owner.map_err(|_unknown| ResetError::ResetCodeWrong)?;
         match cx.call(&owner.user, &Reset { digest: self.code.digest(), to })?? {

@@ -5,12 +5,17 @@ use entity::{Method, Route, Service};
 
 use crate::accounts::api::{
     AccountClosed, AccountOpened, AddReservedHandle, EndSession, FindOwner, HandleChanged,
-    ListReservedHandles, ListSessions, ReadProfile, RemoveReservedHandle,
+    ListReservedHandles, ListSessions, PasswordChanged, ReadProfile, ReadSecondFactor,
+    RemoveReservedHandle, StandingChanged,
 };
 use crate::accounts::change_handle::PutHandle;
 use crate::accounts::change_password::PutPassword;
 use crate::accounts::delete_account::DeleteAccount;
 use crate::accounts::log_in::LogIn;
+use crate::accounts::manage_second_factor::{
+    ClearSecondFactor, ConfirmSecondFactor, RenewRecoveryCodes, SetUpSecondFactor,
+    TurnOffSecondFactor,
+};
 use crate::accounts::me::Me;
 use crate::accounts::register::Register;
 use crate::accounts::reserved_list::ReservedList;
@@ -24,13 +29,15 @@ pub fn service() -> Service {
     let mut profile = Route::query::<ReadProfile>("/v1/users/{user}", Of::Path("user"));
     profile.name = "Profile";
     let (reserved, list) = ("/v1/operator/reserved-handles/{handle}", Of::Only("0"));
-    Service::new("accounts")
+    with_second_factor(Service::new("accounts"))
         .entity::<Account>()
         .entity::<Holder>()
         .entity::<ReservedList>()
         .publishes::<AccountOpened>()
         .publishes::<HandleChanged>()
         .publishes::<AccountClosed>()
+        .publishes::<PasswordChanged>()
+        .publishes::<StandingChanged>()
         .route(Route::operation::<Register>(Method::Post, "/v1/accounts").anyone().creates())
         .route(Route::operation::<LogIn>(Method::Post, "/v1/sessions").anyone().creates())
         .route(Route::operation::<ResetPassword>(Method::Post, "/v1/password-resets").anyone())
@@ -61,4 +68,20 @@ pub fn service() -> Service {
         )
         .route(Route::command::<AddReservedHandle>(Method::Put, reserved, list).operator())
         .route(Route::command::<RemoveReservedHandle>(Method::Delete, reserved, list).operator())
+}
+
+fn with_second_factor(service: Service) -> Service {
+    let (own, of_user) = ("/v1/me/second-factor", "/v1/operator/accounts/{handle}/second-factor");
+    let confirmation = "/v1/me/second-factor/confirmation";
+    let recovery_codes = "/v1/me/second-factor/recovery-codes";
+    service
+        .route(Route::query::<ReadSecondFactor>(own, Of::Caller))
+        .route(Route::operation::<SetUpSecondFactor>(Method::Post, own).creates())
+        .route(Route::operation::<ConfirmSecondFactor>(Method::Post, confirmation))
+        .route(Route::operation::<RenewRecoveryCodes>(Method::Post, recovery_codes))
+        .route(Route::operation::<TurnOffSecondFactor>(
+            Method::Post,
+            "/v1/me/second-factor/removal",
+        ))
+        .route(Route::operation::<ClearSecondFactor>(Method::Delete, of_user).operator())
 }

@@ -18,14 +18,30 @@ pub fn defaults() -> Vec<SetLimit> {
         log_ins("logins_by_address", 3_000, 300, &[Part::Address]),
         // A stolen token must not be enough to find out the password.
         SetLimit {
-            routes: routes(&["PUT /v1/me/password", "POST /v1/me/deletion"]),
+            routes: routes(&[
+                "PUT /v1/me/password",
+                "POST /v1/me/deletion",
+                "PUT /v1/me/mail-address",
+                "POST /v1/me/mail-address/removal",
+                "POST /v1/me/second-factor",
+                "POST /v1/me/second-factor/recovery-codes",
+                "POST /v1/me/second-factor/removal",
+            ]),
             ..rule("passwords", 30, 300, &[Part::Account])
+        },
+        SetLimit {
+            routes: routes(&["POST /v1/reset-links"]),
+            ..rule("reset_links", 30, 3_600, &[Part::Address])
         },
     ]
 }
 
 fn log_ins(name: &str, limit: u32, window_seconds: u32, by: &[Part]) -> SetLimit {
-    let routes = routes(&["POST /v1/sessions", "POST /v1/password-resets"]);
+    let routes = routes(&[
+        "POST /v1/sessions",
+        "POST /v1/password-resets",
+        "POST /v1/reset-links/redemption",
+    ]);
     SetLimit { routes, ..rule(name, limit, window_seconds, by) }
 }
 

@@ -1,0 +1,101 @@
+//! Account entity: sessions of accounts that a password alone does not open.
+//!
+//! [`StartSession`] refuses an account that is pending, suspended, or has a second factor, so a node of an earlier release
+//! cannot log it in. Operations then send [`AdmitSession`], which takes a proof and names the reason.
+
+use entity::{Context, Handle, Operating, Stop, data};
+
+use crate::accounts::Account;
+use crate::accounts::account::add_session;
+use crate::accounts::api::{
+    AdmissionError, CodeDigest, FactorCodeError, Secret, SessionId, Standing, StartSession,
+    StartSessionError, Token, UserId,
+};
+use crate::accounts::second_factor::{has_second_factor, use_code};
+use crate::accounts::standing::standing;
+
+/// Starts a session if the standing allows it and the proof satisfies the second factor.
+#[data]
+pub struct AdmitSession {
+    /// The session.
+    pub start: StartSession,
+    /// What the client has besides the password.
+    pub proof: Proof,
+}
+
+/// What a client has besides the password.
+#[data]
+pub enum Proof {
+    /// Nothing.
+    None,
+    /// A session of the account, which the new one replaces.
+    Session,
+    /// A code of the second factor.
+    Code(CodeDigest),
+}
+
+/// What an [`AdmitSession`] came to. These are replies and no refusals, because a wrong code counts.
+#[data]
+pub enum Admission {
+    /// The session has started.
+    Started(SessionId),
+    /// The account or the proof does not allow a session.
+    Denied(AdmissionError),
+    /// The code was not accepted.
+    CodeRefused(FactorCodeError),
+}
+
+impl Handle<AdmitSession> for Account {
+    fn handle(
+        &mut self,
+        admit: AdmitSession,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<Admission, StartSessionError> {
+        self.check(&admit.start)?;
+        match standing(cx) {
+            Standing::Active => {}
+            Standing::Pending => return Ok(Admission::Denied(AdmissionError::Pending)),
+            Standing::Suspended => return Ok(Admission::Denied(AdmissionError::Suspended)),
+        }
+
+        if has_second_factor(cx) {
+            match admit.proof {
+                Proof::None => return Ok(Admission::Denied(AdmissionError::SecondFactorRequired)),
+                Proof::Session => {}
+                Proof::Code(code) => {
+                    if let Err(refusal) = use_code(&code, cx) {
+                        return Ok(Admission::CodeRefused(refusal));
+                    }
+                }
+            }
+        }
+        Ok(Admission::Started(add_session(admit.start, cx)))
+    }
+}
+
+/// Whether the password alone starts a session.
+pub(super) fn is_password_enough(cx: &Context<'_, Account>) -> bool {
+    standing(cx) == Standing::Active && !has_second_factor(cx)
+}
+
+/// Starts a session for a client that has proved the password.
+pub(super) fn admit(
+    user: UserId,
+    secret: Secret,
+    label: String,
+    proof: Proof,
+    cx: &mut Operating<'_>,
+) -> Result<Token, Stop> {
+    let start = StartSession { digest: secret.digest(), label };
+    let session = match cx.call(&user, &start)? {
+        Err(StartSessionError::NotActive) => {
+            match cx.call(&user, &AdmitSession { start, proof })?? {
+                Admission::Started(session) => session,
+                Admission::Denied(refusal) => return Err(refusal.into()),
+                Admission::CodeRefused(refusal) => return Err(refusal.into()),
+            }
+        }
+        started => started?,
+    };
+    Ok(Token { user, session, secret })
+}

@@ -1,0 +1,85 @@
+//! Time-based one-time passwords (TOTP, RFC 6238) with the parameters that all authenticator apps support.
+
+use data_encoding::BASE32_NOPAD;
+use entity::{Time, data};
+use hmac::{Hmac, KeyInit, Mac};
+use sha1::Sha1;
+
+/// Length of a key, in bytes. Source: RFC 4226, 4.
+pub const KEY_BYTES: usize = 20;
+
+/// Digits of a code.
+pub const DIGITS: usize = 6;
+
+/// Length of a time step, in seconds. Source: RFC 6238, 5.2.
+const STEP_SECONDS: u64 = 30;
+
+/// The key that an account shares with an authenticator app. `Debug` does not show it.
+#[data(secret)]
+pub struct TotpKey(pub [u8; KEY_BYTES]);
+
+impl TotpKey {
+    /// The code of a time step. Source: RFC 4226, 5.3.
+    pub fn code(&self, step: u64) -> String {
+        let mac = Hmac::<Sha1>::new_from_slice(&self.0).expect("HMAC takes keys of any length");
+        let hash = mac.chain_update(step.to_be_bytes()).finalize().into_bytes();
+        let offset = usize::from(hash[hash.len() - 1] & 0xf);
+        let number = u32::from_be_bytes(*hash[offset..].first_chunk().expect("20 bytes"));
+        format!("{:0DIGITS$}", (number & 0x7fff_ffff) % 1_000_000)
+    }
+
+    /// The key as users type it into an app.
+    pub(super) fn base32(&self) -> String {
+        BASE32_NOPAD.encode(&self.0)
+    }
+
+    /// The `otpauth` URI that apps read from a QR code.
+    pub(super) fn uri(&self, issuer: &str, account: &str) -> String {
+        let (issuer, key) = (percent_encoded(issuer), self.base32());
+        format!("otpauth://totp/{issuer}:{account}?secret={key}&issuer={issuer}")
+    }
+}
+
+/// The number of the time step that `time` is in.
+pub fn step(time: Time) -> u64 {
+    time.micros() / 1_000_000 / STEP_SECONDS
+}
+
+fn percent_encoded(text: &str) -> String {
+    let encode = |byte: u8| match byte {
+        b'0'..=b'9' | b'A'..=b'Z' | b'a'..=b'z' | b'-' | b'.' => char::from(byte).to_string(),
+        _ => format!("%{byte:02X}"),
+    };
+    text.bytes().map(encode).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const KEY: TotpKey = TotpKey(*b"12345678901234567890");
+
+    /// Source: RFC 6238, appendix B. A code of 6 digits is the end of one of 8.
+    #[test]
+    fn codes_match_the_test_vectors() {
+        let cases = [
+            (59, "94287082"),
+            (1_111_111_109, "07081804"),
+            (1_111_111_111, "14050471"),
+            (1_234_567_890, "89005924"),
+            (2_000_000_000, "69279037"),
+            (20_000_000_000, "65353130"),
+        ];
+        for (seconds, expected) in cases {
+            assert_eq!(KEY.code(step(Time(seconds * 1_000_000))), expected[2..], "{seconds}");
+        }
+    }
+
+    #[test]
+    fn the_uri_has_the_key_and_an_encoded_issuer() {
+        assert_eq!(
+            KEY.uri("새 a&b", "ann"),
+            "otpauth://totp/%EC%83%88%20a%26b:ann?secret=GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ&issuer=%EC%83%88%20a%26b"
+        );
+    }
+}
