@@ -2,13 +2,13 @@
 //! `Authenticator::authenticate`.
 
 use axum::http::{HeaderMap, HeaderValue, header};
-use base::accounts::api::{Accounts, Token, VerifySession};
+use base::accounts::api::{Accounts, Profile, Token, UserId, VerifySession};
 use boot::secret::OperatorToken;
 use cluster::request::{Answer, Trace};
 use entity::operation::Request;
 use entity::registry::Outcome;
 use entity::route::{Access, admits};
-use entity::{Address, Caller, Data, Key, Kind, Problem, Query, Release};
+use entity::{Address, Caller, Key, Kind, Problem, Query, Release};
 use runtime::client::Client;
 
 use crate::cookie;
@@ -88,9 +88,29 @@ impl Authenticator {
             return Err(TOKEN_EXPIRED.because("The session of this token has ended. Log in again."));
         }
         let question = VerifySession { session: token.session, digest: token.digest() };
+        self.ask_account(token.user, question, trace).await
+    }
+
+    /// Refuses the access key of an account that is pending, suspended or deleted: such an account has no profile.
+    pub(crate) async fn verify_key_owner(
+        &self,
+        caller: &Caller,
+        trace: Trace,
+    ) -> Result<(), Problem> {
+        let Caller::Account(account) = caller else { return Ok(()) };
+        self.ask_account(UserId(*account), Profile {}, trace).await
+    }
+
+    /// Asks an account through the read cache. Its refusal makes the credentials invalid.
+    async fn ask_account<Q: Query<Kind = Accounts>>(
+        &self,
+        user: UserId,
+        question: Q,
+        trace: Trace,
+    ) -> Result<(), Problem> {
         let body = question.encoded(Release::NEWEST);
-        let to = Address { kind: Accounts::TAG, key: token.user.to_bytes() };
-        let request = Request { to, tag: VerifySession::TAG, body };
+        let to = Address { kind: Accounts::TAG, key: user.to_bytes() };
+        let request = Request { to, tag: Q::TAG, body };
         let mut answers = self.client.traced(trace).ask_recent(Caller::Anyone, vec![request]).await;
         match answers.pop().expect("one answer for each question") {
             Answer::Outcome(Outcome::Reply(_)) => Ok(()),

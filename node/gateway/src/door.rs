@@ -53,7 +53,7 @@ pub enum Credentials<'a> {
     Headers(&'a HeaderMap),
     /// A token that the protocol carries in its own way.
     Token(&'a str),
-    /// A key of the protocol's own, which it has verified. Rules by `token` count by the key.
+    /// A key of the protocol's own, which it has verified. Its account has to be active. Rules by `token` count by the key.
     Key(&'a str, Caller),
     /// The caller that the authenticator has found for the connection, or for the head of the request.
     Authenticated(Caller),
@@ -85,11 +85,12 @@ impl Gateway {
         let keyed = credentials.key().map(|it| visitor.with_token(it));
         let is_public = matches!(credentials, Credentials::Public(_));
         let caller = match credentials {
-            Credentials::Key(_, caller) | Credentials::Authenticated(caller) => caller,
+            Credentials::Authenticated(caller) => caller,
             // Boxed: the requests of a socket are authenticated already, and need no room for this.
-            Credentials::Headers(_) | Credentials::Token(_) | Credentials::Public(_) => {
-                Box::pin(self.caller(entry, credentials)).await?
-            }
+            Credentials::Headers(_)
+            | Credentials::Token(_)
+            | Credentials::Key(..)
+            | Credentials::Public(_) => Box::pin(self.caller(entry, credentials)).await?,
         };
         Authenticator::check(access, &caller)?;
         let visitor = keyed.as_ref().unwrap_or(visitor);
@@ -124,7 +125,12 @@ impl Gateway {
                 let identifying = self.authenticator.identify(token, arrival.trace);
                 timeout_at(arrival.deadline, identifying).await.unwrap_or_else(|_| Err(late()))
             }
-            Credentials::Key(_, caller) | Credentials::Authenticated(caller) => Ok(caller),
+            Credentials::Key(_, caller) => {
+                let verifying = self.authenticator.verify_key_owner(&caller, arrival.trace);
+                timeout_at(arrival.deadline, verifying).await.unwrap_or_else(|_| Err(late()))?;
+                Ok(caller)
+            }
+            Credentials::Authenticated(caller) => Ok(caller),
             // The token may be none of ours: that of an upstream, or one that has expired.
             Credentials::Public(headers) if self.limiter.counts_accounts(target) => {
                 Ok(self.authenticate(headers, access, arrival).await.unwrap_or(Caller::Anyone))

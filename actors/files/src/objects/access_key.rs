@@ -87,6 +87,10 @@ pub struct DeleteKey {
     pub access_key_id: AccessKeyId,
 }
 
+/// Deletes all access keys, because the password has changed.
+#[data]
+pub struct DeleteAllKeys {}
+
 /// Asks for an access key with its secret.
 #[data]
 #[derive(Copy)]

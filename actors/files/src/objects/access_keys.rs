@@ -4,7 +4,7 @@ use entity::{Answer, Handle, Never};
 
 use crate::objects::api::{
     ACCESS_KEYS_MAX, AccessKey, AccessKeyId, AccessKeyList, AccessKeyView, AddKey, AddKeyError,
-    AddedKey, DeleteKey, FindKey, ListKeys, UnknownKeyError,
+    AddedKey, DeleteAllKeys, DeleteKey, FindKey, ListKeys, UnknownKeyError,
 };
 use crate::objects::storage::{Cx, Storage};
 use crate::objects::tables::AccessKeys;
@@ -27,6 +27,15 @@ impl Handle<DeleteKey> for Storage {
     fn handle(&mut self, delete: DeleteKey, cx: &mut Cx<'_>) -> Result<(), Never> {
         let AccessKeyId { owner, number } = delete.access_key_id;
         if owner == cx.key().0 {
+            cx.remove::<AccessKeys>(&number);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<DeleteAllKeys> for Storage {
+    fn handle(&mut self, _: DeleteAllKeys, cx: &mut Cx<'_>) -> Result<(), Never> {
+        for (number, _) in cx.scan_all::<AccessKeys>(ACCESS_KEYS_MAX) {
             cx.remove::<AccessKeys>(&number);
         }
         Ok(())

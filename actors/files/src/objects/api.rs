@@ -4,8 +4,8 @@ use base::accounts::api::UserId;
 use entity::{Id, contract, data};
 
 pub use crate::objects::access_key::{
-    AccessKey, AccessKeyId, AccessKeyList, AccessKeyView, AddKey, AddedKey, DeleteKey, FindKey,
-    ListKeys, NoAccessKeyId,
+    AccessKey, AccessKeyId, AccessKeyList, AccessKeyView, AddKey, AddedKey, DeleteAllKeys,
+    DeleteKey, FindKey, ListKeys, NoAccessKeyId,
 };
 pub use crate::objects::blob_store::{
     CheckReport, DAMAGED_MAX, DamagedBlob, NoteCheck, ReadStore, RegisterStore, RegisteredStore,
@@ -79,6 +79,8 @@ contract! {
             #[frees_space]
             21: CloseStorage -> (),
             22: JoinUpload -> () | JoinUploadError,
+            #[frees_space]
+            23: DeleteAllKeys -> (),
         }
         queries {
             1: ListBuckets -> BucketList,

@@ -3,9 +3,9 @@
 use base::closing::go_on;
 use entity::{Handle, Never, data};
 
-use crate::objects::api::{ACCESS_KEYS_MAX, BUCKETS_MAX};
+use crate::objects::api::{BUCKETS_MAX, DeleteAllKeys};
 use crate::objects::storage::{Cx, Storage};
-use crate::objects::tables::{AccessKeys, Buckets, Objects, Uploads, Version, Versions};
+use crate::objects::tables::{Buckets, Objects, Uploads, Version, Versions};
 
 /// Most objects, versions and uploads removed by one command.
 const PAGE: usize = 250;
@@ -20,9 +20,7 @@ pub struct CloseStorage {
 
 impl Handle<CloseStorage> for Storage {
     fn handle(&mut self, close: CloseStorage, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for (number, _) in cx.scan_all::<AccessKeys>(ACCESS_KEYS_MAX) {
-            cx.remove::<AccessKeys>(&number);
-        }
+        self.handle(DeleteAllKeys {}, cx)?;
         for (name, _) in cx.scan_all::<Buckets>(BUCKETS_MAX) {
             cx.remove::<Buckets>(&name);
         }

@@ -1,12 +1,12 @@
 //! Service definition of object storage: entity, subscription, setting, and routes.
 
-use base::accounts::api::AccountClosed;
+use base::accounts::api::{AccountClosed, PasswordChanged};
 use entity::route::Of;
 use entity::{Method, Route, Service};
 
 use crate::objects::api::{
-    CloseStorage, CreateBucket, DeleteBucket, DeleteKey, ListBuckets, ListKeys, ReadSpace,
-    ReadStore, ReadUsage, StorageId,
+    CloseStorage, CreateBucket, DeleteAllKeys, DeleteBucket, DeleteKey, ListBuckets, ListKeys,
+    ReadSpace, ReadStore, ReadUsage, StorageId,
 };
 use crate::objects::create_key::CreateAccessKey;
 use crate::objects::{BlobStore, QuotaMib, ReadRecord, Storage, UploadMinutes};
@@ -22,6 +22,13 @@ pub fn service() -> Service {
         .setting::<QuotaMib>()
         .setting::<UploadMinutes>()
         .on(|it: &AccountClosed| vec![(StorageId(it.user), CloseStorage { is_last: false })])
+        .on(|it: &PasswordChanged| {
+            if it.keep_access_keys {
+                Vec::new()
+            } else {
+                vec![(StorageId(it.user), DeleteAllKeys {})]
+            }
+        })
         .route(Route::query::<ReadUsage>("/v1/me/storage", Of::Caller))
         .route(Route::query::<ListBuckets>("/v1/me/buckets", Of::Caller))
         .route(Route::command::<CreateBucket>(Method::Put, BUCKET, Of::Caller))
