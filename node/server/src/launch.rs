@@ -30,7 +30,7 @@ use entity::registry::Registry;
 use entity::service::registry;
 use entity::{Release, Service};
 use futures::future::join;
-use gateway::part::{OpenError, PartType};
+use gateway::part::{OpenError, Part, PartType};
 use gateway::{CommandBatcher, Gateway, Opened, Ports, Setup};
 use pool::Pool;
 use quic::identity::{Authority, IdentityError};
@@ -115,6 +115,7 @@ impl Serving {
         let mut registry = registry(&services);
         gateway::register(&mut registry);
         settings::apply(&config.settings, &services, &mut registry.settings)?;
+        senders::Notifications::read(config)?.inform(&mut registry.settings);
         let limits = gateway::limits(config)?;
         let parts = parts.iter().map(|it| (it.read)(config)).collect::<Result<_, _>>()?;
         let authority = Arc::new(Authority::of(&config.cluster, secret.bytes())?);

@@ -13,6 +13,12 @@ pub use crate::notifications::closing::{CeaseToSend, EmptyInbox, EndTopic, Leave
 pub use crate::notifications::compose::{Known, Message, compose};
 pub use crate::notifications::delivery::{Delivery, DeliveryId, Line, NotificationId};
 pub use crate::notifications::hidden_actors::{HideActor, ShowActor};
+pub use crate::notifications::mail_address::{
+    CheckMailRelay, ForwardResetLink, HasMailRelay, IndexAccount, MailAddressError,
+    MailAddressView, MailIndexes, MailRelayError, ReadMailAddress, RemoveMailAddress,
+    ResetLinkError, ResetToken, SendResetLink, SetMailAddress, UnindexAccount, UseResetLink,
+    VoidResetLinks,
+};
 pub use crate::notifications::names::{Category, Language, NoName, TopicName};
 pub use crate::notifications::notice::{Notice, Subject, Urgency, excerpt};
 pub use crate::notifications::outcomes::Outcome;
@@ -87,12 +93,18 @@ contract! {
             12: Look -> (),
             #[frees_space]
             13: CeaseToSend -> (),
+            20: SetMailAddress -> () | MailAddressError,
+            21: RemoveMailAddress -> (),
+            22: SendResetLink -> (),
+            23: UseResetLink -> () | ResetLinkError,
+            24: VoidResetLinks -> (),
         }
         queries {
             1: ReadPreferences -> SetPreferences,
             2: ListTargets -> TargetList,
             3: ListDeliveries -> DeliveryList,
             4: ReadMailTarget -> MailTarget | UnsubscribeError,
+            10: ReadMailAddress -> MailAddressView,
         }
     }
 

@@ -10,6 +10,7 @@ use crate::notifications::api::{
 use crate::notifications::dispatcher::{Dispatcher, NotifiedCategories, Preferences};
 use crate::notifications::hidden_actors::HiddenActors;
 use crate::notifications::inbox::{Changes, Inbox, Items, KeyOrder, Keys};
+use crate::notifications::mail_address::remove_mail_address;
 use crate::notifications::preferences::CATEGORIES_MAX;
 use crate::notifications::subscriber::{Authors, JoinedTopics, Subscriber};
 use crate::notifications::targets::{remove_target, targets};
@@ -82,6 +83,7 @@ impl Handle<CeaseToSend> for Dispatcher {
         for (target, _) in targets(cx) {
             remove_target(target, cx);
         }
+        remove_mail_address(cx);
         self.handle(DropAll {}, cx)?;
         self.cancel_deliveries(cx);
         for (category, ()) in cx.scan_all::<NotifiedCategories>(CATEGORIES_MAX) {

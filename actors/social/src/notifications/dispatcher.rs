@@ -8,6 +8,7 @@ use crate::notifications::api::{
     NotificationId, PreferencesError, ReadPreferences, SetPreferences, Urgency,
 };
 use crate::notifications::lanes::{DeliveryLane, LaneState};
+use crate::notifications::mail_address::MailAddresses;
 use crate::notifications::outcomes::{Awaited, Deliveries};
 use crate::notifications::preferences::{CATEGORIES, CATEGORIES_MAX, CategoryPreference};
 use crate::notifications::targets::{SentCodes, Targets};
@@ -39,6 +40,7 @@ impl Entity for Dispatcher {
         Rows<Held>,
         Rows<Awaited>,
         Rows<Deliveries>,
+        Rows<MailAddresses>,
     );
 }
 

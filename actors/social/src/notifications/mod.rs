@@ -8,6 +8,7 @@
 //! - [`template`]: texts of operators, in a `template_book`; `texts`: built-in ones
 //! - `topic`: users who hear of an author or of broadcasts; `subscriber`: what one user hears of; `device`: its account
 //! - [`my_notifications`], [`add_address`], [`hear_of`], [`unsubscribe`], [`broadcast`], [`preview`]: operations
+//! - `mail_address`: the address of an account, and its reset links; [`reset_by_mail`]: their operations
 //! - `closing`: removal of all that with the account
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
@@ -27,6 +28,7 @@ mod hidden_actors;
 mod inbox;
 mod item;
 mod lanes;
+mod mail_address;
 pub mod my_notifications;
 pub mod names;
 pub mod notice;
@@ -34,6 +36,7 @@ mod outcomes;
 pub mod preferences;
 pub mod preview;
 mod refusals;
+pub mod reset_by_mail;
 mod service;
 mod subscriber;
 mod targets;
@@ -53,6 +56,7 @@ pub use hidden_actors::HiddenActors;
 pub use inbox::{Changes, Inbox, InboxChange, Items, KeyOrder, Keys, Places, ToldKey};
 pub use item::{Actor, Item};
 pub use lanes::LaneState;
+pub use mail_address::{MailAddress, MailAddresses, MailIndex, ResetLink};
 pub use outcomes::{Awaited, Deliveries, SentDelivery, Unopened};
 pub use service::service;
 pub use subscriber::{Authors, JoinedTopics, Subscriber};

@@ -1,6 +1,6 @@
 //! Service definition of notifications: entities, subscriptions, routes, and channels.
 
-use base::accounts::api::{AccountClosed, UserId};
+use base::accounts::api::{AccountClosed, PasswordChanged, UserId};
 use entity::route::Of;
 use entity::{Method, Route, Service};
 use files::videos::api::{VideoEnded, VideoState};
@@ -13,7 +13,7 @@ use crate::notifications::api::{
     HideActor, IgnoreAuthor, InboxId, JoinTopic, LeaveAll, LeaveTopic, ListAuthors, ListDeliveries,
     ListTargets, ListTemplates, ListTopics, MarkAllRead, MarkOpened, MarkRead, MarkSeen, Notice,
     Notify, ReadPreferences, RemoveTarget, SetPreferences, SetTemplate, ShowActor, Subject,
-    SubscriberId, Told, TopicId,
+    SubscriberId, Told, TopicId, VoidResetLinks,
 };
 use crate::notifications::broadcast::{Broadcast, ReadBroadcasts};
 use crate::notifications::channel::NotificationsChannel;
@@ -21,9 +21,11 @@ use crate::notifications::device::Device;
 use crate::notifications::dispatcher::Dispatcher;
 use crate::notifications::hear_of::HearOf;
 use crate::notifications::inbox::Inbox;
+use crate::notifications::mail_address::MailIndex;
 use crate::notifications::my_notifications::MyNotifications;
 use crate::notifications::notice::excerpt;
 use crate::notifications::preview::PreviewTemplate;
+use crate::notifications::reset_by_mail;
 use crate::notifications::subscriber::Subscriber;
 use crate::notifications::template_book::TemplateBook;
 use crate::notifications::topic::Topic;
@@ -39,6 +41,8 @@ pub fn service() -> Service {
         .entity::<Topic>()
         .entity::<Device>()
         .entity::<TemplateBook>()
+        .entity::<MailIndex>()
+        .on(|it: &PasswordChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
         .on(|it: &UserFollowed| vec![(InboxId(it.user), Notify { notice: follow(it.follower) })])
         .on(|it: &UserUnfollowed| vec![(InboxId(it.user), follow(it.follower).withdrawn())])
         .on(|it: &UserHidden| vec![(InboxId(it.reader), HideActor { user: it.user })])
@@ -70,7 +74,7 @@ pub fn service() -> Service {
             vec![(TopicId::of_author(author), Announce { announcement, told })]
         })
         .channel::<NotificationsChannel>();
-    for_operators(for_users(service))
+    for_operators(for_users(reset_by_mail::with_routes(service)))
 }
 
 fn for_users(service: Service) -> Service {

@@ -1,6 +1,7 @@
 //! Built-in texts of notifications, in English and Korean.
 
 use crate::notifications::api::{Category, Language};
+use crate::notifications::mail_address::PASSWORD_RESET;
 use crate::notifications::template::{CODE, SUMMARY};
 
 /// The texts of a category in a language, with the placeholders of templates.
@@ -106,6 +107,10 @@ fn english(category: &str, has_actor: bool) -> Texts<'static> {
         "video_ready" => same("Your video is ready", ""),
         "video_failed" => same("Your video could not be processed completely", ""),
         SUMMARY => same("{others} new notifications", ""),
+        PASSWORD_RESET => same(
+            "Set a new password for {name}",
+            "The link is valid once, for an hour. If you did not ask for it, ignore this mail: your password stays as it is.",
+        ),
         CODE => same(
             "Your code: {excerpt}",
             "Enter the code {excerpt} to get notifications here. If you did not ask for it, ignore this message.",
@@ -175,6 +180,10 @@ fn korean(category: &str, has_actor: bool) -> Texts<'static> {
         "video_ready" => same("동영상이 준비되었습니다", ""),
         "video_failed" => same("동영상을 모두 처리하지 못했습니다", ""),
         SUMMARY => same("새 알림 {others}개", ""),
+        PASSWORD_RESET => same(
+            "{name} 계정의 새 비밀번호 설정",
+            "이 링크는 한 시간 동안 한 번만 쓸 수 있습니다. 요청하지 않았다면 이 메일을 무시하세요. 비밀번호는 바뀌지 않습니다.",
+        ),
         CODE => same(
             "인증 코드: {excerpt}",
             "여기에서 알림을 받으려면 코드 {excerpt}를 입력하세요. 요청하지 않았다면 이 메시지를 무시하세요.",

@@ -7,6 +7,7 @@ use futures::future::ok;
 use gateway::page::Page;
 use gateway::part::{Mount, OpenError, Part};
 use serde_json::json;
+use social::notifications::api::HasMailRelay;
 
 use crate::settings::SECTION;
 use crate::workers::workers;
@@ -15,6 +16,14 @@ use crate::{Ports, Senders, Settings};
 /// The notification channels of a node.
 #[derive(Debug)]
 pub struct Notifications(Settings);
+
+impl Notifications {
+    /// Lets services know whether mails can be sent.
+    pub fn inform(&self, services: &mut entity::setting::Settings) {
+        let has_relay = !self.0.mail_relay.is_empty();
+        services.set::<HasMailRelay>(has_relay.into()).expect("0 and 1 are allowed");
+    }
+}
 
 impl Part for Notifications {
     const SECTIONS: &[Section] = &[SECTION];

@@ -1,0 +1,355 @@
+//! The mail address of an account, and the links that are sent there to reset a forgotten password.
+//!
+//! It is one of the confirmed addresses for notifications, chosen with the password: a stolen token can add an address,
+//! and must not get a reset link by that. It stays when notifications to it are ended.
+
+use std::fmt;
+use std::str::FromStr;
+
+use base::accounts::api::{Digest, RESET_LASTING, Secret, UserId};
+use base::text::{read_hex, text, write_hex};
+use entity::digest::sha256;
+use entity::id::ID_TEXT_CHARS;
+use entity::{
+    Answer, Context, Entity, Handle, Never, Setting, Table, Time, contract, data, refusals,
+};
+
+use crate::notifications::api::{
+    Address, Delivery, DeliveryId, DispatcherId, Line, Notice, TargetId, Urgency,
+};
+use crate::notifications::dispatcher::{Cx, Dispatcher, preferences};
+use crate::notifications::item::Item;
+use crate::notifications::lanes::DeliveryLane;
+use crate::notifications::targets::Targets;
+
+/// The category of mails with a reset link.
+pub(super) const PASSWORD_RESET: &str = "password_reset";
+
+/// The page of the app that a reset link opens. The token follows as the fragment, which browsers do not send.
+const RESET_PAGE: &str = "/reset-password";
+
+/// Most valid reset links of an account. No more are sent then: a stranger can neither flood the mailbox nor void the
+/// links in it.
+const RESET_LINKS_MAX: usize = 3;
+
+/// Most accounts that are found by one address: those that chose it last.
+const ACCOUNTS_MAX: usize = 5;
+
+contract! {
+    /// The family of the accounts that have a mail address, by that address.
+    pub MailIndexes(TargetId) "notifications.mail_index" {
+        commands {
+            1: IndexAccount -> (),
+            #[frees_space]
+            2: UnindexAccount -> (),
+            3: ForwardResetLink -> (),
+        }
+        queries {
+            1: CheckMailRelay -> () | MailRelayError,
+        }
+    }
+}
+
+/// 1 if the node has a mail relay. It follows from `notifications.mail_relay`, so operators cannot set it.
+#[derive(Debug)]
+pub enum HasMailRelay {}
+
+impl Setting for HasMailRelay {
+    const NAME: &'static str = "notifications.has_mail_relay";
+    const DEFAULT: u64 = 1;
+    const MIN: u64 = 0;
+    const MAX: u64 = 1;
+}
+
+refusals! {
+    /// Why no mail is sent.
+    pub MailRelayError {
+        Missing => 409 "mail_not_configured" "This site has no mail server; ask its operator for a reset code.",
+    }
+
+    /// Why an address does not become that of the account.
+    pub MailAddressError {
+        Unconfirmed => 409 "mail_address_unconfirmed" "The target is no confirmed mail address; add it, and confirm it with its code.",
+    }
+
+    /// Why a reset link sets no password.
+    pub ResetLinkError {
+        Invalid => 401 "reset_link_invalid" "The link was used or has expired; ask for a new one.",
+    }
+}
+
+/// Makes a confirmed mail target the address of the account. Links to the address before are void.
+#[data]
+pub struct SetMailAddress {
+    /// Which target.
+    pub target: TargetId,
+}
+
+/// Removes the address of the account with its reset links. A repeat changes nothing.
+#[data]
+pub struct RemoveMailAddress {}
+
+/// Asks for the mail address of the account.
+#[data]
+pub struct ReadMailAddress {}
+
+/// The mail address of an account.
+#[data]
+pub struct MailAddressView {
+    /// Where reset links are sent, if the account has an address.
+    pub address: Option<String>,
+    /// Whether the site has a mail server.
+    pub is_mail_configured: bool,
+}
+
+/// Mails a reset link, unless the account has no address or has 3 valid links.
+#[data]
+pub struct SendResetLink {
+    /// What the secret of the link is derived from.
+    pub seed: Secret,
+}
+
+/// Makes all reset links void, if this is one of them.
+#[data]
+pub struct UseResetLink {
+    /// The digest of the link's secret.
+    pub digest: Digest,
+}
+
+/// Makes all reset links void, because the password has changed.
+#[data]
+pub struct VoidResetLinks {}
+
+/// Notes that an account has the address.
+#[data]
+pub struct IndexAccount {
+    /// The account.
+    pub user: UserId,
+}
+
+/// Notes that an account no longer has the address.
+#[data]
+pub struct UnindexAccount {
+    /// The account.
+    pub user: UserId,
+}
+
+/// Sends [`SendResetLink`] to each account with the address.
+#[data]
+pub struct ForwardResetLink {
+    /// What is sent.
+    pub send: SendResetLink,
+}
+
+/// Asks whether the site can send mails.
+#[data]
+pub struct CheckMailRelay {}
+
+/// The token of a reset link: the account, then a secret in hexadecimal. Only a digest of the secret is kept.
+#[data]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend("pattern" = "^[0-7][0-9a-hjkmnp-tv-z]{25}[0-9a-f]{64}$"))]
+pub struct ResetToken {
+    pub(super) user: UserId,
+    pub(super) secret: Secret,
+}
+
+/// The mail address of the account: one row at most.
+pub enum MailAddresses {}
+
+impl Table for MailAddresses {
+    const NAME: &'static str = "mail_addresses";
+    const TAG: u8 = 16;
+    type Key = ();
+    type Row = MailAddress;
+}
+
+/// The mail address of an account, with the links that were sent there.
+#[data]
+pub struct MailAddress {
+    address: String,
+    links: Vec<ResetLink>,
+}
+
+/// A reset link that was sent.
+#[data]
+pub struct ResetLink {
+    digest: Digest,
+    expires_at: Time,
+}
+
+/// The accounts that have one mail address.
+#[data]
+#[derive(Default)]
+pub struct MailIndex {
+    /// The latest first.
+    users: Vec<UserId>,
+}
+
+impl Entity for MailIndex {
+    type Kind = MailIndexes;
+    type Tables = ();
+}
+
+impl Handle<SetMailAddress> for Dispatcher {
+    fn handle(&mut self, set: SetMailAddress, cx: &mut Cx<'_>) -> Result<(), MailAddressError> {
+        let target = cx.get::<Targets>(&set.target).filter(|it| it.is_confirmed);
+        let Some(Address::Mail { address }) = target.map(|it| it.address) else {
+            return Err(MailAddressError::Unconfirmed);
+        };
+
+        remove_mail_address(cx);
+        cx.send(&index_of(&address), &IndexAccount { user: cx.key().0 });
+        cx.put::<MailAddresses>(&(), &MailAddress { address, links: Vec::new() });
+        Ok(())
+    }
+}
+
+impl Handle<RemoveMailAddress> for Dispatcher {
+    fn handle(&mut self, _: RemoveMailAddress, cx: &mut Cx<'_>) -> Result<(), Never> {
+        remove_mail_address(cx);
+        Ok(())
+    }
+}
+
+impl Answer<ReadMailAddress> for Dispatcher {
+    fn answer(&self, _: ReadMailAddress, view: &Cx<'_>) -> Result<MailAddressView, Never> {
+        let address = view.get::<MailAddresses>(&()).map(|it| it.address);
+        Ok(MailAddressView { address, is_mail_configured: view.setting::<HasMailRelay>() == 1 })
+    }
+}
+
+impl Handle<SendResetLink> for Dispatcher {
+    fn handle(&mut self, send: SendResetLink, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let row = with_valid_links(cx).filter(|it| it.links.len() < RESET_LINKS_MAX);
+        let Some(mut row) = row else { return Ok(()) };
+
+        // Accounts with one address get the same seed, and so may a later request with the same `Idempotency-Key`.
+        let secret = Secret(sha256(&[&send.seed.0[..], &cx.id().0.to_be_bytes()].concat()));
+        let expires_at = cx.now() + RESET_LASTING;
+        row.links.push(ResetLink { digest: secret.digest(), expires_at });
+        cx.put::<MailAddresses>(&(), &row);
+
+        let token = ResetToken { user: cx.key().0, secret };
+        let delivery = reset_mail(Address::Mail { address: row.address }, &token, expires_at, cx);
+        self.enqueue(&delivery, DeliveryLane::Mail, cx);
+        Ok(())
+    }
+}
+
+impl Handle<UseResetLink> for Dispatcher {
+    fn handle(&mut self, used: UseResetLink, cx: &mut Cx<'_>) -> Result<(), ResetLinkError> {
+        let links = with_valid_links(cx).map(|it| it.links).unwrap_or_default();
+        if !links.iter().any(|it| it.digest.is(&used.digest)) {
+            return Err(ResetLinkError::Invalid);
+        }
+        void_links(cx);
+        Ok(())
+    }
+}
+
+impl Handle<VoidResetLinks> for Dispatcher {
+    fn handle(&mut self, _: VoidResetLinks, cx: &mut Cx<'_>) -> Result<(), Never> {
+        void_links(cx);
+        Ok(())
+    }
+}
+
+impl Handle<IndexAccount> for MailIndex {
+    fn handle(&mut self, index: IndexAccount, _: &mut Context<'_, Self>) -> Result<(), Never> {
+        self.users.insert(0, index.user);
+        self.users.truncate(ACCOUNTS_MAX);
+        Ok(())
+    }
+}
+
+impl Handle<UnindexAccount> for MailIndex {
+    fn handle(&mut self, unindex: UnindexAccount, _: &mut Context<'_, Self>) -> Result<(), Never> {
+        self.users.retain(|it| *it != unindex.user);
+        Ok(())
+    }
+}
+
+impl Handle<ForwardResetLink> for MailIndex {
+    fn handle(
+        &mut self,
+        forward: ForwardResetLink,
+        cx: &mut Context<'_, Self>,
+    ) -> Result<(), Never> {
+        for user in &self.users {
+            cx.send(&DispatcherId(*user), &forward.send);
+        }
+        Ok(())
+    }
+}
+
+impl Answer<CheckMailRelay> for MailIndex {
+    fn answer(&self, _: CheckMailRelay, view: &Context<'_, Self>) -> Result<(), MailRelayError> {
+        (view.setting::<HasMailRelay>() == 1).then_some(()).ok_or(MailRelayError::Missing)
+    }
+}
+
+/// The key of an address in the index. Users do not remember which letters they wrote as capitals.
+pub(super) fn index_of(address: &str) -> TargetId {
+    Address::Mail { address: address.to_ascii_lowercase() }.target()
+}
+
+/// Removes the address of the account, if it has one.
+pub(super) fn remove_mail_address(cx: &mut Cx<'_>) {
+    if let Some(row) = cx.get::<MailAddresses>(&()) {
+        cx.remove::<MailAddresses>(&());
+        cx.send(&index_of(&row.address), &UnindexAccount { user: cx.key().0 });
+    }
+}
+
+fn with_valid_links(cx: &Cx<'_>) -> Option<MailAddress> {
+    let mut row = cx.get::<MailAddresses>(&())?;
+    row.links.retain(|it| cx.now() < it.expires_at);
+    Some(row)
+}
+
+fn void_links(cx: &mut Cx<'_>) {
+    if let Some(row) = cx.get::<MailAddresses>(&()).filter(|it| !it.links.is_empty()) {
+        cx.put::<MailAddresses>(&(), &MailAddress { links: Vec::new(), ..row });
+    }
+}
+
+fn reset_mail(address: Address, token: &ResetToken, expires_at: Time, cx: &mut Cx<'_>) -> Delivery {
+    let line = Item::new(Notice::new(PASSWORD_RESET, PASSWORD_RESET), 0, cx.now()).line();
+    // As the actor, the account has its handle in the mail: one mailbox may serve several accounts.
+    let line =
+        Line { actors: vec![token.user], link: Some(format!("{RESET_PAGE}#{token}")), ..line };
+    Delivery {
+        delivery: DeliveryId(cx.id()),
+        user: token.user,
+        target: address.target(),
+        address,
+        collapse: line.notification.to_string(),
+        lines: vec![line],
+        more: 0,
+        language: preferences(cx).language,
+        urgency: Urgency::Urgent,
+        expires_at,
+        unsubscribe: None,
+    }
+}
+
+impl fmt::Display for ResetToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.user)?;
+        write_hex(&self.secret.0, f)
+    }
+}
+
+impl FromStr for ResetToken {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let token = text.split_at_checked(ID_TEXT_CHARS).and_then(|(user, secret)| {
+            Some(Self { user: user.parse().ok()?, secret: Secret(read_hex(secret)?) })
+        });
+        token.ok_or("expected the token of a reset link: all that follows the # in it")
+    }
+}
+
+text!(ResetToken);
