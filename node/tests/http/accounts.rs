@@ -22,18 +22,18 @@ use tokio::time::sleep;
 use crate::posts::{becomes, done, get, publish};
 use crate::rig::{Answer, Rig, User, ask, rig};
 
-async fn send(rig: &Rig, line: &str, token: &str, body: &Value) -> Answer {
+pub(crate) async fn send(rig: &Rig, line: &str, token: &str, body: &Value) -> Answer {
     let request = ask(line).json(body.to_string());
     rig.send(if token.is_empty() { request } else { request.token(token) }).await
 }
 
-async fn log_in(rig: &Rig, handle: &str, password: &str) -> Answer {
+pub(crate) async fn log_in(rig: &Rig, handle: &str, password: &str) -> Answer {
     let body = json!({ "handle": handle, "password": password });
     send(rig, "POST /v1/sessions", "", &body).await
 }
 
 /// Waits until a request is answered with this status: sessions end within a second.
-async fn answered(rig: &Rig, line: &str, token: &str, status: u16) {
+pub(crate) async fn answered(rig: &Rig, line: &str, token: &str, status: u16) {
     for _ in 0..POLLS_MAX {
         if rig.send(ask(line).token(token)).await.status == status {
             return;

@@ -33,7 +33,7 @@ async fn run(mut command: Command) -> String {
     String::from_utf8(output.stdout).expect("it writes text")
 }
 
-async fn create_key(rig: &Rig, token: &str, body: Value) -> [String; 2] {
+pub(crate) async fn create_key(rig: &Rig, token: &str, body: Value) -> [String; 2] {
     let asked = ask("POST /v1/me/access-keys").token(token).json(body.to_string());
     let created = rig.send(asked).await;
     assert_eq!(created.status, 201, "{created:?}");

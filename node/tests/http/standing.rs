@@ -1,0 +1,108 @@
+//! Sessions and access keys end with a suspension, and with another password.
+//!
+//! Covers: `accounts`, `gateway`, `objects`.
+
+use actors::accounts::api::{SetStanding, Standing, UserId};
+use runtime::calls::call;
+use serde_json::json;
+use testkit::{POLL_INTERVAL, POLLS_MAX};
+use tokio::time::sleep;
+
+use crate::accounts::{answered, log_in, send};
+use crate::objects::create_key;
+use crate::posts::{becomes, get};
+use crate::rig::{Answer, Rig, User, curl_signed, rig};
+use crate::socket::Socket;
+
+/// What S3 answers to a key that works, and to one that does not.
+const ACCEPTED: &str = "ListAllMyBucketsResult";
+const REFUSED: &str = "InvalidAccessKeyId";
+
+/// Waits until S3 answers a request with this key as expected.
+async fn key_is(rig: &Rig, [id, secret]: &[String; 2], expected: &str) {
+    let mut answer = String::new();
+    for _ in 0..POLLS_MAX {
+        answer = curl_signed("s3", [id, secret], &[&format!("{}/", rig.url())]).await;
+        if answer.contains(expected) {
+            return;
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    panic!("never {expected}: {answer}");
+}
+
+async fn set(rig: &Rig, user: &User, standing: Standing) {
+    let user: UserId = user.id.parse().expect("an id");
+    let set = call(&rig.client, &user, &SetStanding { standing }).await;
+    set.expect("it answers").expect("the account exists");
+}
+
+pub(crate) fn problem(answer: &Answer) -> (u16, String) {
+    (answer.status, answer.code())
+}
+
+#[tokio::test]
+async fn an_account_is_unusable_until_it_is_active_again() {
+    let rig = rig().await;
+    let bob = rig.register("bob").await;
+    let cases = [
+        ("ann", Standing::Suspended, "account_suspended"),
+        ("cho", Standing::Pending, "account_pending"),
+    ];
+    for (handle, standing, code) in cases {
+        let user = rig.register(handle).await;
+        let profile = format!("GET /v1/users/{}", user.id);
+        let key = create_key(&rig, &user.token, json!({})).await;
+        key_is(&rig, &key, ACCEPTED).await;
+        let mut socket = Socket::connected(&rig, &user.token).await;
+
+        set(&rig, &user, standing).await;
+        assert_eq!(socket.ended().await, Some(3500));
+        answered(&rig, "GET /v1/me", &user.token, 401).await;
+        answered(&rig, &profile, &bob.token, 404).await;
+        key_is(&rig, &key, REFUSED).await;
+        assert_eq!(problem(&log_in(&rig, handle, "correct horse").await), (403, code.into()));
+        assert_eq!(log_in(&rig, handle, "wrong horse").await.code(), "credentials_wrong");
+
+        set(&rig, &user, Standing::Active).await;
+        key_is(&rig, &key, ACCEPTED).await;
+        answered(&rig, &profile, &bob.token, 200).await;
+        assert_eq!(log_in(&rig, handle, "correct horse").await.status, 201);
+        answered(&rig, "GET /v1/me", &user.token, 401).await;
+    }
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn another_password_ends_sessions_and_access_keys_unless_they_are_kept() {
+    let rig = rig().await;
+    let cases = [
+        ("ann", json!({}), 1, REFUSED),
+        ("bob", json!({ "keep_sessions": true }), 2, REFUSED),
+        ("cho", json!({ "keep_access_keys": true }), 1, ACCEPTED),
+    ];
+    for (handle, mut body, sessions, expected) in cases {
+        let user = rig.register(handle).await;
+        let key = create_key(&rig, &user.token, json!({})).await;
+        (body["old"], body["new"]) = (json!("correct horse"), json!("battery staple"));
+        let token = send(&rig, "PUT /v1/me/password", &user.token, &body).await.field("token");
+        let listed = get(&rig, &User { token, ..user }, "/v1/me/sessions").await;
+        assert_eq!(listed["sessions"].as_array().map(Vec::len), Some(sessions), "{handle}");
+        key_is(&rig, &key, expected).await;
+    }
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn a_reset_deletes_access_keys() {
+    let rig = rig().await;
+    let ann = rig.register("ann").await;
+    create_key(&rig, &ann.token, json!({})).await;
+    let made = send(&rig, "POST /v1/operator/accounts/ann/reset-code", &rig.operator, &json!({}));
+    let reset =
+        json!({ "handle": "ann", "code": made.await.field("code"), "password": "new horse" });
+    assert_eq!(send(&rig, "POST /v1/password-resets", "", &reset).await.status, 204);
+    let ann = User { token: log_in(&rig, "ann", "new horse").await.field("token"), ..ann };
+    becomes(&rig, &ann, "/v1/me/access-keys", ("/access_keys", json!([]))).await;
+    rig.stop().await;
+}
