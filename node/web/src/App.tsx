@@ -49,6 +49,11 @@ const ChangePassword = later(async () => (await account()).ChangePassword, <Ghos
 const DeleteAccount = later(async () => (await account()).DeleteAccount, <Ghosts />);
 const ResetCode = later(async () => (await account()).ResetCode, <Ghosts />);
 
+const security = () => import('./security/pages');
+const Security = later(async () => (await security()).Security, <Ghosts />);
+const ForgotPassword = later(async () => (await security()).ForgotPassword);
+const ResetPassword = later(async () => (await security()).ResetPassword);
+
 const Chat = later(async () => (await import('./chat/Chat')).Chat, <Ghosts />);
 
 const moderation = () => import('./moderation/pages');
@@ -59,6 +64,8 @@ const FOR_ALL: Routes<ComponentChildren> = {
   '/login': () => <Enter key="login" isNew={false} />,
   '/join': () => <Join />,
   '/about': () => <About />,
+  '/forgot-password': () => <ForgotPassword />,
+  '/reset-password': () => <ResetPassword />,
   '/settings': () => <Settings />,
   '/reset-code': () => <ResetCode />,
 };
@@ -83,6 +90,7 @@ const FOR_ACCOUNTS: Routes<ComponentChildren> = {
   '/settings/password': () => <ChangePassword />,
   '/settings/deletion': () => <DeleteAccount />,
   '/settings/privacy': () => <Privacy />,
+  '/settings/security': () => <Security />,
   '/settings/blocked': () => <Blocked />,
   '/settings/muted': () => <Muted />,
   '/settings/files': () => <Files />,

@@ -34,7 +34,7 @@ export async function start() {
   await check();
 }
 
-export async function logIn(credentials: Credentials) {
+export async function logIn(credentials: Credentials & { code?: string }) {
   await enter(await call('post', '/v1/sessions', { body: { ...credentials, label: deviceName() } }));
 }
 

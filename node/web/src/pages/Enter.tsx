@@ -1,16 +1,22 @@
+import { useSignal } from '@preact/signals';
 import { type Credentials, hasEnded, join, logIn } from '../account';
 import { place, resumeReading } from '../address';
+import { Refusal } from '../api/client';
+import { later } from '../later';
 import { Perched } from '../parts/Bird';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
 import { texts } from '../texts';
 import { useTitle } from '../title';
 
+const CodeField = later(async () => (await import('../security/pages')).CodeField);
+
 type Props = { isNew: boolean };
 
 /** Logging in, or joining: the same two fields. Users who were sent here from another page stay at its address. */
 export const Enter = ({ isNew }: Props) => {
   const { isBusy, error, run } = useWork();
+  const needsCode = useSignal(false);
   const said = texts.value;
   const isOwnPage = ['/login', '/join'].includes(place.value.path);
   useTitle(isNew ? said.join : said.logIn);
@@ -23,8 +29,14 @@ export const Enter = ({ isNew }: Props) => {
       password: String(fields.get('password')),
     };
     void run(async () => {
-      await (isNew ? join : logIn)(credentials);
-      if (isOwnPage) resumeReading();
+      try {
+        if (isNew) await join(credentials);
+        else await logIn(fields.has('code') ? { ...credentials, code: String(fields.get('code')) } : credentials);
+        if (isOwnPage) resumeReading();
+      } catch (reason) {
+        if (!(reason instanceof Refusal && reason.code === 'second_factor_required')) throw reason;
+        needsCode.value = true;
+      }
     });
   };
   return (
@@ -60,10 +72,16 @@ export const Enter = ({ isNew }: Props) => {
         />
         {isNew && <small>{said.passwordHint}</small>}
       </label>
+      {needsCode.value && <CodeField />}
       <Problem error={error.value} />
       <button type="submit" class="button fruit" disabled={isBusy}>
         {isNew ? said.join : said.logIn}
       </button>
+      {!isNew && (
+        <p class="other">
+          <a href="/forgot-password">{said.forgotPassword}</a>
+        </p>
+      )}
       <p class="other">
         {isNew ? said.hasAccount : said.isNewHere}{' '}
         <a href={isNew ? '/login' : '/join'}>{isNew ? said.logIn : said.join}</a>

@@ -79,6 +79,10 @@ const AccountPart = () => {
         <Icon name="locked" />
         {privacy}
       </a>
+      <a class="line" href="/settings/security">
+        <Icon name="locked" />
+        {texts.value.security}
+      </a>
       <a class="line" href="/notifications/settings">
         <Icon name="bell" />
         {notifications}

@@ -1,0 +1,87 @@
+import { useSignal } from '@preact/signals';
+import type { ComponentChildren } from 'preact';
+import { call } from '../api/client';
+import { Perched } from '../parts/Bird';
+import { texts as common } from '../texts';
+import { useTitle } from '../title';
+import { Form } from './fields';
+import { texts } from './texts';
+
+const TOKEN = /^[0-9a-z]{90}$/;
+
+/** Asks for a mail with a reset link. */
+export const ForgotPassword = () => {
+  const isSent = useSignal(false);
+  const said = texts.value;
+  const send = async (field: (name: string) => string) => {
+    await call('post', '/v1/reset-links', { body: { account: field('account') } });
+    isSent.value = true;
+  };
+  return (
+    <Frame title={common.value.forgotPassword} status={isSent.value ? said.linkSent : said.forgotMore}>
+      {!isSent.value && (
+        <Form action={said.sendLink} onSend={send}>
+          <label class="field">
+            {said.handleOrAddress}
+            <input name="account" autocomplete="username" autocapitalize="none" spellcheck={false} required />
+          </label>
+        </Form>
+      )}
+      <p class="other">
+        <a href="/login">{common.value.logIn}</a>
+      </p>
+    </Frame>
+  );
+};
+
+/** The page that a reset link opens. The token is the fragment of its address. */
+export const ResetPassword = () => {
+  const isDone = useSignal(false);
+  const said = texts.value;
+  const send = async (field: (name: string) => string) => {
+    const body = { token: location.hash.slice(1), password: field('password') };
+    await call('post', '/v1/reset-links/redemption', { body });
+    history.replaceState(history.state, '', location.pathname);
+    isDone.value = true;
+  };
+  if (isDone.value) {
+    return (
+      <Frame title={said.newPassword} status={said.passwordSet}>
+        <a class="button fruit" href="/login">
+          {common.value.logIn}
+        </a>
+      </Frame>
+    );
+  }
+  const hasToken = TOKEN.test(location.hash.slice(1));
+  return (
+    <Frame title={said.newPassword} status={hasToken ? said.resetMore : said.linkBroken}>
+      {hasToken && (
+        <Form action={said.setPassword} onSend={send}>
+          <label class="field">
+            {said.newPassword}
+            <input name="password" type="password" autocomplete="new-password" minLength={8} maxLength={128} required />
+            <small>{common.value.passwordHint}</small>
+          </label>
+        </Form>
+      )}
+      <p class="other">
+        <a href="/forgot-password">{said.anotherLink}</a>
+      </p>
+    </Frame>
+  );
+};
+
+const Frame = ({ title, status, children }: { title: string; status: string; children: ComponentChildren }) => {
+  useTitle(title);
+  return (
+    <div class="account">
+      <header>
+        <Perched />
+        <h1>{title}</h1>
+        <p role="status">{status}</p>
+      </header>
+      {children}
+    </div>
+  );
+};

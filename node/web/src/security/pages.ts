@@ -1,0 +1,6 @@
+// The pages for the mail address, the second factor and a forgotten password. They are loaded together.
+import '../style/security.css';
+
+export { CodeField } from './fields';
+export { ForgotPassword, ResetPassword } from './Reset';
+export { Security } from './Security';
