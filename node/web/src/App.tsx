@@ -61,7 +61,7 @@ const About = later(async () => (await moderation()).About, <Ghosts />);
 const Join = later(async () => (await moderation()).Join, <Ghosts />);
 
 const FOR_ALL: Routes<ComponentChildren> = {
-  '/login': () => <Enter key="login" isNew={false} />,
+  '/login': () => <Enter />,
   '/join': () => <Join />,
   '/about': () => <About />,
   '/forgot-password': () => <ForgotPassword />,
@@ -120,7 +120,7 @@ const Page = () => {
   if (me.value === undefined) return <Ghosts />;
   const forAccounts = routeIn(FOR_ACCOUNTS, path);
   if (!me.value && (forAccounts || hasEnded.value)) {
-    return path === '/' && !hasEnded.value ? <Welcome /> : <Enter key="login" isNew={false} />;
+    return path === '/' && !hasEnded.value ? <Welcome /> : <Enter />;
   }
   return <>{forAccounts ?? routeIn(PUBLIC, path) ?? <NotFound />}</>;
 };

@@ -1,5 +1,5 @@
 import { useSignal } from '@preact/signals';
-import { type Credentials, hasEnded, join, logIn } from '../account';
+import { type Credentials, hasEnded, logIn } from '../account';
 import { place, resumeReading } from '../address';
 import { Refusal } from '../api/client';
 import { later } from '../later';
@@ -11,15 +11,13 @@ import { useTitle } from '../title';
 
 const CodeField = later(async () => (await import('../security/pages')).CodeField);
 
-type Props = { isNew: boolean };
-
-/** Logging in, or joining: the same two fields. Users who were sent here from another page stay at its address. */
-export const Enter = ({ isNew }: Props) => {
+/** The log-in form. Users who were sent here from another page stay at its address. */
+export const Enter = () => {
   const { isBusy, error, run } = useWork();
   const needsCode = useSignal(false);
   const said = texts.value;
-  const isOwnPage = ['/login', '/join'].includes(place.value.path);
-  useTitle(isNew ? said.join : said.logIn);
+  const isOwnPage = place.value.path === '/login';
+  useTitle(said.logIn);
 
   const send = (event: SubmitEvent) => {
     event.preventDefault();
@@ -30,8 +28,7 @@ export const Enter = ({ isNew }: Props) => {
     };
     void run(async () => {
       try {
-        if (isNew) await join(credentials);
-        else await logIn(fields.has('code') ? { ...credentials, code: String(fields.get('code')) } : credentials);
+        await logIn(fields.has('code') ? { ...credentials, code: String(fields.get('code')) } : credentials);
         if (isOwnPage) resumeReading();
       } catch (reason) {
         if (!(reason instanceof Refusal && reason.code === 'second_factor_required')) throw reason;
@@ -43,7 +40,7 @@ export const Enter = ({ isNew }: Props) => {
     <form class="account" onSubmit={send}>
       <header>
         <Perched />
-        <h1>{isNew ? said.joinTitle : said.logInTitle}</h1>
+        <h1>{said.logInTitle}</h1>
         {hasEnded.value && <p role="status">{said.sessionEnded}</p>}
         {!isOwnPage && !hasEnded.value && <p>{said.logInFirst}</p>}
       </header>
@@ -58,33 +55,21 @@ export const Enter = ({ isNew }: Props) => {
           title={said.handleHint}
           required
         />
-        {isNew && <small>{said.handleHint}</small>}
       </label>
       <label class="field">
         {said.password}
-        <input
-          name="password"
-          type="password"
-          autocomplete={isNew ? 'new-password' : 'current-password'}
-          minLength={8}
-          maxLength={128}
-          required
-        />
-        {isNew && <small>{said.passwordHint}</small>}
+        <input name="password" type="password" autocomplete="current-password" minLength={8} maxLength={128} required />
       </label>
       {needsCode.value && <CodeField />}
       <Problem error={error.value} />
       <button type="submit" class="button fruit" disabled={isBusy}>
-        {isNew ? said.join : said.logIn}
+        {said.logIn}
       </button>
-      {!isNew && (
-        <p class="other">
-          <a href="/forgot-password">{said.forgotPassword}</a>
-        </p>
-      )}
       <p class="other">
-        {isNew ? said.hasAccount : said.isNewHere}{' '}
-        <a href={isNew ? '/login' : '/join'}>{isNew ? said.logIn : said.join}</a>
+        <a href="/forgot-password">{said.forgotPassword}</a>
+      </p>
+      <p class="other">
+        {said.isNewHere} <a href="/join">{said.join}</a>
       </p>
     </form>
   );

@@ -28,6 +28,9 @@ export const ForgotPassword = () => {
         </Form>
       )}
       <p class="other">
+        <a href="/reset-code">{said.hasResetCode}</a>
+      </p>
+      <p class="other">
         <a href="/login">{common.value.logIn}</a>
       </p>
     </Frame>

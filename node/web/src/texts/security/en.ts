@@ -38,6 +38,7 @@ export const en = {
   handleOrAddress: 'Handle or mail address',
   sendLink: 'Send the link',
   linkSent: 'If the account has a mail address, a link is on its way. It is valid for an hour.',
+  hasResetCode: 'I have a reset code from the operator',
   newPassword: 'New password',
   resetMore: 'This logs you out everywhere and deletes your access keys.',
   setPassword: 'Set the password',

@@ -39,6 +39,7 @@ export const ko: Texts = {
   handleOrAddress: '아이디 또는 메일 주소',
   sendLink: '링크 보내기',
   linkSent: '계정에 메일 주소가 있으면 링크가 곧 도착해요. 링크는 한 시간 동안 유효해요.',
+  hasResetCode: '운영자에게 받은 재설정 코드가 있어요',
   newPassword: '새 비밀번호',
   resetMore: '모든 기기에서 로그아웃되고 액세스 키가 삭제돼요.',
   setPassword: '비밀번호 설정',
