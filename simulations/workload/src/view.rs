@@ -96,8 +96,12 @@ impl<'a> View<'a> {
                 Err(Stop::Refused(problem)) => return Err(format!("refused: {problem:?}")),
                 Err(Stop::Suspended) => {}
             }
-            match cx.into_step() {
-                Some(Step::Ask(requests) | Step::AskRecent(requests)) => {
+            let step = cx.into_step();
+            let is_optional = matches!(step, Some(Step::AskReachable(_)));
+            match step {
+                Some(
+                    Step::Ask(requests) | Step::AskRecent(requests) | Step::AskReachable(requests),
+                ) => {
                     let calls = requests.into_iter().map(|it| Call {
                         to: it.to,
                         caller: caller.clone(),
@@ -106,7 +110,12 @@ impl<'a> View<'a> {
                         is_command: false,
                     });
                     let answers = calls.map(|it| self.world.answer(it));
-                    done.push(Done::Answers(answers.collect::<Result<_, _>>()?));
+                    let answers: Vec<_> = answers.collect::<Result<_, _>>()?;
+                    done.push(if is_optional {
+                        Done::Reached(answers.into_iter().map(Some).collect())
+                    } else {
+                        Done::Answers(answers)
+                    });
                 }
                 step => return Err(format!("it does more than asking: {step:?}")),
             }
