@@ -5,7 +5,7 @@ use base::page::PageLimit;
 use entity::operation::ASKED_MAX;
 use entity::{Time, contract, data, event};
 
-pub use crate::blocks::hidden::{check_blocked, hidden, relation};
+pub use crate::blocks::hidden::{check_blocked, hidden, relation, unless_blocked};
 pub use crate::blocks::refusals::{BlockError, BlockedError};
 
 contract! {
@@ -46,6 +46,13 @@ pub struct UserBlocked {
     pub actor: UserId,
     /// Whom.
     pub user: UserId,
+}
+
+impl UserBlocked {
+    /// Each of the two users with the other one.
+    pub fn sides(&self) -> [(UserId, UserId); 2] {
+        [(self.actor, self.user), (self.user, self.actor)]
+    }
 }
 
 /// A user blocks another one no more. The other one may still block them.

@@ -64,8 +64,9 @@ impl Handle<Block> for Blocker {
 
         self.blocked_count += 1;
         changing(user, cx, |cx| cx.put::<Blocked>(&user, &cx.now()));
-        cx.publish(&UserBlocked { actor, user });
+        // The other side knows of the block before its ties end: see `unless_blocked`.
         cx.send(&BlockerId(user), &NoteBlocked { by: actor });
+        cx.publish(&UserBlocked { actor, user });
         Ok(())
     }
 }

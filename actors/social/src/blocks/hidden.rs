@@ -28,6 +28,27 @@ pub fn check_blocked(user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
     Ok(())
 }
 
+/// Makes a tie to a user that a block ends, such as a place on a list. A block that comes at the same moment may find
+/// nothing to end yet, so it is checked for again, and `undo` ends the tie.
+///
+/// # Errors
+///
+/// As [`check_blocked`], and those of the two steps.
+pub fn unless_blocked(
+    user: UserId,
+    cx: &mut Operating<'_>,
+    make: impl FnOnce(&mut Operating<'_>) -> Result<(), Stop>,
+    undo: impl FnOnce(&mut Operating<'_>) -> Result<(), Stop>,
+) -> Result<(), Stop> {
+    check_blocked(user, cx)?;
+    make(cx)?;
+    let checked = check_blocked(user, cx);
+    if matches!(checked, Err(Stop::Refused(_))) {
+        undo(cx)?;
+    }
+    checked
+}
+
 /// Why the caller is not to see a user; nothing if they are.
 ///
 /// # Errors

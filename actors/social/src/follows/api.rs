@@ -5,7 +5,7 @@ use base::page::PageLimit;
 use entity::{Id, Time, contract, data, event};
 
 pub use crate::follows::people::{ListedUser, PeoplePage, Person, people, with_profiles};
-pub use crate::follows::refusals::{FollowError, UnknownRequestError};
+pub use crate::follows::refusals::{FollowError, LockedError, UnknownRequestError};
 
 contract! {
     /// The family of followers, one per user.
@@ -30,6 +30,7 @@ contract! {
             11: NoteBlock -> (),
             #[frees_space]
             12: NoteUnblock -> (),
+            13: CopyFollows -> (),
         }
         queries {
             1: Following -> FollowingPage,
@@ -173,6 +174,14 @@ pub struct NoteUnblock {
     pub blocker: UserId,
     /// Whom.
     pub blocked: UserId,
+}
+
+/// Tells the dispatcher of the user's notifications whom the user follows, page by page.
+#[data]
+#[derive(Copy)]
+pub struct CopyFollows {
+    /// Begins behind this user, with the first one when not given.
+    pub after: Option<UserId>,
 }
 
 /// Asks who asks to follow the user, in the order of their ids.

@@ -1,9 +1,9 @@
-//! Follower entity: blocks, which end follows and keep new ones away.
+//! Follower entity: blocks, which end follows and requests, and keep new ones away.
 
 use base::accounts::api::UserId;
 use entity::{Context, Handle, Never, Table};
 
-use crate::follows::api::{NoteBlock, NoteUnblock, Unfollow};
+use crate::follows::api::{NoteBlock, NoteUnblock, RejectRequest, Unfollow};
 use crate::follows::follower::Follower;
 
 /// Blocks by the user and of the user: who blocks, and whom.
@@ -23,6 +23,7 @@ impl Handle<NoteBlock> for Follower {
         let NoteBlock { blocker, blocked } = note;
         cx.put::<FollowBlocks>(&(blocker, blocked), &());
         let user = if blocker == cx.key().0 { blocked } else { blocker };
+        self.handle(RejectRequest { user }, cx)?;
         self.handle(Unfollow { user }, cx)
     }
 }

@@ -8,7 +8,8 @@ use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::blocks::api::{BlockedError, check_blocked, hidden};
 use crate::follows::api::{
-    Followed, FollowerId, Following, ListRequests, ListedUser, PeoplePage, Person, people,
+    FindRelation, Followed, FollowerId, Following, ListRequests, ListedUser, LockedError,
+    PeoplePage, Person, people,
 };
 use crate::posts::api::{AuthorId, FindFollowers};
 
@@ -131,13 +132,12 @@ impl Operation for UserFollowing {
     type Reply = PeoplePage;
 
     fn problems() -> Vec<ProblemClass> {
-        [ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
+        [ProfileError::PROBLEMS, BlockedError::PROBLEMS, LockedError::PROBLEMS].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
         let user = self.user;
-        cx.ask(&user, &Profile {})??;
-        check_blocked(user, cx)?;
+        check_reader(user, cx)?;
         people(self.cursor, self.limit, cx, |after, limit, cx| {
             let (users, next) = following(user, after, limit, cx)?;
             Ok((seen(user, users, cx)?, next))
@@ -149,19 +149,31 @@ impl Operation for UserFollowers {
     type Reply = PeoplePage;
 
     fn problems() -> Vec<ProblemClass> {
-        [ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
+        [ProfileError::PROBLEMS, BlockedError::PROBLEMS, LockedError::PROBLEMS].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
         let user = self.user;
-        cx.ask(&user, &Profile {})??;
-        check_blocked(user, cx)?;
+        check_reader(user, cx)?;
         people(self.cursor, self.limit, cx, |after, limit, cx| {
             let page = cx.ask(&AuthorId(user), &FindFollowers { after, limit })??;
             let users = page.followers.into_iter().map(|user| ListedUser { user, since: None });
             Ok((seen(user, users.collect(), cx)?, page.next))
         })
     }
+}
+
+/// The rule for the lists of a user: nobody reads them across a block, and only followers those of a locked account.
+fn check_reader(user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    let (reader, is_locked) = (UserId(cx.account()?), cx.ask(&user, &Profile {})??.is_locked);
+    check_blocked(user, cx)?;
+    if is_locked
+        && reader != user
+        && !cx.ask(&FollowerId(reader), &FindRelation { user })??.is_following
+    {
+        return Err(LockedError::Locked.into());
+    }
+    Ok(())
 }
 
 type Listed = (Vec<ListedUser>, Option<UserId>);

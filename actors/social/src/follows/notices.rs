@@ -1,9 +1,30 @@
-//! Notices of requests to follow.
+//! Notices of requests to follow, and the copy of the follows by which notifications tell strangers apart.
 
 use base::accounts::api::UserId;
-use entity::Id;
+use base::page::page;
+use entity::{Context, Handle, Id, Never};
 
-use crate::notifications::api::Notice;
+use crate::follows::api::CopyFollows;
+use crate::follows::follower::{Follower, Follows};
+use crate::notifications::api::{DispatcherId, NoteFollows, Notice};
+
+/// Most follows in one message.
+const PAGE: usize = 500;
+
+impl Handle<CopyFollows> for Follower {
+    fn handle(&mut self, copy: CopyFollows, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let from = copy.after.map_or(UserId::MIN, UserId::next);
+        let (rows, after) = page(cx.scan::<Follows>(&from, PAGE + 1), PAGE);
+        if !rows.is_empty() {
+            let users = rows.into_iter().map(|(user, _)| user).collect();
+            cx.send(&DispatcherId(cx.key().0), &NoteFollows { users, is_followed: true });
+        }
+        if after.is_some() {
+            cx.wake_at(cx.now(), &CopyFollows { after });
+        }
+        Ok(())
+    }
+}
 
 /// Somebody asks to follow the user. All who do are one line, and one who asks again and again is told of once.
 pub(super) fn requested(follower: UserId) -> Notice {

@@ -49,11 +49,13 @@ impl Operation for Relationship {
             cx.ask_many(pairs.map(|(of, user)| (FollowerId(of), FindRelation { user })))?;
         let [to, from]: [_; 2] = relations.try_into().expect("one answer for each question");
         let (to, from, hidden) = (to?, from?, relation(user, cx)?);
+        // A block counts at once, although the follows end a moment later.
+        let is_open = !hidden.is_some_and(|it| it.is_blocked || it.is_blocking);
         Ok(RelationshipView {
-            is_following: to.is_following,
-            is_requested: to.is_requested,
-            is_follower: from.is_following,
-            has_requested: to.has_requested,
+            is_following: is_open && to.is_following,
+            is_requested: is_open && to.is_requested,
+            is_follower: is_open && from.is_following,
+            has_requested: is_open && to.has_requested,
             is_blocked: hidden.is_some_and(|it| it.is_blocked),
             is_blocking: hidden.is_some_and(|it| it.is_blocking),
             is_muted: hidden.is_some_and(|it| it.is_muted),

@@ -12,6 +12,7 @@ use crate::follows::api::{
     ListRequests, NoteRequest, REQUESTED_MAX, RejectRequest, RequestFollow, RequestsPage,
     UnknownRequestError,
 };
+use crate::follows::blocks::is_blocked;
 use crate::follows::follower::{Follower, Follows};
 use crate::follows::notices;
 use crate::notifications::api::{InboxId, Notify};
@@ -64,6 +65,12 @@ impl Handle<RequestFollow> for Follower {
 impl Handle<NoteRequest> for Follower {
     fn handle(&mut self, note: NoteRequest, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         let NoteRequest { follower, request } = note;
+        // It was sent before the other side knew of the block.
+        if is_blocked(follower, cx) {
+            close(follower, request, Verdict::Rejected, cx);
+            return Ok(());
+        }
+
         cx.put::<Requests>(&follower, &request);
         cx.send(&InboxId(cx.key().0), &Notify { notice: notices::requested(follower) });
         Ok(())

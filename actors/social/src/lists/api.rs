@@ -4,6 +4,7 @@ use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::{Id, Time, contract, data};
 
+pub use crate::lists::blocks::RemoveFromLists;
 pub use crate::lists::refusals::{AddMemberError, SaveListError, UnknownListError};
 
 contract! {
@@ -19,6 +20,8 @@ contract! {
             5: RemoveMember -> (),
             #[frees_space]
             6: DeleteAllLists -> (),
+            #[frees_space]
+            7: RemoveFromLists -> (),
         }
         queries {
             1: MyLists -> ListOverview,

@@ -4,9 +4,10 @@ use base::accounts::api::{AccountProfile, HandleName, Profile, ProfileError, Use
 use base::page::PageLimit;
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
-use crate::blocks::api::{BlockedError, check_blocked};
+use crate::blocks::api::{BlockedError, unless_blocked};
 use crate::lists::api::{
-    AddMember, AddMemberError, ListId, ListOwnerId, Member, PageMembers, UnknownListError,
+    AddMember, AddMemberError, ListId, ListOwnerId, Member, PageMembers, RemoveMember,
+    UnknownListError,
 };
 
 /// Adds a user to a list. A repeat changes nothing. They need not be followed, and do not learn of it.
@@ -69,8 +70,12 @@ impl Operation for AddToList {
         let Self { list, user } = *self;
         let owner = ListOwnerId(UserId(cx.account()?));
         cx.ask(&user, &Profile {})??;
-        check_blocked(user, cx)?;
-        Ok(cx.call(&owner, &AddMember { list, user })??)
+        unless_blocked(
+            user,
+            cx,
+            |cx| Ok(cx.call(&owner, &AddMember { list, user })??),
+            |cx| Ok(cx.call(&owner, &RemoveMember { list, user })??),
+        )
     }
 }
 

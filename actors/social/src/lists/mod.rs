@@ -4,10 +4,12 @@
 //! - `owner`: one user's lists and their members
 //! - [`members`]: operations that add members and show them
 //! - [`list_feed`]: an operation, which reads the members' posts
+//! - `blocks`: a block takes users off lists
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 
 pub mod api;
+mod blocks;
 pub mod list_feed;
 pub mod members;
 mod owner;

@@ -8,6 +8,7 @@ use crate::lists::ListOwner;
 use crate::lists::api::{
     CreateList, DeleteAllLists, DeleteList, ListOwnerId, MyLists, RemoveMember, RenameList,
 };
+use crate::lists::blocks::blocked;
 use crate::lists::list_feed::ListFeed;
 use crate::lists::members::{AddToList, ListMembers};
 
@@ -18,6 +19,7 @@ pub fn service() -> Service {
     Service::new("lists")
         .entity::<ListOwner>()
         .on(|it: &AccountClosed| vec![(ListOwnerId(it.user), DeleteAllLists { is_last: false })])
+        .on(blocked)
         .route(Route::query::<MyLists>("/v1/me/lists", Of::Caller))
         .route(Route::command::<CreateList>(Method::Post, "/v1/me/lists", Of::Caller).creates())
         .route(Route::command::<RenameList>(Method::Put, LIST, Of::Caller))

@@ -26,11 +26,17 @@ import { readRelation, relationOf } from './relation';
 import { Standing } from './Standing';
 import { texts } from './texts';
 
+/** The profile opens across a block, where it can be taken back. Its counts are not shown then. */
+function noCountsAcrossBlock(error: unknown) {
+  if (error instanceof Refusal && error.code === 'user_blocked') return { followers: 0, following: 0, posts: 0 };
+  throw error;
+}
+
 async function read(handle: string) {
   const { user } = await call('get', '/v1/handles/{handle}', { path: { handle } });
   const [profile, counts] = await Promise.all([
     call('get', '/v1/users/{user}', { path: { user } }),
-    call('get', '/v1/users/{user}/counts', { path: { user } }),
+    call('get', '/v1/users/{user}/counts', { path: { user } }).catch(noCountsAcrossBlock),
     me.value && user !== me.value.user && readRelation(user),
     // Above all others, so they come first.
     pinList(user, handle).refresh(true),
@@ -174,6 +180,8 @@ const About = ({ person: { about, links = [] } }: { person: Person }) =>
 const Counts = ({ person }: { person: Person }) => {
   const { followerCount, postCount } = common.value;
   const { handle } = person;
+  const relation = relationOf(person.user).value;
+  if (relation?.is_blocked || relation?.is_blocking) return null;
   return (
     <ul class="counts">
       <li>
