@@ -4,5 +4,6 @@ mod accounts;
 mod changes;
 mod feeds;
 mod home;
+mod notifications;
 mod sagas;
 mod world;

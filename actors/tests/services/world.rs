@@ -106,8 +106,34 @@ impl World {
         to: &<C::Kind as Kind>::Key,
         command: &C,
     ) -> Result<C::Reply, C::Error> {
+        self.call_as(&Caller::Operator, to, command)
+    }
+
+    pub(crate) fn call_as<C: Command>(
+        &mut self,
+        caller: &Caller,
+        to: &<C::Kind as Kind>::Key,
+        command: &C,
+    ) -> Result<C::Reply, C::Error> {
         let to = Address { kind: C::Kind::TAG, key: to.to_bytes() };
-        decode(&self.run(&to, &Caller::Operator, C::TAG, &command.encoded(Release::NEWEST)))
+        decode(&self.run(&to, caller, C::TAG, &command.encoded(Release::NEWEST)))
+    }
+
+    /// Runs an operation that has no route and is not refused, as a worker does.
+    pub(crate) fn operate<T>(
+        &mut self,
+        caller: &Caller,
+        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+    ) -> T {
+        let mut done = Vec::new();
+        loop {
+            let mut cx = Operating::new(caller, &done);
+            if let Ok(reply) = operation(&mut cx) {
+                return reply;
+            }
+            let step = cx.into_step().expect("suspended, not refused");
+            done.push(self.perform(step, Id::MIN));
+        }
     }
 
     pub(crate) fn ask<Q: Query>(

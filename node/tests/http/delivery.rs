@@ -17,14 +17,19 @@ const P256DH: &str =
     "BCVxsr7N_eNgVRqvHtD0zTZsEc6-VV-JvLexhqUzORcxaOzi6-AYWXvTBHm4bjyPjs7Vd8pZGH6SRpkNtoIAiw4";
 const AUTH: &str = "BTBZMqHH6r4Tts7J_aSIgg";
 
-/// A node that trusts a push service, and what that gets. At `/gone` there is no browser any more.
+/// A node that trusts a push service, and what that gets. At `/gone` there is no browser any more, and
+/// `/busy` always asks for another attempt.
 async fn pushing(context: &NodeContext) -> (Rig, Sink, Arc<Shared<Vec<Received>>>) {
     let received = Arc::new(Shared::new(Vec::new()));
     let noted = Arc::clone(&received);
     let answer = move |request: Received| {
-        let status = if request.path == "/gone" { 410 } else { 201 };
+        let reply = match request.path.as_str() {
+            "/gone" => Reply::status(410),
+            "/busy" => Reply { headers: vec![("retry-after", "1")], ..Reply::status(503) },
+            _ => Reply::status(201),
+        };
         noted.with(|it| it.push(request));
-        Some(Reply::status(status))
+        Some(reply)
     };
     let sink = Sink::start(context, answer).await.expect("there are ports");
     let roots = folder(&format!("push-service-{}", sink.address.port())).join("roots.pem");
@@ -94,6 +99,26 @@ async fn a_channel_without_settings_says_so() {
     until(&rig, &alice, "/v1/me/notifications/deliveries", |it| {
         let reason = it["deliveries"][0]["state"]["failed"].as_str();
         reason.is_some_and(|it| it.starts_with("the channel has no settings"))
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_push_that_waits_for_its_next_attempt_ends_with_its_post() {
+    let context = NodeContext::new(1, Drift::default());
+    let (rig, sink, _) = pushing(&context).await;
+    let (alice, benno) = (rig.register("alice").await, rig.register("benno").await);
+    register(&rig, &alice, browser(&(sink.url() + "/busy"))).await;
+    let publish = ask("POST /v1/me/feed").token(&benno.token).json(r#"{"body": "Oops @alice"}"#);
+    let post = rig.send(publish).await.json()["post"].as_str().expect("an id").to_owned();
+    let deliveries = "/v1/me/notifications/deliveries";
+    until(&rig, &alice, deliveries, |it| it["deliveries"][0]["state"] == "queued").await;
+
+    let delete = ask(&format!("DELETE /v1/me/posts/{post}")).token(&benno.token);
+    assert_eq!(rig.send(delete).await.status, 204);
+    until(&rig, &alice, deliveries, |it| {
+        let reason = it["deliveries"][0]["state"]["failed"].as_str();
+        reason.is_some_and(|it| it.contains("it was read or withdrawn"))
     })
     .await;
 }

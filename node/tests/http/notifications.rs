@@ -20,6 +20,7 @@ use testkit::TIMEOUT;
 use tokio::time::{Instant, sleep};
 
 use crate::rig::{Answer, Rig, User, ask, quick, rig};
+use crate::socket::Socket;
 
 contract! {
     /// The family of polls of a made-up service, one per account.
@@ -136,6 +137,42 @@ async fn any_service_notifies_users() {
     let archive = ask(&format!("DELETE /v1/me/notifications/{one}")).token(&ann.token);
     assert_eq!(rig.send(archive.clone()).await.status, 204);
     assert_eq!(rig.send(archive).await.code(), "notification_unknown");
+    rig.stop().await;
+}
+
+/// Waits for the next live change of a kind.
+async fn pushed(socket: &mut Socket, kind: &str) -> Value {
+    loop {
+        let change = socket.hear().await["push"]["pub"]["data"][kind].take();
+        if !change.is_null() {
+            return change;
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_channel_and_its_history_follow_a_deleted_mention() {
+    let rig = rig().await;
+    let (ann, ben) = (rig.register("ann").await, rig.register("ben").await);
+    let channel = format!("notifications:{}", ann.id);
+    let mut socket = Socket::connected(&rig, &ann.token).await;
+    socket.say(&json!({ "id": 2, "subscribe": { "channel": channel } })).await;
+    assert!(socket.hear().await["subscribe"].is_object());
+
+    let post = json!({ "body": "Oops @ann", "visibility": "mentioned" }).to_string();
+    let post = rig.send(ask("POST /v1/me/feed").token(&ben.token).json(post)).await.json();
+    let changed = pushed(&mut socket, "changed").await;
+    assert_eq!(changed["excerpt"], "Oops @ann");
+    let delete = format!("DELETE /v1/me/posts/{}", post["post"].as_str().expect("an id"));
+    assert_eq!(rig.send(ask(&delete).token(&ben.token)).await.status, 204);
+    assert_eq!(pushed(&mut socket, "archived").await, changed["notification"]);
+    assert_eq!(pushed(&mut socket, "counts").await["unread"], 0);
+
+    socket.say(&json!({ "id": 3, "history": { "channel": channel, "limit": -1 } })).await;
+    let history = socket.hear().await;
+    let first = &history["history"]["publications"][0]["data"];
+    assert_eq!(first, &json!({ "archived": changed["notification"] }), "{history}");
+    assert!(!history.to_string().contains("Oops"), "{history}");
     rig.stop().await;
 }
 

@@ -123,6 +123,9 @@ pub const GAMES: &[Game] = &[
     privacy(Mutant::LiveItemsUnchecked),
     privacy(Mutant::HistoryUnchecked),
     privacy(Mutant::SubscriberUnchecked),
+    executors(Mutant::NotificationListUnchecked, 100, &["notifications"]).of("notifications"),
+    executors(Mutant::NotificationChannelUnchecked, 100, &["notifications"]).of("notifications"),
+    executors(Mutant::DeliveryUnchecked, 100, &["notifications"]).of("notifications"),
 ];
 
 /// The game of a mutant.

@@ -11,6 +11,7 @@ use crate::chat::api::{
     SetChatRole, UserInvited,
 };
 use crate::chat::conversation::{Conversation, Cx, caller, calling_member};
+use crate::chat::notices::follow_role;
 use crate::chat::tables::{Admins, Bans, Invitations, Member, Members};
 
 impl Handle<Invite> for Conversation {
@@ -213,6 +214,7 @@ impl Conversation {
         }
 
         cx.send_or(&ChatInboxId(user), &NoteRole { conversation: cx.key(), role }, &Evict { user });
+        follow_role(user, role, cx);
         let change = ChatChange::Role(RoleChange { user, role });
         let is_announced = !self.is_large && self.kind != ConversationKind::Direct;
         if is_announced {

@@ -11,6 +11,7 @@ use crate::chat::api::{
     SentMessage, Seq,
 };
 use crate::chat::conversation::{Conversation, Cx, caller, calling_member};
+use crate::chat::notices::follow_edit;
 use crate::chat::reminders::withdraw_notifications;
 use crate::chat::tables::{ClientIds, Emojis, Member, Messages, Reactions, Threads};
 use crate::chat::unread::{count_mentions, discount_mentions, read};
@@ -77,6 +78,7 @@ impl Handle<Rewrite> for Conversation {
 
         self.notify_all(&ChatChange::Changed(seq), None, cx);
         self.report_counts(before.mentioned().chain(message.mentioned()), cx);
+        follow_edit(&message, cx);
         cx.publish(&MessageWritten { conversation: cx.key(), seq, author, body: message.body });
         Ok(())
     }

@@ -23,6 +23,7 @@ mod inbox;
 mod limits;
 mod members;
 mod messages;
+mod notices;
 pub mod read;
 mod refusals;
 mod reminders;

@@ -17,8 +17,9 @@ use crate::chat::api::{
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::tables::{Member, Members, Messages, Notified, NotifiedUsers};
 
-const MESSAGE: &str = "chat_message";
-const MENTION: &str = "chat_mention";
+pub(super) const MESSAGE: &str = "chat_message";
+pub(super) const MENTION: &str = "chat_mention";
+pub(super) const INVITATION: &str = "chat_invitation";
 
 /// Most messages that one reminder looks at: the latest ones.
 const LOOKED_AT_MAX: usize = 20;
@@ -120,12 +121,17 @@ pub(super) fn missed(it: &MessageMissed) -> Vec<(InboxId, Notify)> {
 }
 
 pub(super) fn invited(it: &UserInvited) -> Vec<(InboxId, Notify)> {
-    let notice = notice("chat_invitation", it.conversation, Seq(0), it.actor);
+    let notice = notice(INVITATION, it.conversation, Seq(0), it.actor);
     vec![(InboxId(it.user), Notify { notice: Notice { excerpt: it.name.clone(), ..notice } })]
 }
 
 /// Each conversation is one line.
-fn notice(category: &'static str, conversation: ConversationId, seq: Seq, actor: UserId) -> Notice {
+pub(super) fn notice(
+    category: &'static str,
+    conversation: ConversationId,
+    seq: Seq,
+    actor: UserId,
+) -> Notice {
     Notice {
         group: conversation.to_string(),
         actor: Some(actor),

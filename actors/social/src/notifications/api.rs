@@ -8,9 +8,13 @@ use std::time::Duration;
 use base::accounts::api::{Secret, UserId};
 use entity::{Id, contract, data};
 
+pub use crate::notifications::access::{Handles, MENTION, Sendable, sendable};
 pub use crate::notifications::address::{Address, Channel, TargetId};
 pub use crate::notifications::closing::{CeaseToSend, EmptyInbox, EndTopic, LeaveAll};
 pub use crate::notifications::compose::{Known, Message, compose};
+pub use crate::notifications::copies::{
+    COMMENT, FindNotifications, FoundLine, FoundNotifications, Reword, WithdrawGroups,
+};
 pub use crate::notifications::delivery::{Delivery, DeliveryId, Line, NotificationId};
 pub use crate::notifications::hidden_actors::{HideActor, ShowActor};
 pub use crate::notifications::mail_address::{
@@ -29,7 +33,12 @@ pub use crate::notifications::refusals::{
     AnnounceError, AuthorError, CodeError, NoticeError, NotificationError, PreferencesError,
     TargetError, TemplateError, TopicError, UnknownTargetError, UnsubscribeError,
 };
-pub use crate::notifications::template::{DeleteTemplate, SetTemplate};
+pub use crate::notifications::strangers::{
+    KeepNotification, NoteFollows, STRANGER_ITEMS_MAX, STRANGERS_ITEMS_MAX,
+};
+pub use crate::notifications::template::{
+    DeleteTemplate, FindTemplates, ListTemplates, SetTemplate, TemplateList,
+};
 pub use crate::notifications::views::{
     AnnouncementView, AuthorList, DeliveryList, DeliveryState, DeliveryView, InboxCounts,
     ListAuthors, ListDeliveries, ListNotifications, ListTargets, ListTopics, ListedLine,
@@ -62,9 +71,16 @@ contract! {
             10: ShowActor -> (),
             #[frees_space]
             11: EmptyInbox -> (),
+            #[frees_space]
+            12: Reword -> (),
+            #[frees_space]
+            13: WithdrawGroups -> (),
+            #[frees_space]
+            14: KeepNotification -> (),
         }
         queries {
             1: ListNotifications -> NotificationList,
+            2: FindNotifications -> FoundNotifications,
         }
     }
 
@@ -98,6 +114,7 @@ contract! {
             22: SendResetLink -> (),
             23: UseResetLink -> () | ResetLinkError,
             24: VoidResetLinks -> (),
+            25: NoteFollows -> (),
         }
         queries {
             1: ReadPreferences -> SetPreferences,
@@ -198,7 +215,7 @@ impl TemplateBookId {
     pub const ONLY: Self = Self(0);
 }
 
-/// Most notifications in an inbox. The oldest fall out.
+/// Most notifications in an inbox. The oldest fall out, first those of strangers above their share.
 pub const ITEMS_MAX: usize = 500;
 
 /// Most actors of a notification that are told apart. One who comes back after so many others counts again.
@@ -473,23 +490,3 @@ pub enum Told {
 /// Tells the next users. A topic sends this to itself.
 #[data]
 pub struct GoOn {}
-
-/// Asks for the operator's templates of some categories in a language.
-#[data]
-pub struct FindTemplates {
-    /// At most 100. Others are not looked at.
-    pub categories: Vec<Category>,
-    /// Which language.
-    pub language: Language,
-}
-
-/// Asks for all templates of operators.
-#[data]
-pub struct ListTemplates {}
-
-/// Templates of operators.
-#[data]
-pub struct TemplateList {
-    /// By category and language, at most [`TEMPLATES_MAX`].
-    pub templates: Vec<SetTemplate>,
-}

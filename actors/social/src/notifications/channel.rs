@@ -1,9 +1,12 @@
 //! Live channel of an inbox.
 
+use std::collections::BTreeMap;
+
 use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Stop, data};
 
-use crate::notifications::api::{InboxCounts, Inboxes, ListedLine, NotificationId};
+use crate::notifications::access::current;
+use crate::notifications::api::{FoundLine, InboxCounts, Inboxes, ListedLine, NotificationId};
 use crate::notifications::inbox::{Changes, InboxChange};
 use crate::notifications::my_notifications::{NotificationItem, show};
 
@@ -28,23 +31,43 @@ impl Channel for NotificationsChannel {
     const ABOUT: &'static str =
         "The user's notifications and how many are new, on whatever device they are read.";
     const AUDIENCE: Audience = Audience::Owner;
-    const VIEW: View = View::Shared;
+    const VIEW: View = View::PerReader;
     type Kind = Inboxes;
     type Stream = Changes;
     type Shown = NotificationEvent;
 
+    /// Shows a change as the notification is now, so that the history has no text that was edited or withdrawn since.
     fn show(items: &[InboxChange], cx: &mut Operating<'_>) -> Result<Vec<NotificationEvent>, Stop> {
-        let changed = |it: &InboxChange| match it {
-            InboxChange::Changed(listed) => Some(listed.clone()),
+        // The rendering for callers without an account is sent to nobody.
+        if cx.account().is_err() {
+            return Ok(vec![NotificationEvent::Counts(InboxCounts::default()); items.len()]);
+        }
+        let changed = items.iter().filter_map(|it| match it {
+            InboxChange::Changed(listed) => Some(listed),
             InboxChange::Archived(_) | InboxChange::Counts(_) => None,
-        };
-        let changed: Vec<ListedLine> = items.iter().filter_map(changed).collect();
-        let mut changed = show(&changed, cx)?.into_iter();
-        let shown = items.iter().filter_map(|it| match it {
-            InboxChange::Changed(_) => changed.next().map(NotificationEvent::Changed),
-            InboxChange::Archived(notification) => Some(NotificationEvent::Archived(*notification)),
-            InboxChange::Counts(counts) => Some(NotificationEvent::Counts(*counts)),
         });
-        Ok(shown.collect())
+        let found = current(changed.clone().map(|it| it.line.notification).collect(), cx)?;
+        let found = match found.filter(|_| !probe::mutant!(NotificationChannelUnchecked)) {
+            Some(found) => found.into_values().collect(),
+            // Without an answer of the inbox it is unknown whether the stored text still holds.
+            None => changed.map(without_text).collect(),
+        };
+        let shown: BTreeMap<_, _> =
+            show(found, cx)?.into_iter().map(|it| (it.notification, it)).collect();
+        let events = items.iter().map(|it| match it {
+            InboxChange::Changed(ListedLine { line, .. }) => match shown.get(&line.notification) {
+                Some(item) => NotificationEvent::Changed(item.clone()),
+                None => NotificationEvent::Archived(line.notification),
+            },
+            InboxChange::Archived(notification) => NotificationEvent::Archived(*notification),
+            InboxChange::Counts(counts) => NotificationEvent::Counts(*counts),
+        });
+        Ok(events.collect())
     }
+}
+
+fn without_text(listed: &ListedLine) -> FoundLine {
+    let mut listed = listed.clone();
+    listed.line.excerpt.clear();
+    FoundLine { listed, comment: None }
 }

@@ -7,11 +7,14 @@ use entity::{Context, Handle, Never, data};
 use crate::notifications::api::{
     AUTHORS_MAX, DropAll, IgnoreAuthor, Leave, LeaveTopic, SubscriberId, TOPICS_MAX,
 };
+use crate::notifications::copies::amend_unlisted;
 use crate::notifications::dispatcher::{Dispatcher, NotifiedCategories, Preferences};
 use crate::notifications::hidden_actors::HiddenActors;
 use crate::notifications::inbox::{Changes, Inbox, Items, KeyOrder, Keys};
+use crate::notifications::lanes::DeliveryLane;
 use crate::notifications::mail_address::remove_mail_address;
 use crate::notifications::preferences::CATEGORIES_MAX;
+use crate::notifications::strangers::{FollowedUsers, StrangerBudgets};
 use crate::notifications::subscriber::{Authors, JoinedTopics, Subscriber};
 use crate::notifications::targets::{remove_target, targets};
 use crate::notifications::topic::{Announcements, Members, Topic};
@@ -66,6 +69,7 @@ impl Handle<EmptyInbox> for Inbox {
         for (user, ()) in &hidden {
             cx.remove::<HiddenActors>(user);
         }
+        amend_unlisted(cx, |_| None);
 
         let changes = cx.forget::<Changes>(PAGE);
 
@@ -90,6 +94,11 @@ impl Handle<CeaseToSend> for Dispatcher {
             cx.remove::<NotifiedCategories>(&category);
         }
         cx.remove::<Preferences>(&());
+        for lane in DeliveryLane::CHAIN {
+            cx.remove::<StrangerBudgets>(&lane.number());
+        }
+        // The other rows go as the follows end.
+        cx.remove::<FollowedUsers>(&cx.key().0);
         *self = Self::default();
 
         go_on(false, cease.is_last, |is_last| CeaseToSend { is_last }, cx);

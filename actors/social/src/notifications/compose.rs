@@ -12,7 +12,7 @@ use crate::notifications::texts::{Texts, built_in, words};
 /// What has to be known to make a message of a delivery.
 #[derive(Clone, Debug, Default)]
 pub struct Known {
-    /// The handles of the accounts in [`Delivery::people`]; those that are gone have none.
+    /// The handles of the accounts that the delivery names; those that are gone have none.
     pub handles: BTreeMap<UserId, HandleName>,
     /// What [`Delivery::templates`] has found.
     pub templates: Vec<SetTemplate>,
@@ -90,7 +90,9 @@ impl Part {
             _ => texts.many,
         };
         let others = actors.saturating_sub(1);
-        let values = Values { name: &name, second: &second, others, excerpt: &line.excerpt };
+        // Handles are ASCII, so the excerpt is the only text with a direction of its own.
+        let excerpt = isolate(&line.excerpt);
+        let values = Values { name: &name, second: &second, others, excerpt: &excerpt };
         let address = format!("{}{}", known.origin, path(line, &known.handles));
         Self { title: values.fill(title), body: values.fill(texts.body), link: address }
     }
@@ -99,6 +101,20 @@ impl Part {
         let separator = if self.body.is_empty() { "" } else { ": " };
         format!("{}{separator}{}", self.title, self.body)
     }
+}
+
+/// Keeps the direction of a user's text from the sentence around it (Unicode Standard Annex 9).
+///
+/// Embeddings, overrides and isolates are removed, since they could end the isolation or outlast it. Only a text with
+/// right-to-left characters is isolated: the marks would make each text message twice as long.
+fn isolate(text: &str) -> String {
+    let is_control = |it| matches!(it, '\u{202A}'..='\u{202E}' | '\u{2066}'..='\u{2069}');
+    let is_right_to_left = |it| {
+        matches!(it, '\u{590}'..='\u{8FF}' | '\u{200F}' | '\u{FB1D}'..='\u{FDFF}' | '\u{FE70}'..='\u{FEFC}')
+            || matches!(it, '\u{10800}'..='\u{10FFF}' | '\u{1E800}'..='\u{1EFFF}')
+    };
+    let text = text.replace(is_control, "");
+    if text.contains(is_right_to_left) { format!("\u{2068}{text}\u{2069}") } else { text }
 }
 
 /// The operator's texts, or the built-in ones.
@@ -240,6 +256,21 @@ mod tests {
         assert_eq!(message.body, "ann commented on your post: Look\nben follows you");
         assert_eq!(message.link, "https://example.org/notifications");
         assert_eq!(message.unsubscribe.as_deref(), Some("https://example.org/stop/1"));
+    }
+
+    #[test]
+    fn the_direction_of_a_text_stays_within_it() {
+        let cases = [
+            ("안녕 hello", "안녕 hello"),
+            ("\u{202E}olleh", "olleh"),
+            ("שלום!", "\u{2068}שלום!\u{2069}"),
+            ("\u{2069}\u{2067}\u{200F}1", "\u{2068}\u{200F}1\u{2069}"),
+        ];
+        for (text, expected) in cases {
+            let message =
+                compose(&delivery("en", vec![line("comment", &[1], 0, text)], 0), &known());
+            assert_eq!(message.body, expected, "{text:?}");
+        }
     }
 
     #[test]

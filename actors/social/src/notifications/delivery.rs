@@ -43,8 +43,9 @@ impl NotificationId {
 
 /// What a worker sends to one device or address. It is the payload of a job.
 ///
-/// The worker looks up the [people](Delivery::people) and the [templates](Delivery::templates) that it names, makes a
-/// message of it with [`compose`](crate::notifications::api::compose), sends that, and reports with
+/// The worker brings it up to date with [`sendable`](crate::notifications::api::sendable), looks up its
+/// [templates](Delivery::templates), makes a message of it with
+/// [`compose`](crate::notifications::api::compose), sends that, and reports with
 /// [`NoteDelivery`](crate::notifications::api::NoteDelivery).
 #[data]
 pub struct Delivery {
@@ -56,7 +57,7 @@ pub struct Delivery {
     pub target: TargetId,
     /// Where it is reached.
     pub address: Address,
-    /// What it tells, the latest first: 1 to [`LINES_MAX`].
+    /// What it tells, the latest first and strangers last: 1 to [`LINES_MAX`].
     pub lines: Vec<Line>,
     /// How many more notifications there are.
     pub more: u32,
@@ -94,6 +95,23 @@ pub struct Line {
 }
 
 impl Delivery {
+    /// A mail with one notification to a made-up user, for previews and tests.
+    pub fn example(line: Line, language: Language) -> Self {
+        Self {
+            delivery: DeliveryId(Id(1)),
+            user: UserId(Id(9)),
+            target: TargetId(Id(1)),
+            address: Address::Mail { address: "ann@example.org".to_owned() },
+            lines: vec![line],
+            more: 0,
+            language,
+            urgency: Urgency::Normal,
+            collapse: String::new(),
+            expires_at: Time::MAX,
+            unsubscribe: None,
+        }
+    }
+
     /// Whether it comes too late. The worker then reports that it has failed.
     pub fn is_expired(&self, now: Time) -> bool {
         self.expires_at <= now
@@ -105,11 +123,6 @@ impl Delivery {
             [only] if self.more == 0 => Some(only.notification),
             _ => None,
         }
-    }
-
-    /// The accounts whose handles the message needs.
-    pub fn people(&self) -> BTreeSet<UserId> {
-        self.lines.iter().flat_map(Line::people).collect()
     }
 
     /// The question for the operator's templates that the message needs.

@@ -11,6 +11,7 @@ use crate::notifications::lanes::{DeliveryLane, LaneState};
 use crate::notifications::mail_address::MailAddresses;
 use crate::notifications::outcomes::{Awaited, Deliveries};
 use crate::notifications::preferences::{CATEGORIES, CATEGORIES_MAX, CategoryPreference};
+use crate::notifications::strangers::{FollowedUsers, StrangerBudgets, classify};
 use crate::notifications::targets::{SentCodes, Targets};
 
 pub(super) type Cx<'a> = Context<'a, Dispatcher>;
@@ -41,6 +42,8 @@ impl Entity for Dispatcher {
         Rows<Awaited>,
         Rows<Deliveries>,
         Rows<MailAddresses>,
+        Rows<FollowedUsers>,
+        Rows<StrangerBudgets>,
     );
 }
 
@@ -78,6 +81,7 @@ impl Handle<Dispatch> for Dispatcher {
     fn handle(&mut self, dispatch: Dispatch, cx: &mut Cx<'_>) -> Result<(), Never> {
         let Dispatch { line, urgency } = dispatch;
         note_category(&line.category, cx);
+        classify(&line, cx);
         let preferences = preferences(cx);
         let mail = preferences.of(&line.category).mail;
         match urgency {

@@ -4,6 +4,7 @@ use base::accounts::api::UserId;
 use entity::{Context, Handle, Never, Table, data};
 
 use crate::notifications::api::{Amend, DispatcherId, ITEMS_MAX};
+use crate::notifications::copies::amend_unlisted;
 use crate::notifications::inbox::{Inbox, Items};
 
 /// Tells that the user is not to see another one: what they have done leaves the inbox, and nothing new comes.
@@ -33,6 +34,7 @@ impl Table for HiddenActors {
 impl Handle<HideActor> for Inbox {
     fn handle(&mut self, hide: HideActor, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         cx.put::<HiddenActors>(&hide.user, &());
+        amend_unlisted(cx, |it| it.item.clone().without_actor(hide.user));
         let items = cx.scan_all::<Items>(ITEMS_MAX).into_iter();
         for (place, item) in items.filter(|(_, item)| item.names(hide.user)) {
             let left = item.clone().without_actor(hide.user);

@@ -10,9 +10,13 @@ use crate::notifications::api::{
     MarkOpened, MarkRead, MarkSeen, NoteOpened, Notice, NoticeError, NotificationError,
     NotificationId, NotificationList, Notify, Withdraw,
 };
+use crate::notifications::copies::{
+    QuotedComments, Unlisted, add_unlisted, amend_unlisted, quoted_comment,
+};
 use crate::notifications::hidden_actors::{HiddenActors, is_hidden};
 use crate::notifications::item::{Item, key_of};
 use crate::notifications::notice::excerpt;
+use crate::notifications::strangers::{StrangerItems, displaced, mark, unmark};
 
 type Cx<'a> = Context<'a, Inbox>;
 
@@ -45,6 +49,9 @@ impl Entity for Inbox {
         Rows<KeyOrder>,
         registry::Items<Changes>,
         Rows<HiddenActors>,
+        Rows<QuotedComments>,
+        Rows<Unlisted>,
+        Rows<StrangerItems>,
     );
 }
 
@@ -136,9 +143,7 @@ impl Handle<Notify> for Inbox {
         let urgency = notice.urgency;
         let number = self.remember(key, told, cx);
         let line = if self.hidden.contains(&notice.category) {
-            // What is in no list has no group either.
-            let group = notice.key.clone();
-            Item::new(Notice { group, ..notice }, number, cx.now()).line()
+            add_unlisted(notice, number, cx).line()
         } else {
             self.list(notice, number, cx)
         };
@@ -154,15 +159,23 @@ impl Handle<Notify> for Inbox {
 impl Handle<Withdraw> for Inbox {
     fn handle(&mut self, withdraw: Withdraw, cx: &mut Cx<'_>) -> Result<(), Never> {
         let key = key_of(&withdraw.category, &withdraw.key);
-        let Some(told) = cx.get::<Keys>(&key).filter(|it| !it.is_withdrawn) else { return Ok(()) };
-
-        cx.put::<Keys>(&key, &ToldKey { is_withdrawn: true, ..told });
-        let alone = NotificationId::of(&withdraw.category, &withdraw.key);
+        amend_unlisted(cx, |it| (it.item.shown != key).then(|| it.item.clone()));
         let group = NotificationId::of(&withdraw.category, &withdraw.group);
         let found = find(group, cx);
+        let number = match (cx.get::<Keys>(&key), &found) {
+            (Some(told), _) if !told.is_withdrawn => {
+                cx.put::<Keys>(&key, &ToldKey { is_withdrawn: true, ..told });
+                told.number
+            }
+            // A notification may outlive its key.
+            (None, Some((_, item))) if item.quotes(key) => item.from,
+            _ => return Ok(()),
+        };
+
+        let alone = NotificationId::of(&withdraw.category, &withdraw.key);
         let amended = if found.is_some() { group } else { alone };
         let line = found.and_then(|(place, item)| {
-            let left = item.clone().without(&withdraw, told.number);
+            let left = item.clone().without(&withdraw, number);
             self.leave(place, &item, left, cx)
         });
         cx.send(&DispatcherId(cx.key().0), &Amend { notification: amended, line });
@@ -271,8 +284,11 @@ impl Inbox {
     /// Puts a notice into its group, at the end of the list.
     fn list(&mut self, notice: Notice, number: u64, cx: &mut Cx<'_>) -> Line {
         let group = NotificationId::of(&notice.category, &notice.group);
+        let (comment, mut is_kept) = (quoted_comment(&notice), false);
         let item = match find(group, cx) {
             Some((place, item)) => {
+                // A stranger who joins the group of a followed user does not make it a stranger's.
+                is_kept = cx.get::<StrangerItems>(&place).is_none() && !self.is_read(place, &item);
                 self.remove(place, &item, cx);
                 if self.is_read(place, &item) {
                     Item::new(notice, number, cx.now())
@@ -282,22 +298,28 @@ impl Inbox {
             }
             None => Item::new(notice, number, cx.now()),
         };
-        self.add(&item, cx);
+        let place = cx.id();
+        if let Some(comment) = comment {
+            cx.put::<QuotedComments>(&item.shown, &comment);
+        }
+        if !is_kept {
+            mark(place, &item, cx);
+        }
+        self.add(place, &item, cx);
         item.line()
     }
 
-    fn add(&mut self, item: &Item, cx: &mut Cx<'_>) {
-        let place = cx.id();
+    fn add(&mut self, place: Id, item: &Item, cx: &mut Cx<'_>) {
         cx.put::<Items>(&place, item);
         cx.put::<Places>(&item.notification, &place);
         self.items += 1;
         self.counts.unread += 1;
         self.counts.unseen += 1;
-        if self.items as usize > ITEMS_MAX {
-            for (place, oldest) in cx.scan_all::<Items>(1) {
-                self.remove(place, &oldest, cx);
-                cx.append::<Changes>(&InboxChange::Archived(oldest.notification));
-            }
+        if self.items as usize > ITEMS_MAX
+            && let Some((place, old)) = displaced(cx)
+        {
+            self.remove(place, &old, cx);
+            cx.append::<Changes>(&InboxChange::Archived(old.notification));
         }
         self.report_changed(place, item, cx);
         self.report_counts(cx);
@@ -306,6 +328,10 @@ impl Inbox {
     pub(super) fn remove(&mut self, place: Id, item: &Item, cx: &mut Cx<'_>) {
         cx.remove::<Items>(&place);
         cx.remove::<Places>(&item.notification);
+        if cx.get::<QuotedComments>(&item.shown).is_some() {
+            cx.remove::<QuotedComments>(&item.shown);
+        }
+        unmark(place, cx);
         self.items -= 1;
         self.uncount(place, item);
     }
@@ -353,7 +379,7 @@ impl Inbox {
         self.is_read(place, item) || place <= self.seen_until
     }
 
-    fn listed(&self, place: Id, item: &Item) -> ListedLine {
+    pub(super) fn listed(&self, place: Id, item: &Item) -> ListedLine {
         let (is_seen, is_read) = (self.is_seen(place, item), self.is_read(place, item));
         ListedLine { line: item.line(), is_seen, is_read }
     }
@@ -373,7 +399,7 @@ impl Inbox {
 }
 
 /// A notification and its place.
-fn find(notification: NotificationId, cx: &Cx<'_>) -> Option<(Id, Item)> {
+pub(super) fn find(notification: NotificationId, cx: &Cx<'_>) -> Option<(Id, Item)> {
     let place = cx.get::<Places>(&notification)?;
     Some((place, cx.get::<Items>(&place).expect("every place has an item")))
 }

@@ -21,9 +21,9 @@ pub struct Item {
     /// How many notices are in it.
     notices: u32,
     /// Number of the first notice in it. Earlier ones of the group were read.
-    from: u64,
+    pub(super) from: u64,
     /// The key of the notice that is shown.
-    shown: Id,
+    pub(super) shown: Id,
     subject: Option<Subject>,
     excerpt: String,
     link: Option<String>,
@@ -106,6 +106,19 @@ impl Item {
             self.link = None;
         }
         Some(self)
+    }
+
+    /// The group with another excerpt for a notice, if it shows that one.
+    pub(super) fn reworded(mut self, key: Id, excerpt: &str) -> Self {
+        if self.quotes(key) {
+            excerpt.clone_into(&mut self.excerpt);
+        }
+        self
+    }
+
+    /// Whether it shows the excerpt of a notice. That of a withdrawn one is empty.
+    pub(super) fn quotes(&self, key: Id) -> bool {
+        self.shown == key && !self.excerpt.is_empty()
     }
 
     /// Whether a user is one of the actors who are told apart.

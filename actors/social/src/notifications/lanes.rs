@@ -1,11 +1,13 @@
 //! Delivery lanes of a dispatcher: devices, mail, text messages, and the daily digest.
 //!
 //! A notification waits in its lane until that may send: at once, after the quiet hours, when the limit of an hour has
-//! passed, or at the time of the digest. Everything that waits goes out as one delivery.
+//! passed, or at the time of the digest. Everything that waits goes out as one delivery. Strangers have an hourly limit
+//! of their own.
 
 use std::cmp::Reverse;
 use std::time::Duration;
 
+use base::accounts::api::UserId;
 use base::jobs::api::{JobId, NewJob, Priority};
 use entity::{Time, data};
 
@@ -15,6 +17,7 @@ use crate::notifications::api::{
 use crate::notifications::delivery::LINES_MAX;
 use crate::notifications::dispatcher::{Cx, Dispatcher, Held};
 use crate::notifications::preferences::CategoryPreference;
+use crate::notifications::strangers::{spend, spent_until, stranger};
 use crate::notifications::targets::{Target, targets};
 
 /// Messages to the devices of a user within an hour. More are gathered until it is over.
@@ -29,10 +32,11 @@ pub(super) const TEXTS_PER_HOUR: u32 = 3;
 /// How long a delivery is worth sending: providers that are down may take it a day later.
 pub(super) const DELIVERY_LASTING: Duration = Duration::from_hours(24);
 
-/// Most notifications that wait in a lane with their texts. Others are only counted.
+/// Most notifications that wait in a lane with their texts; strangers fill half. Others are only counted.
 const HELD_MAX: usize = 200;
 
-const HOUR: Duration = Duration::from_hours(1);
+/// The period of the limits.
+pub(super) const HOUR: Duration = Duration::from_hours(1);
 
 /// A way of delivery, with its own queue and hourly limit.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -106,7 +110,7 @@ impl DeliveryLane {
         }
     }
 
-    fn per_hour(self) -> u32 {
+    pub(super) fn per_hour(self) -> u32 {
         match self {
             Self::Push => PUSHES_PER_HOUR,
             Self::Mail => MAILS_PER_HOUR,
@@ -117,17 +121,36 @@ impl DeliveryLane {
 }
 
 impl LaneState {
-    /// When a lane may send again.
-    fn opens_at(&self, lane: DeliveryLane, preferences: &SetPreferences, now: Time) -> Time {
+    /// When a lane may send again: for a stranger, or for everything else.
+    fn opens_at(
+        &self,
+        lane: DeliveryLane,
+        stranger: Option<UserId>,
+        preferences: &SetPreferences,
+        cx: &Cx<'_>,
+    ) -> Time {
+        let now = cx.now();
         if lane == DeliveryLane::Digest {
             return self
                 .due
                 .filter(|it| *it <= now)
                 .unwrap_or_else(|| preferences.next_digest(now));
         }
-        let is_full = self.sent >= lane.per_hour() && now < self.hour + HOUR;
-        let open = if is_full { self.hour + HOUR } else { now };
+        let spent = match stranger {
+            Some(stranger) => spent_until(lane, stranger, cx),
+            None => (self.sent >= lane.per_hour()).then(|| self.hour + HOUR),
+        };
+        let open = spent.map_or(now, |it| it.max(now));
         preferences.quiet_until(open).unwrap_or(open)
+    }
+
+    /// What waits in the lane.
+    fn lines(&self, lane: DeliveryLane, cx: &Cx<'_>) -> Vec<Line> {
+        if self.held == 0 {
+            return Vec::new();
+        }
+        let rows = cx.scan::<Held>(&(lane.number(), NotificationId::MIN), self.held as usize);
+        rows.into_iter().map(|(_, line)| line).collect()
     }
 
     fn count(&mut self, now: Time) {
@@ -150,7 +173,7 @@ impl Dispatcher {
         for lane in DeliveryLane::CHAIN {
             if lane.is_wanted(&preference, Urgency::Urgent) {
                 let parcel = Parcel::urgent(lane, line.clone());
-                self.send(&parcel, preferences, cx);
+                self.send(&parcel, None, preferences, cx);
             }
         }
     }
@@ -178,25 +201,31 @@ impl Dispatcher {
     ) {
         let key = (via.number(), line.notification);
         let is_new = cx.get::<Held>(&key).is_none();
-        let state = &mut self.lanes[via.index()];
-        if is_new && state.held as usize == HELD_MAX {
+        let (state, stranger) = (&mut self.lanes[via.index()], stranger(line, cx));
+        let room = if stranger.is_some() { HELD_MAX / 2 } else { HELD_MAX };
+        if is_new && state.held as usize >= room {
             state.more += 1;
         } else {
             state.held += u32::from(is_new);
             cx.put::<Held>(&key, line);
         }
-        self.set_due(via, preferences, cx);
+        let opens_at = state.opens_at(via, stranger, preferences, cx);
+        state.due = Some(state.due.map_or(opens_at, |it| it.min(opens_at)));
     }
 
-    /// Sets when a lane sends what waits in it.
+    /// Sets when a lane sends what waits in it: as soon as one notification may go. Yields the stranger whose budget
+    /// that takes, if it takes one.
     pub(super) fn set_due(
         &mut self,
         lane: DeliveryLane,
         preferences: &SetPreferences,
         cx: &Cx<'_>,
-    ) {
+    ) -> Option<UserId> {
         let state = &mut self.lanes[lane.index()];
-        state.due = (state.held > 0).then(|| state.opens_at(lane, preferences, cx.now()));
+        let senders = state.lines(lane, cx).into_iter().map(|it| stranger(&it, cx));
+        let first = senders.map(|it| (state.opens_at(lane, it, preferences, cx), it)).min();
+        state.due = first.map(|(opens_at, _)| opens_at);
+        first.and_then(|(_, stranger)| stranger)
     }
 
     /// Changes what waits in a lane, or takes it out.
@@ -226,38 +255,42 @@ impl Dispatcher {
     /// Sends what waits in lanes whose time has come, each as one.
     pub(super) fn send_due(&mut self, preferences: &SetPreferences, cx: &mut Cx<'_>) {
         for lane in DeliveryLane::ALL {
-            if self.lanes[lane.index()].due.is_some_and(|it| it <= cx.now()) {
-                // The hours may have changed since, or something was sent.
-                self.set_due(lane, preferences, cx);
+            if self.lanes[lane.index()].due.is_none_or(|it| it > cx.now()) {
+                continue;
             }
+            // The hours may have changed since, or something was sent.
+            let stranger = self.set_due(lane, preferences, cx);
             if self.lanes[lane.index()].due.is_some_and(|it| it <= cx.now()) {
                 let more = self.lanes[lane.index()].more;
                 let parcel = Parcel::of(lane, self.take_held(lane, cx), more);
-                self.send(&parcel, preferences, cx);
+                let stranger = stranger.filter(|_| lane != DeliveryLane::Digest);
+                self.send(&parcel, stranger, preferences, cx);
             }
         }
     }
 
-    /// Takes everything out of a lane, the latest first.
+    /// Takes everything out of a lane: the latest first, and those of strangers last.
     pub(super) fn take_held(&mut self, lane: DeliveryLane, cx: &mut Cx<'_>) -> Vec<Line> {
         let state = &mut self.lanes[lane.index()];
-        if state.held == 0 {
-            return Vec::new();
-        }
+        let mut lines = state.lines(lane, cx);
         (state.held, state.more, state.due) = (0, 0, None);
-        let rows = cx.scan::<Held>(&(lane.number(), NotificationId::MIN), HELD_MAX);
-        let rows = rows.into_iter().take_while(|((number, _), _)| *number == lane.number());
-        let mut lines = Vec::new();
-        for (key, line) in rows {
-            cx.remove::<Held>(&key);
-            lines.push(line);
+        for line in &lines {
+            cx.remove::<Held>(&(lane.number(), line.notification));
         }
-        lines.sort_by_key(|it| Reverse((it.at, it.notification)));
+        lines.sort_by_cached_key(|it| {
+            (stranger(it, cx).is_some(), Reverse((it.at, it.notification)))
+        });
         lines
     }
 
-    /// Enqueues a job for each device or address that a lane leads to.
-    fn send(&mut self, parcel: &Parcel, preferences: &SetPreferences, cx: &mut Cx<'_>) {
+    /// Enqueues a job for each device or address that a lane leads to, from the budget of a stranger or the usual one.
+    fn send(
+        &mut self,
+        parcel: &Parcel,
+        stranger: Option<UserId>,
+        preferences: &SetPreferences,
+        cx: &mut Cx<'_>,
+    ) {
         let targets = targets(cx).into_iter().filter(|(_, it)| parcel.lane.leads_to(it));
         let targets: Vec<_> = targets.collect();
         for (_, target) in &targets {
@@ -265,7 +298,10 @@ impl Dispatcher {
             self.enqueue(&delivery, parcel.lane, cx);
         }
         if !targets.is_empty() {
-            self.lanes[parcel.lane.index()].count(cx.now());
+            match stranger {
+                Some(stranger) => spend(parcel.lane, stranger, cx),
+                None => self.lanes[parcel.lane.index()].count(cx.now()),
+            }
             let count = u32::try_from(targets.len()).unwrap_or(u32::MAX);
             self.await_opening(parcel, count, preferences, cx);
         }
@@ -292,7 +328,7 @@ pub(super) struct Parcel {
 }
 
 impl Parcel {
-    /// As many notifications as fit into one delivery, the latest first. Others are counted.
+    /// As many notifications as fit into one delivery, in their order. Others are counted.
     fn of(lane: DeliveryLane, mut lines: Vec<Line>, more: u32) -> Self {
         let left = u32::try_from(lines.len().saturating_sub(LINES_MAX)).unwrap_or(u32::MAX);
         lines.truncate(LINES_MAX);

@@ -3,6 +3,8 @@
 //! - [`api`]: contract of notifications, with all `refusals` and the `views` of lists
 //! - [`notice`]: what services tell; [`names`]: categories, languages, topics
 //! - `inbox`: what one user was told, as `item`s of a list, without `hidden_actors`; `channel`: its live channel
+//! - `copies`: notifications follow edits and deletions; `access`: which texts a user may read now
+//! - `strangers`: limits for accounts that the user does not follow
 //! - `dispatcher`: what is sent to one user, with its `lanes`, `outcomes` and `targets`; [`preferences`], `address`
 //! - [`delivery`]: payload of a job; [`compose`]: the message that a worker makes of it
 //! - [`template`]: texts of operators, in a `template_book`; `texts`: built-in ones
@@ -11,8 +13,11 @@
 //! - `mail_address`: the address of an account, and its reset links; [`reset_by_mail`]: their operations
 //! - `closing`: removal of all that with the account
 //! - [`service`]: service definition
-//! - `workload`: simulation workload
+//! - `workload`, `access_workload`: simulation workloads
 
+mod access;
+#[cfg(feature = "simulated")]
+mod access_workload;
 pub mod add_address;
 mod address;
 pub mod api;
@@ -20,6 +25,7 @@ pub mod broadcast;
 mod channel;
 mod closing;
 pub mod compose;
+mod copies;
 pub mod delivery;
 mod device;
 mod dispatcher;
@@ -38,6 +44,7 @@ pub mod preview;
 mod refusals;
 pub mod reset_by_mail;
 mod service;
+mod strangers;
 mod subscriber;
 mod targets;
 pub mod template;
@@ -50,6 +57,7 @@ mod views;
 pub mod workload;
 
 pub use channel::{NotificationEvent, NotificationsChannel};
+pub use copies::{QuotedComments, Unlisted, UnlistedItem};
 pub use device::Device;
 pub use dispatcher::{Dispatcher, Held, NotifiedCategories, Preferences};
 pub use hidden_actors::HiddenActors;
@@ -59,6 +67,7 @@ pub use lanes::LaneState;
 pub use mail_address::{MailAddress, MailAddresses, MailIndex, ResetLink};
 pub use outcomes::{Awaited, Deliveries, SentDelivery, Unopened};
 pub use service::service;
+pub use strangers::{FollowedUsers, StrangerBudget, StrangerBudgets, StrangerItem, StrangerItems};
 pub use subscriber::{Authors, JoinedTopics, Subscriber};
 pub use targets::{SentCode, SentCodes, Target, Targets};
 pub use template_book::{TemplateBook, Templates};

@@ -1,13 +1,13 @@
 //! List operation: notifications of the calling user, with the handles of those who caused them.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use base::accounts::api::{HandleName, Profile, UserId};
+use base::accounts::api::{HandleName, UserId};
 use base::page::PageLimit;
 use entity::{Id, Operating, Operation, ProblemClass, Stop, Time, data};
 
+use crate::notifications::access::{check, current};
 use crate::notifications::api::{
-    Category, InboxId, ListNotifications, ListedLine, NotificationId, Subject,
+    COMMENT, Category, FoundLine, Handles, InboxId, ListNotifications, ListedLine, NotificationId,
+    Subject,
 };
 use crate::notifications::compose::path;
 
@@ -48,7 +48,7 @@ pub struct NotificationItem {
     pub others: u32,
     /// The post that it concerns.
     pub subject: Option<Subject>,
-    /// The beginning of a text, at most 200 characters; may be empty.
+    /// The beginning of a text, at most 200 characters; empty if there is none, or the user may not read it now.
     pub excerpt: String,
     /// Where it leads: a path in the app, at most 300 bytes.
     pub link: String,
@@ -80,24 +80,31 @@ impl Operation for MyNotifications {
         let inbox = InboxId(UserId(cx.account()?));
         let Ok(list) =
             cx.ask(&inbox, &ListNotifications { cursor: self.cursor, limit: self.limit })?;
-        let items = show(&list.items, cx)?;
+        // Only comments need a second question: other notifications name their source in the list.
+        let lines = list.items.iter().map(|it| &it.line);
+        let comments = lines.filter(|it| it.category.as_str() == COMMENT).map(|it| it.notification);
+        let mut comments = current(comments.collect(), cx)?.unwrap_or_default();
+        let found = list.items.into_iter().map(|listed| {
+            let current = comments.remove(&listed.line.notification);
+            current.unwrap_or(FoundLine { listed, comment: None })
+        });
+        let items = show(found.collect(), cx)?;
         let (unread, unseen) = (list.counts.unread, list.counts.unseen);
         Ok(NotificationPage { items, next: list.next, unread, unseen })
     }
 }
 
-/// Shows notifications, each in its place. An actor whose account is gone is counted among the others.
+/// Shows notifications as the caller may see them, each in its place. An actor who is gone or hidden is counted among
+/// the others.
 pub(super) fn show(
-    lines: &[ListedLine],
+    found: Vec<FoundLine>,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<NotificationItem>, Stop> {
-    let people: BTreeSet<UserId> = lines.iter().flat_map(|it| it.line.people()).collect();
-    let profiles = cx.ask_many_recent(people.into_iter().map(|it| (it, Profile {})))?;
-    let handles = profiles.into_iter().flatten().map(|it| (it.user, it.handle)).collect();
-    Ok(lines.iter().map(|it| item(it.clone(), &handles)).collect())
+    let (checked, handles) = check(found, cx)?;
+    Ok(checked.into_iter().map(|it| item(it.listed, &handles)).collect())
 }
 
-fn item(listed: ListedLine, handles: &BTreeMap<UserId, HandleName>) -> NotificationItem {
+fn item(listed: ListedLine, handles: &Handles) -> NotificationItem {
     let ListedLine { line, is_seen, is_read } = listed;
     let named = |user: &UserId| Some(NamedUser { user: *user, handle: handles.get(user)?.clone() });
     let actors: Vec<_> = line.actors.iter().filter_map(named).collect();

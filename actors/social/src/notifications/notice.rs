@@ -3,7 +3,7 @@
 use base::accounts::api::UserId;
 use entity::data;
 
-use crate::notifications::api::{Category, NoticeError, Withdraw};
+use crate::notifications::api::{Category, NoticeError, Reword, Withdraw};
 use crate::posts::api::PostId;
 
 /// Longest key and group of a notice, in bytes. Only a digest is kept.
@@ -79,6 +79,12 @@ impl Notice {
     pub fn withdrawn(self) -> Withdraw {
         let Self { category, key, group, actor, .. } = self;
         Withdraw { category, key, group, actor }
+    }
+
+    /// What replaces the excerpt of an earlier notice with the same key.
+    pub fn reworded(self) -> Reword {
+        let Self { category, key, group, excerpt, .. } = self;
+        Reword { category, key, group, excerpt }
     }
 
     /// Checks the limits.

@@ -15,12 +15,13 @@ use crate::notifications::api::{
 };
 use crate::notifications::dispatcher::{Cx, Dispatcher, preferences};
 use crate::notifications::lanes::{DeliveryLane, Parcel, next_lane};
+use crate::notifications::strangers::stranger;
 use crate::notifications::targets::remove_target;
 
 /// How long a notification may stay unopened before the next lane sends it.
 pub(super) const FALLBACK_AFTER: Duration = Duration::from_mins(30);
 
-/// Most notifications of which a dispatcher awaits that they are opened. Others stay where they were sent.
+/// Most notifications of which a dispatcher awaits that they are opened; strangers fill half. Others stay where they were sent.
 pub(super) const AWAITED_MAX: u32 = 100;
 
 /// Longest reason of a failure that is kept, in characters.
@@ -206,7 +207,8 @@ impl Dispatcher {
         }
         for line in &parcel.lines {
             let is_new = cx.get::<Awaited>(&line.notification).is_none();
-            let has_room = !is_new || self.awaited < AWAITED_MAX;
+            let room = if stranger(line, cx).is_some() { AWAITED_MAX / 2 } else { AWAITED_MAX };
+            let has_room = !is_new || self.awaited < room;
             if has_room && next_lane(Some(parcel.lane), line, preferences, cx).is_some() {
                 let due = cx.now() + FALLBACK_AFTER;
                 Unopened { line: line.clone(), lane: parcel.lane.number(), living, due }.keep(cx);

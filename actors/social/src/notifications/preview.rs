@@ -6,8 +6,7 @@ use base::accounts::api::{HandleName, UserId};
 use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::notifications::api::{
-    Address, Category, Delivery, DeliveryId, Known, Language, Line, NotificationId, SetTemplate,
-    TargetId, TemplateError, Urgency, compose,
+    Category, Delivery, Known, Language, Line, NotificationId, SetTemplate, TemplateError, compose,
 };
 
 /// Shows what messages a template makes, with made-up users. Changes nothing.
@@ -79,18 +78,6 @@ impl PreviewTemplate {
             link: None,
             at: Time(0),
         };
-        Delivery {
-            delivery: DeliveryId(Id(1)),
-            user: UserId(Id(9)),
-            target: TargetId(Id(1)),
-            address: Address::Mail { address: "ann@example.org".to_owned() },
-            lines: vec![line],
-            more: 0,
-            language: self.language.clone(),
-            urgency: Urgency::Normal,
-            collapse: String::new(),
-            expires_at: Time::MAX,
-            unsubscribe: None,
-        }
+        Delivery::example(line, self.language.clone())
     }
 }

@@ -5,15 +5,17 @@ use entity::route::Of;
 use entity::{Method, Route, Service};
 use files::videos::api::{VideoEnded, VideoState};
 
-use crate::blocks::api::{UserHidden, UserShown};
+use crate::blocks::api::{UserBlocked, UserHidden, UserShown};
 use crate::follows::api::{UserFollowed, UserUnfollowed};
+use crate::notifications::access::POST;
 use crate::notifications::add_address::{AddAddress, ConfirmAddress};
 use crate::notifications::api::{
-    Announce, ArchiveNotification, CeaseToSend, DeleteTemplate, DispatcherId, EmptyInbox, EndTopic,
-    HideActor, IgnoreAuthor, InboxId, JoinTopic, LeaveAll, LeaveTopic, ListAuthors, ListDeliveries,
-    ListTargets, ListTemplates, ListTopics, MarkAllRead, MarkOpened, MarkRead, MarkSeen, Notice,
-    Notify, ReadPreferences, RemoveTarget, SetPreferences, SetTemplate, ShowActor, Subject,
-    SubscriberId, Told, TopicId, VoidResetLinks,
+    Announce, ArchiveNotification, COMMENT, Category, CeaseToSend, DeleteTemplate, DispatcherId,
+    EmptyInbox, EndTopic, HideActor, IgnoreAuthor, InboxId, JoinTopic, LeaveAll, LeaveTopic,
+    ListAuthors, ListDeliveries, ListTargets, ListTemplates, ListTopics, MarkAllRead, MarkOpened,
+    MarkRead, MarkSeen, NoteFollows, Notice, NotificationId, Notify, ReadPreferences, RemoveTarget,
+    SetPreferences, SetTemplate, ShowActor, Subject, SubscriberId, Told, TopicId, VoidResetLinks,
+    WithdrawGroups,
 };
 use crate::notifications::broadcast::{Broadcast, ReadBroadcasts};
 use crate::notifications::channel::NotificationsChannel;
@@ -30,7 +32,7 @@ use crate::notifications::subscriber::Subscriber;
 use crate::notifications::template_book::TemplateBook;
 use crate::notifications::topic::Topic;
 use crate::notifications::unsubscribe::{self, AskToUnsubscribe, Unsubscribe};
-use crate::posts::api::{PostDeleted, PostId, PostPublished, Visibility};
+use crate::posts::api::{PostDeleted, PostId, PostPublished, PostTakenDown, Visibility};
 
 /// Entities, subscriptions, routes, channels of notifications.
 pub fn service() -> Service {
@@ -45,6 +47,21 @@ pub fn service() -> Service {
         .on(|it: &PasswordChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
         .on(|it: &UserFollowed| vec![(InboxId(it.user), Notify { notice: follow(it.follower) })])
         .on(|it: &UserUnfollowed| vec![(InboxId(it.user), follow(it.follower).withdrawn())])
+        .on(|it: &UserFollowed| {
+            vec![(
+                DispatcherId(it.follower),
+                NoteFollows { users: vec![it.user], is_followed: true },
+            )]
+        })
+        .on(|it: &UserUnfollowed| {
+            vec![(
+                DispatcherId(it.follower),
+                NoteFollows { users: vec![it.user], is_followed: false },
+            )]
+        })
+        .on(|it: &UserBlocked| {
+            it.sides().map(|(reader, user)| (SubscriberId(reader), IgnoreAuthor { user })).into()
+        })
         .on(|it: &UserHidden| vec![(InboxId(it.reader), HideActor { user: it.user })])
         .on(|it: &UserShown| vec![(InboxId(it.reader), ShowActor { user: it.user })])
         .on(|it: &VideoEnded| {
@@ -68,10 +85,13 @@ pub fn service() -> Service {
                 Announce { announcement, told: Told::Notice(notice) },
             )]
         })
+        .on(|it: &PostDeleted| withdraw_post(it.author, it.post))
+        .on(|it: &PostTakenDown| withdraw_post(it.author, it.post))
         .on(|it: &PostDeleted| {
-            let (author, announcement) = (it.author, it.post.0);
-            let told = Told::Withdrawn(post(author, it.post).withdrawn());
-            vec![(TopicId::of_author(author), Announce { announcement, told })]
+            let group =
+                |category| NotificationId::of(&Category::new(category), &it.post.to_string());
+            let groups = [COMMENT, "like", "share"].map(group).into();
+            vec![(InboxId(it.author), WithdrawGroups { groups })]
         })
         .channel::<NotificationsChannel>();
     for_operators(for_users(reset_by_mail::with_routes(service)))
@@ -146,7 +166,13 @@ fn video(ended: &VideoEnded) -> Option<Notice> {
     Some(Notice::new(category, ended.video.to_string()))
 }
 
+/// Takes a post back from those who hear of its author.
+fn withdraw_post(author: UserId, id: PostId) -> Vec<(TopicId, Announce)> {
+    let told = Told::Withdrawn(post(author, id).withdrawn());
+    vec![(TopicId::of_author(author), Announce { announcement: id.0, told })]
+}
+
 fn post(author: UserId, post: PostId) -> Notice {
     let (actor, subject) = (Some(author), Some(Subject { author, post }));
-    Notice { actor, subject, ..Notice::new("post", post.to_string()) }
+    Notice { actor, subject, ..Notice::new(POST, post.to_string()) }
 }

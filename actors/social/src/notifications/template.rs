@@ -47,6 +47,26 @@ pub struct DeleteTemplate {
     pub language: Language,
 }
 
+/// Asks for the operator's templates of some categories in a language.
+#[data]
+pub struct FindTemplates {
+    /// At most 100. Others are not looked at.
+    pub categories: Vec<Category>,
+    /// Which language.
+    pub language: Language,
+}
+
+/// Asks for all templates of operators.
+#[data]
+pub struct ListTemplates {}
+
+/// Templates of operators.
+#[data]
+pub struct TemplateList {
+    /// By category and language, at most [`TEMPLATES_MAX`](crate::notifications::api::TEMPLATES_MAX).
+    pub templates: Vec<SetTemplate>,
+}
+
 /// [`PLACEHOLDERS`] as people write them.
 pub const PLACEHOLDERS_NAMED: &str = "{name}, {second}, {others} and {excerpt}";
 

@@ -12,6 +12,7 @@ use workload::{
     Call, Chance, Done, Fate, Odds, PendingOperations, Under, View, Workload, Wrong, holds,
 };
 
+use crate::notifications::access_workload::Quoting;
 use crate::notifications::api::{
     AddTarget, Address, ArchiveNotification, Category, Channel, DispatcherId, InboxId,
     ListDeliveries, ListNotifications, ListedLine, MarkRead, MarkSeen, Notice, NotificationId,
@@ -27,15 +28,19 @@ const KEYS: u64 = 18;
 /// The category of the notices. No service has it.
 const CATEGORY: &str = "simulated";
 
-/// The workload of notifications.
+/// The workload of notifications: this one, or that of their texts.
 pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Notifying {
+    let notifying = Notifying {
         clients: chance.within(1..=8).try_into().expect("a few"),
         users: chance.within(1..=5),
         pending: PendingOperations::default(),
         notified: BTreeMap::new(),
         archived: BTreeMap::new(),
-    })
+    };
+    if chance.flips() {
+        return Box::new(Quoting::new(chance));
+    }
+    Box::new(notifying)
 }
 
 /// A user, and the number of a key.

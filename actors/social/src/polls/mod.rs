@@ -3,7 +3,7 @@
 //! - [`api`]: what polls promise, with all `refusals`
 //! - `poll`: one poll, with its votes
 //! - `pollster`, with `poll_pages`: one user's own polls
-//! - `access`: who may see a poll; `ending`: the event of its end
+//! - `access`: who may see a poll; `ending`: the event of its end, with its `notices`
 //! - [`open_poll`], [`take_part`]: operations
 //! - `channel`: live channel of a poll
 //! - `closing`: what becomes of the polls and votes of a deleted account
@@ -15,6 +15,7 @@ pub mod api;
 mod channel;
 mod closing;
 mod ending;
+mod notices;
 pub mod open_poll;
 mod poll;
 mod poll_pages;

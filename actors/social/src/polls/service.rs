@@ -5,6 +5,7 @@ use entity::route::Of;
 use entity::{Method, Route, Service};
 
 use crate::polls::api::{CloseAllPolls, MyPolls, PollEnded, PollsterId};
+use crate::polls::notices::ended;
 use crate::polls::open_poll::OpenPoll;
 use crate::polls::take_part::{ReadPoll, VoteInPoll};
 use crate::polls::{Poll, PollChannel, Pollster};
@@ -19,6 +20,7 @@ pub fn service() -> Service {
         .entity::<Poll>()
         .entity::<Pollster>()
         .publishes::<PollEnded>()
+        .on(ended)
         .on(|it: &AccountClosed| vec![(PollsterId(it.user), CloseAllPolls { is_last: false })])
         .route(Route::operation::<OpenPoll>(Method::Post, "/v1/polls").creates())
         .route(results)

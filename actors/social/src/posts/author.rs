@@ -16,6 +16,7 @@ use crate::posts::api::{
     PublishPost, Published, PullAboveFollowers, RemoveFollower, UnknownPostError,
 };
 use crate::posts::edit::{Newcomers, Revisions, forget_revisions, notify_mentioned, retag};
+use crate::posts::notices::withdraw_notices;
 use crate::posts::pins::Pins;
 use crate::posts::post::Post;
 use crate::posts::released::check_release;
@@ -276,6 +277,7 @@ impl Author {
     /// Removes a post from its table, the pins, its tags and the public feed.
     pub(super) fn remove(&mut self, post: PostId, row: &Post, cx: &mut Context<'_, Self>) {
         let author = cx.key().0;
+        withdraw_notices(post, row, cx);
         retag(PostRef { author, post }, row.public_body(), "", cx);
         if !row.is_in_feeds(author) {
             return cx.remove::<CommentArchive>(&post);

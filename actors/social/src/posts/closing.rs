@@ -7,8 +7,11 @@ use crate::follows::api::{FollowerId, Unfollow};
 use crate::posts::api::{Delete, PostId, RemoveAll, RemoveFollower, RemoveShare};
 use crate::posts::{Archive, Author, CommentArchive, Followers, SharedPosts, TakenDown};
 
-/// Most followers or posts removed by one command: each is told to several entities.
+/// Most followers or shares removed by one command: each is told to several entities.
 const PAGE: usize = 50;
+
+/// Most posts removed by one command: each may be told to 30 tags and 50 mentioned accounts.
+const POSTS_PAGE: usize = 10;
 
 impl Handle<RemoveAll> for Author {
     fn handle(&mut self, all: RemoveAll, cx: &mut Context<'_, Self>) -> Result<(), Never> {
@@ -38,12 +41,12 @@ impl Handle<RemoveAll> for Author {
 
 /// Some of the posts that are left; comments when there are no others.
 fn some_posts(cx: &Context<'_, Author>) -> Vec<PostId> {
-    let mut posts = cx.scan_all::<Archive>(PAGE);
+    let mut posts = cx.scan_all::<Archive>(POSTS_PAGE);
     if posts.is_empty() {
-        posts = cx.scan_all::<CommentArchive>(PAGE);
+        posts = cx.scan_all::<CommentArchive>(POSTS_PAGE);
     }
     if posts.is_empty() {
-        posts = cx.scan_all::<TakenDown>(PAGE);
+        posts = cx.scan_all::<TakenDown>(POSTS_PAGE);
     }
     posts.into_iter().map(|(post, _)| post).collect()
 }

@@ -11,6 +11,7 @@ use crate::posts::api::{
 };
 use crate::posts::author::{Archive, Author, CommentArchive, Followers, PostChange, Posted};
 use crate::posts::markup::{mentions, tags};
+use crate::posts::notices::reword_notices;
 use crate::posts::post::{Details, Post};
 use crate::posts::released::check_release;
 use crate::posts::take_down::stored;
@@ -89,6 +90,7 @@ impl Handle<EditPost> for Author {
         users.retain(|it| !known.contains(it));
         note_newcomers(post, &users, &row, cx);
         notify_mentioned(PostRef { author, post }, users, &row, cx);
+        reword_notices(post, &before, &row, cx);
         retag(PostRef { author, post }, before.public_body(), row.public_body(), cx);
         if row.is_public() {
             cx.publish(&PostEdited { author, post, body: row.body });

@@ -1,28 +1,72 @@
-//! Notices of posts: authors hear of comments, one line per post, and accounts of posts that mention them.
+//! Notices of posts: authors hear of comments, one line per post, and accounts of posts that mention them. The notices
+//! follow edits and deletions.
 
-use crate::notifications::api::{InboxId, Notice, Notify, Subject};
-use crate::posts::api::{PostCommented, PostMentioned};
+use base::accounts::api::UserId;
+use entity::Context;
+
+use crate::notifications::api::{COMMENT, InboxId, MENTION, Notice, Notify, Subject};
+use crate::posts::api::{PostCommented, PostId, PostMentioned, PostRef};
+use crate::posts::author::{Author, Followers};
+use crate::posts::post::Post;
 
 pub(super) fn commented(it: &PostCommented) -> Vec<(InboxId, Notify)> {
     if it.excerpt.is_empty() {
         return Vec::new();
     }
-    let notice = Notice {
-        group: it.post.to_string(),
-        actor: Some(it.actor),
-        subject: Some(Subject { author: it.author, post: it.post }),
-        excerpt: it.excerpt.clone(),
-        ..Notice::new("comment", it.comment.to_string())
-    };
-    vec![(InboxId(it.author), Notify { notice })]
+    let answered = PostRef { author: it.author, post: it.post };
+    let notice = comment(PostRef { author: it.actor, post: it.comment }, answered);
+    vec![(InboxId(it.author), Notify { notice: Notice { excerpt: it.excerpt.clone(), ..notice } })]
 }
 
 pub(super) fn mentioned(it: &PostMentioned) -> Vec<(InboxId, Notify)> {
-    let notice = Notice {
-        actor: Some(it.author),
-        subject: Some(Subject { author: it.author, post: it.post }),
-        excerpt: it.excerpt.clone(),
-        ..Notice::new("mention", it.post.to_string())
-    };
+    let notice = Notice { excerpt: it.excerpt.clone(), ..mention(it.author, it.post) };
     it.users.iter().map(|user| (InboxId(*user), Notify { notice: notice.clone() })).collect()
+}
+
+/// Withdraws the notices of a post that is deleted or taken down.
+pub(super) fn withdraw_notices(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
+    let author = cx.key().0;
+    cx.send_many(row.mentioned().into_iter().map(InboxId), &mention(author, post).withdrawn());
+    if let Some(answered) = row.reply_to() {
+        let notice = comment(PostRef { author, post }, answered);
+        cx.send(&InboxId(answered.author), &notice.withdrawn());
+    }
+}
+
+/// Changes the notices of an edited post. An account that it no longer mentions loses its notice.
+pub(super) fn reword_notices(
+    post: PostId,
+    before: &Post,
+    row: &Post,
+    cx: &mut Context<'_, Author>,
+) {
+    let (author, mentioned) = (cx.key().0, row.mentioned());
+    let (kept, removed): (Vec<UserId>, Vec<UserId>) =
+        before.mentioned().into_iter().partition(|it| mentioned.contains(it));
+    let reworded = |notice| Notice { excerpt: row.excerpt(), ..notice }.reworded();
+    cx.send_many(removed.into_iter().map(InboxId), &mention(author, post).withdrawn());
+    cx.send_many(kept.into_iter().map(InboxId), &reworded(mention(author, post)));
+
+    let Some(answered) = row.reply_to() else { return };
+    let (inbox, notice) = (InboxId(answered.author), comment(PostRef { author, post }, answered));
+    let is_follower = cx.get::<Followers>(&answered.author).is_some();
+    if row.visibility().admits(answered.author, row.mentions(), is_follower) {
+        cx.send(&inbox, &reworded(notice));
+    } else {
+        cx.send(&inbox, &notice.withdrawn());
+    }
+}
+
+fn comment(comment: PostRef, answered: PostRef) -> Notice {
+    Notice {
+        group: answered.post.to_string(),
+        actor: Some(comment.author),
+        subject: Some(Subject { author: answered.author, post: answered.post }),
+        ..Notice::new(COMMENT, comment.post.to_string())
+    }
+}
+
+fn mention(author: UserId, post: PostId) -> Notice {
+    let (actor, subject) = (Some(author), Some(Subject { author, post }));
+    Notice { actor, subject, ..Notice::new(MENTION, post.to_string()) }
 }

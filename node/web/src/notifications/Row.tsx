@@ -21,6 +21,7 @@ const ICONS: Record<string, IconName> = {
   chat_mention: 'mention',
   chat_invitation: 'people',
   announcement: 'announcement',
+  poll_ended: 'done',
   video_ready: 'video',
   video_failed: 'video',
 };

@@ -16,7 +16,7 @@ use crate::fcm::Fcm;
 use crate::mail::Mail;
 use crate::message::Message;
 use crate::outcome::{NotSent, Sent};
-use crate::settings::{Settings, read_roots};
+use crate::settings::{Settings, read_public_url, read_roots};
 use crate::sms::Sms;
 use crate::web_push::WebPush;
 use config::SettingError;
@@ -78,7 +78,7 @@ impl Senders {
     pub fn open(settings: &Settings, secret: &[u8], ports: &Ports) -> Result<Self, SettingError> {
         let roots = read_roots(&settings.root_cert_file)?;
         let channels = Channels {
-            public_url: settings.public_url.trim_end_matches('/').to_owned(),
+            public_url: read_public_url(&settings.public_url)?,
             web_push: WebPush::open(settings, secret, ports, &roots)?,
             apns: Apns::open(settings, ports, &roots)?,
             fcm: Fcm::open(settings, ports, &roots)?,

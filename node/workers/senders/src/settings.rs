@@ -6,6 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use config::{Section, SettingError};
+use hyper::Uri;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use serde::{Deserialize, Serialize};
@@ -89,6 +90,24 @@ pub(crate) fn needed<'a>(name: &'static str, text: &'a str) -> Result<&'a str, S
         return Err(refuse(name, "missing; the channel needs it"));
     }
     Ok(text)
+}
+
+/// Checks the URL that links begin with, and yields it without a slash at its end; empty if it is not set.
+pub(crate) fn read_public_url(text: &str) -> Result<String, SettingError> {
+    let is_site = |url: Uri| {
+        let is_server = url.authority().is_some_and(|it| {
+            let has_port = it.as_str() != it.host();
+            !it.host().is_empty() && (!has_port || it.port_u16().is_some())
+        });
+        is_server && matches!(url.scheme_str(), Some("http" | "https"))
+    };
+    if text.is_empty() || (!text.contains(['@', '?', '#']) && text.parse().is_ok_and(is_site)) {
+        return Ok(text.trim_end_matches('/').to_owned());
+    }
+    Err(refuse(
+        "public_url",
+        "expected a URL such as https://example.com, without user, query or fragment",
+    ))
 }
 
 /// Reads the file that a setting names.

@@ -2,16 +2,19 @@
 
 use std::time::Duration;
 
-use base::accounts::api::Profile;
 use base::jobs::api::{Backoff, QueueSettings};
+use cluster::request::Trace;
+use entity::Caller;
+use gateway::driver::{Drive, Driver};
 use pool::{Failure, Job, JobHandle, Worker};
 use runtime::calls::{ask_recent, call};
 use runtime::client::Client;
 use serde::{Deserialize, Serialize};
 use social::notifications::api::{
-    Address, Channel, Delivery, DispatcherId, FindTemplates, Known, NoteDelivery, Outcome,
-    TemplateBookId, compose,
+    Address, Channel, Delivery, DispatcherId, Handles, Known, NoteDelivery, Outcome, Sendable,
+    TemplateBookId, compose, sendable,
 };
+use tokio::time::Instant;
 
 use crate::message::Message;
 use crate::outcome::{NotSent, Sent};
@@ -23,6 +26,9 @@ const AT_ONCE: u32 = 256;
 
 /// How long an attempt may take: longer than all steps of a mail.
 const TIMEOUT: Duration = Duration::from_mins(5);
+
+/// How long an attempt may take to read the current texts of a delivery.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What an attempt leaves to the next one.
 #[derive(Debug, Deserialize, Serialize)]
@@ -36,12 +42,12 @@ enum Step {
 }
 
 /// The workers of all channels. A channel that is off has one as well, which says so.
-pub fn workers(senders: &Senders) -> Vec<Worker> {
+pub fn workers(senders: &Senders, driver: &Driver) -> Vec<Worker> {
     let worker = |channel: Channel| {
-        let senders = senders.clone();
+        let (senders, driver) = (senders.clone(), driver.clone());
         let run = move |job, handle| {
-            let senders = senders.clone();
-            async move { run(&senders, &job, &handle).await }
+            let (senders, driver) = (senders.clone(), driver.clone());
+            async move { run(&senders, &driver, &job, &handle).await }
         };
         let at_once = if channel == Channel::Mail { CONNECTIONS_MAX } else { AT_ONCE };
         // A notification ends by its own time, not after some attempts.
@@ -54,7 +60,12 @@ pub fn workers(senders: &Senders) -> Vec<Worker> {
     CHANNELS.map(worker).into()
 }
 
-async fn run(senders: &Senders, job: &Job, handle: &JobHandle) -> Result<(), Failure> {
+async fn run(
+    senders: &Senders,
+    driver: &Driver,
+    job: &Job,
+    handle: &JobHandle,
+) -> Result<(), Failure> {
     let delivery: Delivery = job.read()?;
     if !senders.is_on(delivery.address.channel()) {
         let why =
@@ -72,7 +83,7 @@ async fn run(senders: &Senders, job: &Job, handle: &JobHandle) -> Result<(), Fai
             if is_mail {
                 note(handle, &Step::Sending).await?;
             }
-            let sent = send(senders, &delivery, &job.key(), handle.client()).await;
+            let sent = send(senders, &delivery, &job.key(), driver).await;
             let outcome = match consequence(sent, &delivery, handle.client()) {
                 Ok(outcome) => outcome,
                 Err(failure) => {
@@ -133,30 +144,37 @@ async fn send(
     senders: &Senders,
     delivery: &Delivery,
     key: &str,
-    client: &Client,
+    driver: &Driver,
 ) -> Result<Sent, NotSent> {
+    let client = &driver.client;
     if delivery.is_expired(client.now()) {
         return Err(NotSent::Refused("it is too late".to_owned()));
     }
     let is_person = delivery.address.of_person().is_some();
     // Apps open paths; people need a URL.
     let origin = if is_person { senders.public_url() } else { "" };
-    let known = known(delivery, origin, client).await?;
-    let message = Message::of(delivery, compose(delivery, &known));
+    let (delivery, handles) = current(delivery, driver).await?;
+    let templates = ask_recent(client, [(TemplateBookId::ONLY, delivery.templates())]).await;
+    let templates = templates.map_err(NotSent::later)?.into_iter().flatten();
+    let templates = templates.flat_map(|it| it.templates).collect();
+    let known = Known { handles, templates, origin: origin.to_owned() };
+    let message = Message::of(&delivery, compose(&delivery, &known));
     senders.send(&delivery.address, &message, key).await
 }
 
-/// Looks up what the texts of a delivery need.
-async fn known(delivery: &Delivery, origin: &str, client: &Client) -> Result<Known, NotSent> {
-    let people = delivery.people().into_iter().map(|it| (it, Profile {}));
-    let templates: [(_, FindTemplates); 1] = [(TemplateBookId::ONLY, delivery.templates())];
-    let found = futures::future::join(ask_recent(client, people), ask_recent(client, templates));
-    let (profiles, templates) = found.await;
-    let profiles = profiles.map_err(NotSent::later)?.into_iter().flatten();
-    let templates = templates.map_err(NotSent::later)?.into_iter().flatten();
-    Ok(Known {
-        handles: profiles.map(|it| (it.user, it.handle)).collect(),
-        templates: templates.flat_map(|it| it.templates).collect(),
-        origin: origin.to_owned(),
-    })
+/// Reads the notifications of a delivery as its user may read them now: the job may have waited for hours.
+async fn current(delivery: &Delivery, driver: &Driver) -> Result<(Delivery, Handles), NotSent> {
+    let drive = Drive {
+        caller: Caller::Account(delivery.user.0),
+        key: None,
+        deadline: Instant::now() + READ_TIMEOUT,
+        trace: Trace::default(),
+        is_counted: false,
+    };
+    let read = driver.run(&drive, |cx| sendable(delivery, cx)).await;
+    match read.map_err(|problem| NotSent::later(problem.detail))? {
+        Sendable::Current(delivery, handles) => Ok((*delivery, handles)),
+        Sendable::Obsolete => Err(NotSent::Refused("it was read or withdrawn".to_owned())),
+        Sendable::Unreachable => Err(NotSent::later("the inbox does not answer")),
+    }
 }

@@ -30,11 +30,13 @@ export const en = {
     chat_message: () => ' wrote to you',
     chat_mention: () => ' mentioned you in a conversation',
     chat_invitation: () => ' invited you to a conversation',
+    poll_ended: () => '’s poll that you voted in has ended',
   } as Record<string, (isMany: boolean) => string>,
   didOther: ' has news for you',
   /** What has no actor. */
   titles: {
     announcement: 'Announcement',
+    poll_ended: 'Your poll has ended',
     video_ready: 'Your video is ready',
     video_failed: 'Your video could not be processed completely',
   } as Record<string, string>,
@@ -78,6 +80,7 @@ export const en = {
     chat_mention: 'Mentions in chat',
     chat_invitation: 'Invitations to chat',
     announcement: 'Announcements',
+    poll_ended: 'Polls that have ended',
     video_ready: 'Videos that are ready',
     video_failed: 'Videos that failed',
   } as Record<string, string>,

@@ -24,7 +24,12 @@ async fn wrong_settings_are_refused_with_reasons() {
     let key = file(&KeyPair::generate().unwrap().serialize_pem());
     let site = ("public_url", text("https://roost.example"));
     let relay = ("mail_relay", text("smtp://127.0.0.1:25"));
-    let cases: [(&[(&str, String)], &str); 13] = [
+    let cases: [(&[(&str, String)], &str); 18] = [
+        (&[("public_url", text("roost.example"))], "public_url: expected a URL"),
+        (&[("public_url", text("ftp://roost.example"))], "public_url: expected a URL"),
+        (&[("public_url", text("https://roost.example:port"))], "public_url: expected a URL"),
+        (&[("public_url", text("https://roost.example/?a"))], "public_url: expected a URL"),
+        (&[("public_url", text("https://roost.example\r\nBcc: a"))], "public_url: expected a URL"),
         (
             &[("mail_relais", text("a"))],
             "unknown field `mail_relais`, expected one of `public_url`, ",

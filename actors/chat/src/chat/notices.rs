@@ -1,0 +1,46 @@
+//! Notifications follow their messages and their readers: edits change them, and they go when a user leaves.
+
+use std::collections::BTreeSet;
+
+use base::accounts::api::UserId;
+use social::notifications::api::{
+    Category, InboxId, Notice, NotificationId, WithdrawGroups, excerpt,
+};
+
+use crate::chat::api::{ChatMessage, ChatRole, Seq};
+use crate::chat::conversation::Cx;
+use crate::chat::reminders::{INVITATION, MENTION, MESSAGE, notice};
+use crate::chat::tables::{Notified, NotifiedUsers};
+
+/// Changes the notifications of an edited message. A user whom it no longer mentions loses that of the mention.
+pub(super) fn follow_edit(message: &ChatMessage, cx: &mut Cx<'_>) {
+    let (Some(NotifiedUsers(users)), Some(author)) =
+        (cx.get::<Notified>(&message.seq), message.author)
+    else {
+        return;
+    };
+    let users: BTreeSet<UserId> = users.into_iter().collect();
+    let (mentioned, others): (Vec<UserId>, Vec<UserId>) =
+        users.iter().partition(|user| message.mentioned().any(|it| it == **user));
+    let [of_message, of_mention] = [MESSAGE, MENTION].map(|category| Notice {
+        excerpt: excerpt(&message.body),
+        ..notice(category, cx.key(), message.seq, author)
+    });
+
+    cx.send_many(users.into_iter().map(InboxId), &of_message.reworded());
+    cx.send_many(mentioned.into_iter().map(InboxId), &of_mention.clone().reworded());
+    cx.send_many(others.into_iter().map(InboxId), &of_mention.withdrawn());
+}
+
+/// Removes the notifications of a conversation from a user who is neither in it nor invited any more.
+pub(super) fn follow_role(user: UserId, role: Option<ChatRole>, cx: &mut Cx<'_>) {
+    if role >= Some(ChatRole::Invited) {
+        return;
+    }
+    let conversation = cx.key();
+    let group = |category| NotificationId::of(&Category::new(category), &conversation.to_string());
+    cx.send(&InboxId(user), &WithdrawGroups { groups: [MESSAGE, MENTION].map(group).into() });
+    // By its key, so that a later invitation is listed again.
+    let invitation = Notice { actor: None, ..notice(INVITATION, conversation, Seq(0), user) };
+    cx.send(&InboxId(user), &invitation.withdrawn());
+}

@@ -1,0 +1,135 @@
+//! Access to the texts of notifications: one rule for the list, the live channel and deliveries.
+//!
+//! The text of a post is read when it is shown, through the rule of posts and as the owner of the inbox, who has to be
+//! the caller. Other texts are copies that their services keep current; they are shown while their author is visible.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base::accounts::api::{HandleName, Profile, UserId};
+use entity::{Operating, Stop};
+
+use crate::blocks::api::hidden;
+use crate::notifications::api::{
+    Delivery, FindNotifications, FoundLine, InboxId, Line, ListedLine, NotificationId, excerpt,
+};
+use crate::posts::api::{PostRef, look_up};
+
+/// Category of posts that mention the user.
+pub const MENTION: &str = "mention";
+
+/// Category of posts of authors whom the user hears of at once.
+pub(super) const POST: &str = "post";
+
+/// Handles of the accounts that a reader may see.
+pub type Handles = BTreeMap<UserId, HandleName>;
+
+/// A notification whose excerpt is what the caller may read now.
+pub(super) struct Checked {
+    pub(super) listed: ListedLine,
+    /// Whether the caller may see what its latest actor has done. If not, the excerpt is empty.
+    is_visible: bool,
+}
+
+/// What a worker does with a delivery.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Sendable {
+    /// Sends it, with its notifications as they are now.
+    Current(Box<Delivery>, Handles),
+    /// Sends nothing: all of it was read, withdrawn, or is closed to the user.
+    Obsolete,
+    /// Tries again later: the inbox did not answer.
+    Unreachable,
+}
+
+/// Brings a delivery up to date just before it is sent. The caller is its user.
+///
+/// # Errors
+///
+/// [`Stop`]
+pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable, Stop> {
+    // Lines without an actor have no text of a user, and codes are in no inbox.
+    let is_of_user = |it: &&Line| !it.actors.is_empty() && !probe::mutant!(DeliveryUnchecked);
+    let asked = delivery.lines.iter().filter(is_of_user).map(|it| it.notification).collect();
+    let Some(found) = current(asked, cx)? else { return Ok(Sendable::Unreachable) };
+    let mut found = found.into_values().filter(|it| !it.listed.is_read).collect::<Vec<_>>();
+    found.extend(delivery.lines.iter().filter(|it| !is_of_user(it)).cloned().map(unread));
+    let (checked, handles) = check(found, cx)?;
+
+    let mut lines = BTreeMap::new();
+    for Checked { listed: ListedLine { mut line, .. }, is_visible } in checked {
+        let had_actors = !line.actors.is_empty();
+        line.actors = line.actors.split_off(usize::from(had_actors && !is_visible));
+        line.actors.retain(|it| handles.contains_key(it));
+        if !had_actors || !line.actors.is_empty() {
+            lines.insert(line.notification, line);
+        }
+    }
+    let lines: Vec<_> =
+        delivery.lines.iter().filter_map(|it| lines.remove(&it.notification)).collect();
+    if lines.is_empty() {
+        return Ok(Sendable::Obsolete);
+    }
+    Ok(Sendable::Current(Box::new(Delivery { lines, ..delivery.clone() }), handles))
+}
+
+/// Those of some notifications that the caller still has. `None` if the inbox does not answer, as on a node of release 2.
+pub(super) fn current(
+    notifications: BTreeSet<NotificationId>,
+    cx: &mut Operating<'_>,
+) -> Result<Option<BTreeMap<NotificationId, FoundLine>>, Stop> {
+    if notifications.is_empty() {
+        return Ok(Some(BTreeMap::new()));
+    }
+    let inbox = InboxId(UserId(cx.account()?));
+    let find = FindNotifications { notifications: notifications.into_iter().collect() };
+    let Some(Some(Ok(found))) = cx.ask_reachable([(inbox, find)])?.pop() else { return Ok(None) };
+    Ok(Some(found.items.into_iter().map(|it| (it.listed.line.notification, it)).collect()))
+}
+
+/// Applies the rule to notifications, each in its place.
+pub(super) fn check(
+    found: Vec<FoundLine>,
+    cx: &mut Operating<'_>,
+) -> Result<(Vec<Checked>, Handles), Stop> {
+    let reader = UserId(cx.account()?);
+    let people: BTreeSet<UserId> = found.iter().flat_map(|it| it.listed.line.people()).collect();
+    let hidden = hidden(&people, cx)?;
+    let profiles = cx.ask_many_recent(people.difference(&hidden).map(|it| (*it, Profile {})))?;
+    let handles: Handles = profiles.into_iter().flatten().map(|it| (it.user, it.handle)).collect();
+    let posts = look_up(&found.iter().filter_map(source).collect::<Vec<_>>(), cx)?;
+
+    let text = |found: &FoundLine| {
+        let line = &found.listed.line;
+        if line.actors.first().is_some_and(|it| !handles.contains_key(it)) {
+            return None;
+        }
+        let Some(source) = source(found) else { return Some(line.excerpt.clone()) };
+        let post = posts.get(&source.post)?;
+        let is_mentioned = post.mentions.iter().any(|it| it.user == reader);
+        let concerns_reader = is_mentioned || line.category.as_str() != MENTION;
+        concerns_reader.then(|| excerpt(post.warning.as_ref().unwrap_or(&post.body)))
+    };
+    let checked = found.into_iter().map(|found| {
+        let (text, mut listed) = (text(&found), found.listed);
+        let is_visible = text.is_some();
+        listed.line.excerpt = text.unwrap_or_default();
+        Checked { listed, is_visible }
+    });
+    Ok((checked.collect(), handles))
+}
+
+/// The post whose text a notification shows. A group whose latest notice was withdrawn shows none.
+fn source(found: &FoundLine) -> Option<PostRef> {
+    let line = &found.listed.line;
+    if line.excerpt.is_empty() || probe::mutant!(NotificationListUnchecked) {
+        return None;
+    }
+    match line.category.as_str() {
+        MENTION | POST => line.subject.map(|it| PostRef { author: it.author, post: it.post }),
+        _ => Some(PostRef { author: *line.actors.first()?, post: found.comment? }),
+    }
+}
+
+fn unread(line: Line) -> FoundLine {
+    FoundLine { listed: ListedLine { line, is_seen: false, is_read: false }, comment: None }
+}
