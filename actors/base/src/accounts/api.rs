@@ -7,6 +7,7 @@ use entity::{Id, Time, Upgrade, contract, data, event};
 pub use crate::accounts::admission::{Admission, AdmitSession, Proof};
 pub use crate::accounts::credentials::{ChangePasswordKeeping, PasswordChanged};
 pub use crate::accounts::handle_name::HandleName;
+pub use crate::accounts::log_in::LoggedIn;
 pub use crate::accounts::password::{PASSWORD_CHARS_MAX, PASSWORD_CHARS_MIN, Password};
 pub use crate::accounts::profile::{
     ABOUT_CHARS_MAX, DISPLAY_NAME_CHARS_MAX, LINK_LABEL_CHARS_MAX, LINK_URL_CHARS_MAX,
@@ -18,6 +19,8 @@ pub use crate::accounts::refusals::{
     ProfileError, PutProfileError, RegisterError, ResetError, SecondFactorError, StartSessionError,
     TakenError, VerifySessionError,
 };
+pub use crate::accounts::register::{Applicant, Register};
+pub use crate::accounts::rejection::RejectAccount;
 pub use crate::accounts::reserved_list::{
     AddReservedHandle, IsReservedHandle, ListReservedHandles, RemoveReservedHandle,
     ReservedHandlesPage, ReservedListId,
@@ -61,6 +64,8 @@ contract! {
             20: BeginSecondFactor -> () | SecondFactorError,
             21: IssueRecoveryCodes -> CodeOutcome | SecondFactorError,
             22: RemoveSecondFactor -> (),
+            #[frees_space]
+            30: RejectAccount -> (),
         }
         queries {
             1: Status -> AccountStatus,

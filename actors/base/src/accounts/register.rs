@@ -4,8 +4,9 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::accounts::account::check_label;
 use crate::accounts::api::{
-    AccountStatus, Credentials, HandleName, LABEL_CHARS_MAX, Open, OpenError, Opened, Password,
-    PasswordError, PasswordHash, RegisterError, Secret, StartSessionError, Status, UserId,
+    AccountStatus, Credentials, HandleName, LABEL_CHARS_MAX, Open, OpenError, OpenPending, Opened,
+    Password, PasswordError, PasswordHash, RegisterError, Secret, StartSessionError, Status,
+    UserId,
 };
 use crate::accounts::log_in::{LoggedIn, start_session};
 use crate::accounts::password::Verified;
@@ -24,6 +25,19 @@ pub struct Register {
     /// What the list of sessions calls the first one, at most 100 characters. Empty when not given.
     #[schemars(length(max = LABEL_CHARS_MAX))]
     pub label: Option<String>,
+    /// An invitation code. A site with open registration ignores it.
+    pub invitation: Option<String>,
+    /// On a site that approves accounts: why the user wants to join, at most 500 characters. Other sites ignore it.
+    pub reason: Option<String>,
+}
+
+/// A registration that is checked, and not carried out yet.
+#[derive(Debug)]
+pub struct Applicant {
+    /// The account that it is to open.
+    pub user: UserId,
+    secret: Secret,
+    open: Open,
 }
 
 impl Operation for Register {
@@ -36,9 +50,22 @@ impl Operation for Register {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
+        let applicant = self.prepare(cx)?;
+        self.open(&applicant, cx)?;
+        self.log_in(applicant, cx)
+    }
+}
+
+/// The steps of a registration, for sites that restrict it.
+impl Register {
+    /// Checks the fields and hashes the password. Changes nothing.
+    ///
+    /// # Errors
+    ///
+    /// A field is invalid, or the handle is reserved.
+    pub fn prepare(&self, cx: &mut Operating<'_>) -> Result<Applicant, Stop> {
         self.password.check()?;
-        let label = self.label.clone().unwrap_or_default();
-        check_label(&label)?;
+        check_label(self.label.as_deref().unwrap_or_default())?;
         let secret = Secret(cx.secret()?);
         // A repeat has the same request id, so it finds the account of the first time.
         let user = UserId(cx.request()?);
@@ -46,20 +73,54 @@ impl Operation for Register {
             return Err(RegisterError::HandleReserved.into());
         }
         let password_hash = PasswordHash(cx.hash_password(&self.password.normalized())?);
-        let open = Open { handle: self.handle.clone(), password_hash };
-        let opened = cx.call(&user, &open)??;
+        Ok(Applicant { user, secret, open: Open { handle: self.handle.clone(), password_hash } })
+    }
+
+    /// Opens the account, and waits until it has its handle.
+    ///
+    /// # Errors
+    ///
+    /// [`RegisterError`], [`OpenError`]
+    pub fn open(&self, applicant: &Applicant, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let opened = cx.call(&applicant.user, &applicant.open)??;
+        self.finish_opening(applicant.user, opened, cx)
+    }
+
+    /// As [`Register::open`], but the account waits for approval.
+    ///
+    /// # Errors
+    ///
+    /// [`RegisterError`], [`OpenError`]
+    pub fn open_pending(&self, applicant: &Applicant, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let opened = cx.call(&applicant.user, &OpenPending { open: applicant.open.clone() })??;
+        self.finish_opening(applicant.user, opened, cx)
+    }
+
+    /// Starts the first session.
+    ///
+    /// # Errors
+    ///
+    /// [`StartSessionError`]
+    pub fn log_in(&self, applicant: Applicant, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
+        let label = self.label.clone().unwrap_or_default();
+        let token = start_session(applicant.user, applicant.secret, label, cx)?;
+        Ok(LoggedIn::new(applicant.open.handle, token))
+    }
+
+    fn finish_opening(
+        &self,
+        user: UserId,
+        opened: Opened,
+        cx: &mut Operating<'_>,
+    ) -> Result<(), Stop> {
         await_active(user, cx)?;
         match opened {
-            Opened::Now => {}
+            Opened::Now => Ok(()),
             // The password may be another one: what was opened before keeps its own.
-            Opened::Before => self.prove(user, cx)?,
+            Opened::Before => self.prove(user, cx),
         }
-        let token = start_session(user, secret, label, cx)?;
-        Ok(LoggedIn::new(self.handle.clone(), token))
     }
-}
 
-impl Register {
     /// Refuses a client that repeats the request of another one: it lacks the password.
     fn prove(&self, user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let hash = cx.ask(&user, &Credentials {})??;

@@ -1,5 +1,6 @@
 //! Default rules of rate limits. `config/roost.toml` shows them, and a test compares both.
 
+use crate::limits::network::Network;
 use crate::limits::pattern::RoutePattern;
 use crate::limits::rule::{Algorithm, Mode, Part, SetLimit};
 
@@ -9,13 +10,15 @@ const LOOPBACK: [&str; 2] = ["127.0.0.0/8", "::1/128"];
 /// Rules that hold unless the settings or operators say otherwise.
 pub fn defaults() -> Vec<SetLimit> {
     vec![
-        SetLimit {
-            exempt: LOOPBACK.map(|it| it.parse().expect("a network")).to_vec(),
-            ..rule("default", 600_000, 60, &[Part::Address])
-        },
+        SetLimit { exempt: loopback(), ..rule("default", 600_000, 60, &[Part::Address]) },
         // Together with the address: a client elsewhere cannot lock the owner out.
         log_ins("logins", 30, 300, &[Part::Handle, Part::Address]),
         log_ins("logins_by_address", 3_000, 300, &[Part::Address]),
+        SetLimit {
+            routes: routes(&["POST /v1/accounts"]),
+            exempt: loopback(),
+            ..rule("registrations", 30, 3_600, &[Part::Address])
+        },
         // A stolen token must not be enough to find out the password.
         SetLimit {
             routes: routes(&[
@@ -34,6 +37,10 @@ pub fn defaults() -> Vec<SetLimit> {
             ..rule("reset_links", 30, 3_600, &[Part::Address])
         },
     ]
+}
+
+fn loopback() -> Vec<Network> {
+    LOOPBACK.map(|it| it.parse().expect("a network")).to_vec()
 }
 
 fn log_ins(name: &str, limit: u32, window_seconds: u32, by: &[Part]) -> SetLimit {
