@@ -76,8 +76,10 @@ const FOR_ACCOUNTS: Routes<ComponentChildren> = {
   '/notifications/settings': () => <NotificationSettings />,
   '/chat': () => <Chat pane="none" />,
   '/chat/new': () => <Chat pane="new" />,
+  '/chat/channels': () => <Chat pane="channels" />,
   '/chat/:id': ({ id }) => <Chat pane="messages" id={id!} />,
   '/chat/:id/details': ({ id }) => <Chat pane="details" id={id!} />,
+  '/chat/:id/pins': ({ id }) => <Chat pane="pins" id={id!} />,
   '/chat/:id/threads/:seq': ({ id, seq }) =>
     /^[1-9]\d{0,14}$/.test(seq!) ? <Chat pane="messages" id={id!} thread={Number(seq)} /> : null,
   '/people': () => <People />,

@@ -26,6 +26,7 @@ const MEMBER = {
   'notification-settings': '/notifications/settings',
   chat: '/chat',
   'chat-new': '/chat/new',
+  'chat-channels': '/chat/channels',
   'chat-unknown': '/chat/nothing',
   people: '/people',
   requests: '/people/requests',
@@ -101,8 +102,11 @@ async function chatPages(ann) {
   await write(ben, id, 'Sent by mistake');
   await request(ben, 'DELETE', `/conversations/${id}/messages/4`);
   await request(ann, 'PUT', `/conversations/${id}/messages/2/reactions`, { emoji: '🎉' });
+  await request(ann, 'PUT', `/conversations/${id}/pins/1`);
   await ben.close();
   return [
+    ['chat-direct', `/chat/${direct}`],
+    ['chat-pins', `/chat/${id}/pins`],
     ['chat-invitation', `/chat/${invitation}`],
     ['chat-messages', `/chat/${id}`],
     ['chat-actions', `/chat/${id}`, '.is-own [aria-haspopup]'],

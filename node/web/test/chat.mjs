@@ -203,6 +203,35 @@ await step('a new admin renames, and the owner leaves', async () => {
   await see(wren, '.empty', 'No conversations yet');
   await see(lark, `.roster li:has([href="/u/${LARK}"])`, 'Owner');
 });
+await step('a request is not counted, and is accepted', async () => {
+  await wren.goto(`${base}/u/${KITE}`);
+  await press(wren, 'Message');
+  await write(wren, '**look** at\n```\n<b>code</b>\n```');
+  await kite.getByText('Message requests (1)').click();
+  await seeUnread(kite, 0);
+  await kite.click('.chat-requests a');
+  await seeExactly(kite, '.bubble :is(strong, pre)', ['look', '<b>code</b>']);
+  await press(kite, 'Accept');
+  await seeExactly(kite, '.chat-request', []);
+});
+await step('any file is attached, and its message is pinned', async () => {
+  const file = { name: 'notes.txt', mimeType: 'text/plain', buffer: Buffer.from('seeds') };
+  await kite.setInputFiles('.chat-composer [type=file]', file);
+  await see(kite, '.thumbnail.stored');
+  await press(kite, 'Send');
+  await act(wren, 2, 'Pin');
+  await press(kite, 'Pinned messages', 'link');
+  await see(kite, '.chat-pins [download]', 'notes.txt');
+  await press(kite, 'Unpin');
+  await see(kite, '.empty', 'No pinned messages');
+});
+await step('a listed channel is found by everyone', async () => {
+  const saved = lark.waitForResponse((it) => it.url().endsWith('/listing') && it.request().method() === 'PUT');
+  await lark.getByRole('checkbox', { name: 'Public channel' }).check();
+  await saved;
+  await press(wren, 'Public channels', 'link');
+  await see(wren, '.chat-pane li', '새들');
+});
 await step('a session that ends closes the conversation', async () => {
   await press(lark, 'Back', 'link');
   await see(lark, at(LAST));

@@ -21,6 +21,7 @@ const { labelOf, marksOf } = await load('posts/markup.ts');
 const { contained, isolated } = await load('userText.ts');
 const posts = await load('posts/rules.ts');
 const chat = await load('chat/rules.ts');
+const { blocksOf } = await load('chat/format.ts');
 
 test('links, mentions and tags are found as the server finds them', () => {
   const cases = readFileSync(new URL('../../../actors/social/src/posts/markup/cases.txt', import.meta.url), 'utf8');
@@ -284,6 +285,33 @@ test('admins manage lower roles, and only the owner gives roles', () => {
     ['owner', 'admin', 'member owner remove ban'],
   ];
   for (const [own, role, expected] of cases) assert.equal(chat.memberActions(own, role).join(' '), expected);
+});
+
+test('formatting needs both of its signs, and leaves links and code as they are', () => {
+  const show = (it) => {
+    if (typeof it === 'string') return it;
+    if (it.mark) return `link(${it.written})`;
+    return it.code ? `block(${it.code})` : `${it.style ?? 'p'}(${it.spans.map(show).join('')})`;
+  };
+  const cases = [
+    ['**a** *b* ~~c~~ `d`', 'p(strong(a) em(b) s(c) code(d))'],
+    ['**a *b* `**` c**', 'p(strong(a em(b) code(**) c))'],
+    ['**굵게**는', 'p(strong(굵게)는)'],
+    ['2 * 3 * 4, a*b*c, **, *a', 'p(2 * 3 * 4, a*b*c, **, *a)'],
+    ['*a\nb*', 'p(*a\nb*)'],
+    ['**@ann** https://example.org/*a*/~~b~~/c', 'p(strong(link(@ann)) link(https://example.org/*a*/~~b~~/c))'],
+    ['`@ann <b>`', 'p(code(@ann <b>))'],
+    ['see\n```js\n*a*\n\n  b\n```\ndone', 'p(see)block(*a*\n\n  b)p(done)'],
+    ['```a```', 'block(a)'],
+    ['```open', 'p(```open)'],
+    ['', ''],
+  ];
+  for (const [text, expected] of cases) assert.equal(blocksOf(text).map(show).join(''), expected);
+});
+
+test('a message request adds nothing to the badge', () => {
+  const badges = [false, true].map((is_request) => chat.badgeOf({ ...conversation(), is_request }, 'ann') > 0);
+  assert.deepEqual(badges, [true, false]);
 });
 
 test('a mention begins with an @ that is no part of an address', () => {

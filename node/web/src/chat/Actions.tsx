@@ -10,8 +10,9 @@ import { me } from '../state';
 import { texts as common } from '../texts';
 import { draftOf } from './drafts';
 import type { History } from './history';
+import { setPinned, usePins } from './Pins';
 import { excerptOf, submitOnEnter } from './parts';
-import { canWrite, hasRole } from './rules';
+import { canPin, canWrite, hasRole } from './rules';
 import { texts } from './texts';
 import type { Conversation, Message } from './types';
 
@@ -29,7 +30,7 @@ export function toggleReaction(conversation: string, message: Message, emoji: st
 
 type Props = { conversation: Conversation; history: History; message: Message; onClose: () => void };
 
-/** What one can do with a message: react, reply, edit, delete. */
+/** What one can do with a message: react, reply, pin, edit, delete. */
 export const Actions = ({ conversation, history, message, onClose }: Props) => {
   const step = useSignal<'actions' | 'editMessage' | 'deleteMessage'>('actions');
   const form = useRef<HTMLFormElement>(null);
@@ -80,6 +81,7 @@ export const Actions = ({ conversation, history, message, onClose }: Props) => {
               line('comment', said.replyInThread, () =>
                 go(`/chat/${history.id}/threads/${message.thread ?? message.seq}`),
               )}
+            {canPin(conversation) && <PinLine id={history.id} seq={message.seq} finish={finish} />}
             {isWriter && isOwn && line('edit', said.editMessage, show('editMessage'))}
             {(isOwn || hasRole(conversation, 'admin')) && line('delete', said.deleteMessage, show('deleteMessage'))}
           </div>
@@ -113,6 +115,13 @@ export const Actions = ({ conversation, history, message, onClose }: Props) => {
       </form>
     </Dialog>
   );
+};
+
+type PinProps = { id: string; seq: number; finish: (work: () => Promise<unknown>) => void };
+
+const PinLine = ({ id, seq, finish }: PinProps) => {
+  const isPinned = usePins(id).pins?.some((it) => it.seq === seq) ?? false;
+  return line('pin', isPinned ? texts.value.unpin : texts.value.pin, () => finish(() => setPinned(id, seq, !isPinned)));
 };
 
 const line = (icon: IconName, text: string, onClick: () => void) => (

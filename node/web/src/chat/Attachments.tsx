@@ -5,7 +5,7 @@ import { size } from '../texts';
 import { useVideo } from '../videos/known';
 import type { Attachment } from './types';
 
-/** The files of a message. Those that are neither pictures nor videos come from other clients, and are downloaded. */
+/** The files of a message. Those that are neither pictures nor videos are downloaded. */
 export const Attachments = ({ owner, files }: { owner: string; files: readonly Attachment[] }) => {
   const pictures = files.flatMap(({ file, picture, description = null }) =>
     picture ? [{ ...picture, file, description }] : [],

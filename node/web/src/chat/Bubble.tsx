@@ -5,11 +5,11 @@ import { Face } from '../parts/Face';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
 import { useAttempts } from '../parts/work';
-import { Body } from '../posts/Body';
 import { me } from '../state';
 import { texts as common, short, timeOfDay } from '../texts';
 import { hasReacted, toggleReaction } from './Actions';
 import { Attachments } from './Attachments';
+import { Formatted } from './Formatted';
 import type { History } from './history';
 import { discard, type Pending, sendAgain } from './outbox';
 import { excerptOf, nameOf } from './parts';
@@ -104,7 +104,7 @@ const Content = ({ message: { state, body, files, author, reply_to }, history }:
     <>
       {reply_to && <Quote seq={reply_to} history={history} />}
       {files.length > 0 && <Attachments owner={author!.user} files={files} />}
-      <Body text={body} />
+      <Formatted text={body} />
     </>
   ) : (
     <p>{texts.value.states[state]}</p>

@@ -5,25 +5,28 @@ import { Ghosts } from '../parts/Ghosts';
 import { Problem } from '../parts/Problem';
 import { texts as common } from '../texts';
 import { useTitle } from '../title';
+import { Channels } from './Channels';
 import { conversations, unreadInChat } from './conversations';
 import { Details } from './Details';
 import { Join } from './Join';
 import { List } from './List';
 import { Messages } from './Messages';
 import { New } from './New';
+import { Pins } from './Pins';
 import { Head } from './parts';
 import { hasRole } from './rules';
 import { texts } from './texts';
 import '../style/chat.css';
 
-type OpenProps = { pane: 'messages' | 'details'; id: string; thread?: number };
+type OpenProps = { pane: 'messages' | 'details' | 'pins'; id: string; thread?: number };
 
-export const Chat = (props: { pane: 'none' | 'new' } | OpenProps) => (
+export const Chat = (props: { pane: 'none' | 'new' | 'channels' } | OpenProps) => (
   <div class={props.pane === 'none' ? 'chat' : 'chat has-pane'}>
     <List open={'id' in props ? props.id : null} />
     <div class="chat-pane">
       {props.pane === 'none' && <NoneOpen />}
       {props.pane === 'new' && <New />}
+      {props.pane === 'channels' && <Channels />}
       {'id' in props && <Open key={props.id} {...props} />}
     </div>
   </div>
@@ -42,6 +45,7 @@ const Open = ({ pane, id, thread }: OpenProps) => {
   if (conversation) {
     if (!hasRole(conversation, 'member')) return <Join conversation={conversation} />;
     if (pane === 'details') return <Details conversation={conversation} />;
+    if (pane === 'pins') return <Pins conversation={conversation} />;
     return <Messages key={thread} conversation={conversation} thread={thread ?? null} />;
   }
   const waiting = all.problem.value ? <Problem error={all.problem.value} onRetry={refresh} /> : <Ghosts />;

@@ -2,8 +2,9 @@ import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { Icon } from '../parts/Icon';
 import { Name } from '../parts/Name';
-import { isVideo, type Picture } from '../pictures/address';
+import { isVideo } from '../pictures/address';
 import { ChooseButton } from '../pictures/ChooseButton';
+import type { Upload } from '../pictures/upload';
 import { PICTURES_MAX, PictureFields, usePictures } from '../posts/PictureFields';
 import { me } from '../state';
 import { texts as common } from '../texts';
@@ -28,11 +29,11 @@ export const Composer = ({ conversation, history, members, onSent }: Props) => {
   const draft = draftOf(history);
   const { body, pictures, replyTo } = draft.value;
   const begun = useSignal<string | null>(null);
-  const { isOver, hasMore, add, handlers } = usePictures(draft);
+  const { isOver, hasMore, add, handlers } = usePictures(draft, 'files');
   const noteTyping = useTyping(conversation);
   const said = texts.value;
   const left = CHARACTERS_MAX - [...body].length;
-  const ready = pictures.flatMap((it) => it.ready ?? []);
+  const ready = pictures.flatMap((it) => attachmentOf(it) ?? []);
   const isReady = (body.trim() !== '' || ready.length > 0) && left >= 0 && ready.length === pictures.length;
   const change = (part: Partial<typeof BLANK>) => {
     draft.value = { ...draft.value, ...part };
@@ -56,7 +57,7 @@ export const Composer = ({ conversation, history, members, onSent }: Props) => {
   const submit = (event: Event) => {
     event.preventDefault();
     if (!isReady) return;
-    send(history.id, { body: body.trim(), files: ready.map(attachmentOf), reply_to: replyTo, thread: history.thread });
+    send(history.id, { body: body.trim(), files: ready, reply_to: replyTo, thread: history.thread });
     for (const it of pictures) it.close();
     draft.value = BLANK;
     begun.value = null;
@@ -80,14 +81,14 @@ export const Composer = ({ conversation, history, members, onSent }: Props) => {
       )}
       <div class="row">
         <ChooseButton
-          wanted="pictures and videos"
-          name={common.value.addPictures}
+          wanted="files"
+          name={said.attach}
           look="plain tool"
           isOff={pictures.length >= PICTURES_MAX}
           hasMany
           onChoose={add}
         >
-          <Icon name="picture" />
+          <Icon name="add" />
         </ChooseButton>
         <textarea
           ref={field}
@@ -122,8 +123,10 @@ export const Composer = ({ conversation, history, members, onSent }: Props) => {
   );
 };
 
-/** An upload as a message has it, until the server's copy of the message comes. */
-function attachmentOf(uploaded: Picture): Attachment {
+/** An upload as a message has it, until the server's copy of the message comes. Nothing until it is ready. */
+function attachmentOf({ stage: { value: stage }, ready: uploaded }: Upload): Attachment | null {
+  if (stage.is === 'stored') return { file: stage.file, name: stage.name, bytes: stage.bytes, is_video: false };
+  if (!uploaded) return null;
   const { file, description = null } = uploaded;
   const is_video = isVideo(uploaded);
   return {

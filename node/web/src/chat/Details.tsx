@@ -1,6 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { call } from '../api/client';
+import { useLoaded } from '../pages/useLoaded';
 import { CopyButton } from '../parts/CopyButton';
 import { Dialog } from '../parts/Dialog';
 import { PersonRow } from '../parts/Person';
@@ -57,6 +58,7 @@ export const Details = ({ conversation }: { conversation: Conversation }) => {
               onChange={(it) => edit({ is_read_only: it })}
             />
           )}
+          {kind === 'channel' && isAdmin && <Listing id={id} />}
           {kind === 'channel' && <CopyButton text={`${location.origin}/chat/${id}`} label={said.copyLink} />}
           <div class="row">
             {kind !== 'direct' && (
@@ -84,6 +86,19 @@ export const Details = ({ conversation }: { conversation: Conversation }) => {
         />
       )}
     </>
+  );
+};
+
+const LISTING = '/v1/conversations/{conversation}/listing';
+
+/** Whether a channel is in the public list. */
+const Listing = ({ id }: { id: string }) => {
+  const path = { conversation: id };
+  const { value, error, load } = useLoaded(`listing ${id}`, () => call('get', LISTING, { path }));
+  const change = (is_listed: boolean) => call('put', LISTING, { path, body: { is_listed } }).then(load);
+  if (!value.value) return <Problem error={error.value} onRetry={load} />;
+  return (
+    <Switch name={texts.value.listed} hint={texts.value.listedMore} isOn={value.value.is_listed} onChange={change} />
   );
 };
 

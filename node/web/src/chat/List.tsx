@@ -18,7 +18,8 @@ const PAGE_ROWS = 50;
 export const List = ({ open }: { open: string | null }) => {
   const { listed, isLoaded, problem, refreshAll } = conversations();
   const rows = useSignal(PAGE_ROWS);
-  const shown = listed.value.slice(0, rows.value);
+  const [requests, others] = [listed.value.filter((it) => it.is_request), listed.value.filter((it) => !it.is_request)];
+  const shown = others.slice(0, rows.value);
   const presences = usePresence(shown.flatMap((it) => it.peer?.user ?? []));
   const said = texts.value;
   // No event tells of new names, blocks and mutes.
@@ -27,12 +28,25 @@ export const List = ({ open }: { open: string | null }) => {
     <section class="chat-list" aria-label={said.conversations}>
       <header>
         <h1>{common.value.chat}</h1>
+        <a class="plain tool" href="/chat/channels" aria-label={said.publicChannels} title={said.publicChannels}>
+          <Icon name="channel" />
+        </a>
         <a class="button round" href="/chat/new" aria-label={said.newConversation} title={said.newConversation}>
           <Icon name="add" />
         </a>
       </header>
       <Problem error={problem.value} onRetry={refreshAll} />
-      <ul>
+      {requests.length > 0 && (
+        <details class="chat-requests" open={requests.some((it) => it.conversation === open)}>
+          <summary>{said.requests(requests.length)}</summary>
+          <ul class="chat-rows">
+            {requests.map((it) => (
+              <Row key={it.conversation} of={it} isOpen={it.conversation === open} presence={undefined} />
+            ))}
+          </ul>
+        </details>
+      )}
+      <ul class="chat-rows">
         {shown.map((it) => (
           <Row
             key={it.conversation}
@@ -42,7 +56,7 @@ export const List = ({ open }: { open: string | null }) => {
           />
         ))}
       </ul>
-      {listed.value.length > shown.length && (
+      {others.length > shown.length && (
         <button
           type="button"
           class="button chat-more"
@@ -67,8 +81,8 @@ export const List = ({ open }: { open: string | null }) => {
 };
 
 const Row = ({ of, isOpen, presence }: { of: Conversation; isOpen: boolean; presence: Presence | undefined }) => {
-  const unread = unreadOf(of, conversations().user);
-  const mentions = of.counts?.mentions ?? 0;
+  const unread = of.is_request ? 0 : unreadOf(of, conversations().user);
+  const mentions = of.is_request ? 0 : (of.counts?.mentions ?? 0);
   return (
     <li>
       <a href={`/chat/${of.conversation}`} aria-current={isOpen || undefined}>

@@ -17,6 +17,7 @@ import { conversations } from './conversations';
 import { History } from './history';
 import { outbox } from './outbox';
 import { Emblem, excerptOf, Head, nameOf, titleOf } from './parts';
+import { Request } from './Request';
 import { canWrite, readInThread, unreadOf } from './rules';
 import { useScroll } from './scroll';
 import { texts } from './texts';
@@ -72,6 +73,7 @@ export const Messages = ({ conversation, thread }: Props) => {
         <p class="typing">{typing.length > 0 && said.typing(typing.map(nameOf).map(isolated))}</p>
       </div>
       {from !== null && <Spoken latest={messages.at(-1)} />}
+      {conversation.is_request && <Request conversation={conversation} />}
       {canWrite(conversation) ? (
         <Composer conversation={conversation} history={history} members={others} onSent={scroll.toEnd} />
       ) : (
@@ -93,6 +95,9 @@ const Top = ({ conversation, thread }: Props) => {
       emblem={<Emblem of={conversation} presence={presence} />}
       note={noteOf(conversation, presence)}
     >
+      <a class="plain tool" href={`/chat/${id}/pins`} aria-label={said.pins} title={said.pins}>
+        <Icon name="pin" />
+      </a>
       <a class="plain tool" href={`/chat/${id}/details`} aria-label={said.details} title={said.details}>
         <Icon name="details" />
       </a>

@@ -47,6 +47,7 @@ export function unreadOf({ counts, latest }: Conversation, reader: string) {
 
 /** What a conversation adds to the badge of the navigation. */
 export function badgeOf(conversation: Conversation, reader: string) {
+  if (conversation.is_request) return 0;
   if (conversation.role === 'invited') return 1;
   return conversation.is_muted ? (conversation.counts?.mentions ?? 0) : unreadOf(conversation, reader);
 }
@@ -72,6 +73,8 @@ const ROLES: readonly Maybe<Role>[] = ['banned', 'invited', 'member', 'admin', '
 export const hasRole = ({ role }: { role?: Maybe<Role> }, least: Role) => ROLES.indexOf(role) >= ROLES.indexOf(least);
 
 export const canWrite = (it: Conversation) => hasRole(it, it.is_read_only ? 'admin' : 'member');
+
+export const canPin = (it: Conversation) => it.kind === 'direct' || hasRole(it, 'admin');
 
 export type MemberAction = 'member' | 'admin' | 'owner' | 'remove' | 'ban' | 'unban';
 

@@ -5,6 +5,7 @@ import { PICTURE_TYPES, type Wanted } from './upload';
 const TYPES: Record<Wanted, string> = {
   pictures: PICTURE_TYPES.join(),
   'pictures and videos': [...PICTURE_TYPES, 'video/*', '.mkv'].join(),
+  files: '',
 };
 
 type Props = {

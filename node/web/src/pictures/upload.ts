@@ -18,7 +18,7 @@ const VIDEO_BYTES_MAX = 1_000_000_000;
 const VIDEO_NAMES = /\.(mkv|m2ts|mts|ts)$/i;
 
 /** What one may add somewhere. */
-export type Wanted = 'pictures' | 'pictures and videos';
+export type Wanted = 'pictures' | 'pictures and videos' | 'files';
 /** Why a file cannot be shown, whatever one tries. */
 export type Fault =
   'no_picture' | 'no_media' | 'picture_size' | 'video_size' | 'video' | Exclude<FileView['state'], 'waiting' | 'ready'>;
@@ -27,6 +27,7 @@ export type Stage =
   | { is: 'sending' }
   | { is: 'processing' }
   | { is: 'ready'; picture: Picture }
+  | { is: 'stored'; file: string; name: string; bytes: number }
   | { is: 'failed'; error: unknown }
   | { is: 'refused'; fault: Fault; reason?: string | null | undefined };
 
@@ -74,6 +75,12 @@ export class Upload {
     if (stage.is !== 'ready') return MOVING_TYPES.includes(this.source?.type ?? '') ? undefined : this.address;
     const { file, is_animated } = stage.picture;
     return is_animated ? (firstFrame(addressOf(me.value!.user, file, 'small')).value ?? undefined) : this.address;
+  }
+
+  /** The name of a file that is neither a picture nor a video. */
+  get otherName() {
+    const { source, wanted, isVideo } = this;
+    return wanted === 'files' && source && !isVideo && !PICTURE_TYPES.includes(source.type) ? source.name : null;
   }
 
   /** The picture with its description, once it can be shown. */
@@ -128,13 +135,14 @@ const kindFault = (wanted: Wanted): Fault => (wanted === 'pictures' ? 'no_pictur
 
 function faultOf(file: File, wanted: Wanted): Fault | null {
   if (isVideoFile(file) && wanted !== 'pictures') return file.size > VIDEO_BYTES_MAX ? 'video_size' : null;
-  if (!PICTURE_TYPES.includes(file.type)) return kindFault(wanted);
+  if (!PICTURE_TYPES.includes(file.type)) return wanted === 'files' ? null : kindFault(wanted);
   return file.size > PICTURE_BYTES_MAX ? 'picture_size' : null;
 }
 
-function stageOf({ file, state, reason, picture, description = null }: FileView, wanted: Wanted): Stage {
+function stageOf({ file, name, bytes, state, reason, picture, description = null }: FileView, wanted: Wanted): Stage {
   if (state !== 'ready' && state !== 'waiting') return { is: 'refused', fault: state, reason };
-  if (!picture) return { is: 'refused', fault: kindFault(wanted) };
+  if (!picture)
+    return wanted === 'files' ? { is: 'stored', file, name, bytes } : { is: 'refused', fault: kindFault(wanted) };
   const { width, height, blurhash, is_animated } = picture;
   return { is: 'ready', picture: { file, width, height, blurhash, is_animated, description } };
 }
@@ -145,7 +153,7 @@ const sendFile = (file: File, part: Signal<number>, stop: AbortSignal) =>
     const request = new XMLHttpRequest();
     request.open('POST', `/files/upload?${new URLSearchParams({ name: file.name || 'picture' })}`);
     request.responseType = 'json';
-    request.setRequestHeader('content-type', file.type);
+    request.setRequestHeader('content-type', file.type || 'application/octet-stream');
     request.upload.onprogress = ({ loaded, total }) => {
       part.value = loaded / total;
     };

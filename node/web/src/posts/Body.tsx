@@ -2,7 +2,7 @@ import type { ComponentChildren } from 'preact';
 import { labelOf, type Mark, marksOf } from './markup';
 
 /** The link of a mark. Its own direction keeps the text before it from turning it round. */
-function linkOf({ kind, value }: Mark, written: string) {
+export function linkOf({ kind, value }: Mark, written: string) {
   if (kind === 'link') {
     return (
       <a href={value} title={value} dir="ltr" target="_blank" rel="noopener nofollow">
@@ -22,7 +22,7 @@ function linkOf({ kind, value }: Mark, written: string) {
 }
 
 // Chinese and Japanese break anywhere, while the rest of the app keeps words whole, as Korean wants it.
-const breaksAnywhere = (text: string) =>
+export const breaksAnywhere = (text: string) =>
   /[\p{Script=Han}\p{Script=Hiragana}\p{Script=Katakana}]/u.test(text) && !/\p{Script=Hangul}/u.test(text);
 
 /** The text of a post in any language, with its links. */

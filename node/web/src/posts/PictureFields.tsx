@@ -3,7 +3,7 @@ import { useRef } from 'preact/hooks';
 import { later } from '../later';
 import { Icon } from '../parts/Icon';
 import { Progress } from '../pictures/Progress';
-import { Upload } from '../pictures/upload';
+import { Upload, type Wanted } from '../pictures/upload';
 import { texts } from '../texts';
 
 export const PICTURES_MAX = 4;
@@ -12,14 +12,17 @@ const DESCRIPTION_MAX = 1_500;
 const VideoProgress = later(async () => (await import('../videos/parts')).VideoProgress);
 
 /** Takes pictures and videos that are dropped on a form, or pasted into it. `hasMore`: some were too many. */
-export function usePictures<Written extends { pictures: readonly Upload[] }>(writing: Signal<Written>) {
+export function usePictures<Written extends { pictures: readonly Upload[] }>(
+  writing: Signal<Written>,
+  wanted: Wanted = 'pictures and videos',
+) {
   const isOver = useSignal(false);
   const hasMore = useSignal(false);
   const add = (files: readonly File[]) => {
     const { pictures } = writing.value;
     const taken = files.slice(0, PICTURES_MAX - pictures.length);
     hasMore.value = taken.length < files.length;
-    const uploads = taken.map((it) => Upload.of(it, 'pictures and videos'));
+    const uploads = taken.map((it) => Upload.of(it, wanted));
     if (taken.length) writing.value = { ...writing.value, pictures: [...pictures, ...uploads] };
   };
   const hasFiles = ({ dataTransfer }: DragEvent) => dataTransfer?.types.includes('Files') ?? false;
@@ -72,23 +75,27 @@ export const PictureFields = ({ pictures, onChange }: FieldsProps) => {
 
 const Row = ({ upload, number, onRemove }: { upload: Upload; number: number; onRemove: () => void }) => {
   const { descriptionOf, descriptionOfVideo, descriptionHint, removePicture, removeVideo } = texts.value;
-  const { isVideo, preview } = upload;
+  const { isVideo, preview, otherName } = upload;
   const stage = upload.stage.value;
-  const isWanted = stage.is !== 'refused' && stage.is !== 'failed';
+  const isWanted = !otherName && stage.is !== 'refused' && stage.is !== 'failed';
   return (
     <li>
       <div class={`thumbnail ${stage.is}`}>
-        {isVideo ? <VideoThumbnail preview={preview} /> : <img src={preview} alt="" />}
+        {otherName && <Icon name="download" />}
+        {!otherName && (isVideo ? <VideoThumbnail preview={preview} /> : <img src={preview} alt="" />)}
         <button
           type="button"
           class="plain"
-          aria-label={isVideo ? removeVideo(number) : removePicture(number)}
+          aria-label={
+            otherName ? `${texts.value.delete}: ${otherName}` : isVideo ? removeVideo(number) : removePicture(number)
+          }
           onClick={onRemove}
         >
           <Icon name="close" />
         </button>
       </div>
       <div>
+        {otherName && <bdi>{otherName}</bdi>}
         {isWanted && (
           <textarea
             name="description"

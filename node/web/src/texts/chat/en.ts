@@ -37,6 +37,18 @@ export const en = {
   unknownMore: 'The address is wrong, or a member has to invite you.',
   back: 'Back',
 
+  // Requests and public channels.
+  requests: (count: number) => `Message requests (${count})`,
+  request: 'Message request',
+  requestMore: 'The sender does not see that you have read it until you accept or answer.',
+  accept: 'Accept',
+  block: 'Block',
+  publicChannels: 'Public channels',
+  noChannels: 'No public channels yet',
+  noChannelsMore: 'An admin lists a channel in its details.',
+  listed: 'Public channel',
+  listedMore: 'Everyone finds it in the list of public channels.',
+
   // Messages.
   messages: 'Messages',
   noMessages: 'No messages yet',
@@ -46,6 +58,7 @@ export const en = {
   states: { deleted: 'This message was deleted.', hidden: 'Hidden because of a block or a mute.' },
   files: (count: number) => counted(count, 'attachment', 'attachments'),
   write: 'Write a message',
+  attach: 'Attach files',
   send: 'Send',
   notSent: 'Not sent',
   mention: 'Mention',
@@ -61,6 +74,10 @@ export const en = {
   replyInThread: 'Reply in thread',
   inThread: 'In a thread',
   replies: (count: number) => counted(count, 'reply', 'replies'),
+  pin: 'Pin',
+  unpin: 'Unpin',
+  pins: 'Pinned messages',
+  noPins: 'No pinned messages',
   editMessage: 'Edit message',
   deleteMessage: 'Delete message',
   deleteMessageSure: 'It disappears for everyone, and cannot be brought back.',
