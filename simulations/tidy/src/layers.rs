@@ -64,10 +64,11 @@ const LAYERS: [(&str, &[&str]); 31] = [
 const PURE: [&str; 4] = ["actors", "actors/*", "cluster/entity", "simulations/workload"];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
-const PURE_DEPENDENCIES: [&str; 14] = [
+const PURE_DEPENDENCIES: [&str; 15] = [
     "bytes",
     "crc32c",
     "data-encoding",
+    "emojis",
     "hmac",
     "ipnet",
     "jiff",

@@ -5,12 +5,25 @@ use base::page::PageLimit;
 use entity::{Id, Offset, Time, contract, data};
 use social::posts::api::Mention;
 
+pub use crate::chat::access::{DepartedUsers, ListDepartures};
+pub use crate::chat::directory::{
+    ListedChannels, NoteListing, PublicChannels, PublicChannelsPage, ReadChannelListing,
+    SetChannelListing,
+};
 pub use crate::chat::events::{MessageDeleted, MessageMissed, MessageWritten, UserInvited};
 pub use crate::chat::limits::*;
-pub use crate::chat::read::find_messages;
-pub use crate::chat::refusals::{ConversationError, InboxFullError, MessageError, NoMemberError};
+pub use crate::chat::pending::{AdmitFollowers, EndPending, RevokeInvitations};
+pub use crate::chat::pins::{ChatPins, PinMessage, PinnedMessages, UnpinMessage};
+pub use crate::chat::read::{find_messages, read_message};
+pub use crate::chat::refusals::{
+    ConversationError, InboxFullError, ListingError, MessageError, NoMemberError, PinMessageError,
+};
 pub use crate::chat::start::CreateConversation;
+pub use crate::chat::take_down::{
+    InspectMessage, InspectedMessage, RestoreMessage, TakeDownMessage,
+};
 pub use crate::chat::values::*;
+pub use crate::chat::waiting::{NoteChatBlock, NoteFollowedSender, NoteSender};
 
 contract! {
     /// The family of conversations.
@@ -43,12 +56,28 @@ contract! {
             20: Evict -> (),
             #[frees_space]
             21: EraseUser -> (),
+            #[frees_space]
+            22: TakeDownMessage -> () | MessageError,
+            23: RestoreMessage -> () | MessageError,
+            24: AdmitFollowers -> () | NoMemberError,
+            #[frees_space]
+            25: EndPending -> (),
+            #[frees_space]
+            26: RevokeInvitations -> (),
+            27: PinMessage -> () | PinMessageError,
+            #[frees_space]
+            28: UnpinMessage -> () | PinMessageError,
+            29: SetChannelListing -> () | ListingError,
         }
         queries {
             1: Summarize -> Summary | NoMemberError,
             2: PageMessages -> StoredMessages | NoMemberError,
             3: FindMessage -> ChatMessage | MessageError,
             4: PageRoster -> RosterPage | ConversationError,
+            5: InspectMessage -> InspectedMessage | MessageError,
+            6: ListDepartures -> DepartedUsers,
+            7: PinnedMessages -> StoredMessages | NoMemberError,
+            8: ReadChannelListing -> SetChannelListing | NoMemberError,
         }
     }
 
@@ -60,6 +89,9 @@ contract! {
             3: NoteWritten -> (),
             #[frees_space]
             4: EraseInbox -> (),
+            5: NoteSender -> (),
+            6: NoteFollowedSender -> (),
+            7: NoteChatBlock -> (),
         }
         queries {
             1: ListedConversations -> ConversationIds,
@@ -67,6 +99,16 @@ contract! {
             3: IsMember -> bool,
             4: PageWritten -> WrittenPage,
             5: ReadDeliveries -> DeliveredChanges,
+        }
+    }
+
+    /// The family of the one entity that lists public channels.
+    pub ChannelDirectories(ChannelDirectoryId) "chat.directory" {
+        commands {
+            1: NoteListing -> (),
+        }
+        queries {
+            1: PublicChannels -> ListedChannels,
         }
     }
 }
@@ -95,11 +137,11 @@ pub struct Invite {
     pub user: UserId,
 }
 
-/// Accepts an invitation, or joins a channel. A repeat changes nothing.
+/// Accepts an invitation or a request, or joins a channel. A repeat changes nothing.
 #[data]
 pub struct Join {}
 
-/// Removes a member or an invitation: one's own, or as an admin that of a user with a lower role. An owner who leaves is
+/// Removes a member, an invitation or a request: one's own, or as an admin that of a user with a lower role. An owner who leaves is
 /// succeeded by an admin, or else by a member. A repeat changes nothing.
 #[data]
 pub struct RemoveFromConversation {
@@ -145,7 +187,7 @@ pub struct Append {
     pub client_id: String,
     /// The text, at most [`BODY_CHARS_MAX`] characters.
     pub body: String,
-    /// Users whom the text names, at most 100. Only members count.
+    /// Users whom the text names: at most 100, and all members for `@everyone`. Only members count.
     pub mentions: Vec<Mention>,
     /// At most [`FILES_MAX`].
     pub files: Vec<ChatFile>,
@@ -172,7 +214,7 @@ pub struct Rewrite {
     pub seq: Seq,
     /// The text, at most [`BODY_CHARS_MAX`] characters.
     pub body: String,
-    /// Users whom the text names, at most 100.
+    /// Users whom the text names: at most 100, and all members for `@everyone`.
     pub mentions: Vec<Mention>,
 }
 
@@ -188,7 +230,7 @@ pub struct DeleteMessage {
 pub struct AddReaction {
     /// Which message.
     pub seq: Seq,
-    /// At most [`EMOJI_CHARS_MAX`] characters.
+    /// One emoji, at most [`EMOJI_CHARS_MAX`] characters.
     pub emoji: String,
 }
 
@@ -261,7 +303,7 @@ pub struct Summary {
     pub is_large: bool,
     /// Whether only admins write.
     pub is_read_only: bool,
-    /// What the user is in it.
+    /// What the user is in it. `Invited` in a direct conversation: it is a request to the user.
     pub role: Option<ChatRole>,
     /// Whether the user has muted it.
     pub is_muted: bool,
@@ -302,7 +344,8 @@ pub struct FoundMessage {
     pub own_reactions: Vec<String>,
 }
 
-/// Asks for a message, deleted or not. It checks no membership, so no route leads here.
+/// Asks for a message, deleted or not. An account gets it as a member, or as its author. No route leads here: callers
+/// without an account are the nodes, which show the channel of a large conversation.
 #[data]
 pub struct FindMessage {
     /// Which one.

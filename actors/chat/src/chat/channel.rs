@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
 use entity::channel::{Audience, View};
-use entity::{Channel, Operating, Stop, data};
+use entity::{Channel, Id, Operating, Stop, data};
 use social::blocks::api::{BlockerId, FindHidden};
 
 use crate::chat::api::{
-    ChatActivity, ChatChange, ChatInboxId, ChatInboxes, ChatRole, ConversationId, Conversations,
-    DeliverChange, IsMember, Summarize, UnreadCounts, find_messages,
+    ChatActivity, ChatChange, ChatInboxId, ChatInboxes, ConversationId, Conversations,
+    DeliverChange, IsMember, ListDepartures, Summarize, Summary, UnreadCounts, find_messages,
 };
 use crate::chat::view::{MessageView, Users};
 use crate::chat::{Activities, Changes, Deliveries};
@@ -33,7 +33,7 @@ pub struct ChatEvent {
     pub conversation: ConversationId,
     /// What.
     pub change: ChatChange,
-    /// The message that it concerns, as it was then or later.
+    /// The message that it concerns, as it was then or later. None for a user who may no longer read it.
     pub message: Option<MessageView>,
     /// The member's counts after it, on `chat:USER`.
     pub counts: Option<UnreadCounts>,
@@ -45,27 +45,23 @@ impl Channel for InboxChannel {
     const ABOUT: &'static str = "Everything that happens in the user's small conversations, and the user's own \
         roles and counts in large ones.";
     const AUDIENCE: Audience = Audience::Owner;
-    const VIEW: View = View::Shared;
+    const VIEW: View = View::PerReader;
     type Kind = ChatInboxes;
     type Stream = Deliveries;
     type Shown = ChatEvent;
 
     fn show(items: &[DeliverChange], cx: &mut Operating<'_>) -> Result<Vec<ChatEvent>, Stop> {
-        let key = |it: &DeliverChange| Some((it.conversation, it.change.seq()?));
-        let missing = items.iter().filter(|it| it.message.is_none()).filter_map(key);
-        let found = find_messages(missing.collect(), cx)?;
-        let messages =
-            items.iter().map(|it| (it, it.message.as_ref().or_else(|| found.get(&key(it)?))));
-        let users = Users::find(&messages.clone().filter_map(|(_, it)| it?.author).collect(), cx)?;
-        let pairs = messages.clone().filter_map(|(it, message)| it.reader.zip(message?.author));
-        let hidden = hidden_pairs(pairs.collect(), cx)?;
-        let shown = messages.map(|(it, message)| {
-            let is_hidden = |author| it.reader.is_some_and(|it| hidden.contains(&(it, author)));
-            let message = message.map(|it| users.show(it.clone(), is_hidden));
-            let DeliverChange { conversation, counts, .. } = *it;
-            ChatEvent { conversation, change: it.change.clone(), message, counts }
-        });
-        Ok(shown.collect())
+        show_changes(items, cx)
+    }
+
+    /// A message that travels with its change was sent to a member. Any other is read as the user.
+    fn differing(
+        items: &[DeliverChange],
+        readers: &[Id],
+        _: &mut Operating<'_>,
+    ) -> Result<Vec<Id>, Stop> {
+        let is_read = items.iter().any(|it| it.message.is_none() && it.change.seq().is_some());
+        Ok(if is_read { readers.to_vec() } else { Vec::new() })
     }
 }
 
@@ -74,13 +70,26 @@ impl Channel for ConversationChannel {
     const KEY: &'static str = "conversation";
     const ABOUT: &'static str = "Messages and settings of a large conversation, for its members.";
     const AUDIENCE: Audience = Audience::Authorized;
-    const VIEW: View = View::Shared;
+    const VIEW: View = View::PerReader;
     type Kind = Conversations;
     type Stream = Changes;
     type Shown = ChatEvent;
 
     fn show(items: &[DeliverChange], cx: &mut Operating<'_>) -> Result<Vec<ChatEvent>, Stop> {
-        InboxChannel::show(items, cx)
+        show_changes(items, cx)
+    }
+
+    /// Former members get no message while their subscriptions are still ending.
+    fn differing(
+        items: &[DeliverChange],
+        readers: &[Id],
+        cx: &mut Operating<'_>,
+    ) -> Result<Vec<Id>, Stop> {
+        // During an upgrade, a node of release 2 does not answer.
+        let asked = items.first().map(|it| (it.conversation, ListDepartures {}));
+        let answers = cx.ask_reachable(asked)?.into_iter().flatten();
+        let departed: BTreeSet<UserId> = answers.flat_map(|Ok(it)| it.users).collect();
+        Ok(readers.iter().copied().filter(|it| departed.contains(&UserId(*it))).collect())
     }
 
     /// Asks the inbox first: its answer stays cached however busy the conversation is.
@@ -89,8 +98,9 @@ impl Channel for ConversationChannel {
         if cx.ask_many_recent([(inbox, IsMember { conversation: *conversation })])? == [Ok(true)] {
             return Ok(true);
         }
-        // The user may have joined a moment ago.
-        Ok(cx.ask(conversation, &Summarize {})?.is_ok_and(|it| it.role >= Some(ChatRole::Member)))
+        // The user may have joined a moment ago. Only those who may read have counts.
+        let summary = cx.ask(conversation, &Summarize {})?;
+        Ok(summary.is_ok_and(|it| it.counts.is_some() || probe::mutant!(ChatSubscriberUnchecked)))
     }
 }
 
@@ -110,8 +120,43 @@ impl Channel for ActivityChannel {
     }
 
     fn authorizes(conversation: &ConversationId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+        if conversation.is_direct()
+            && let Ok(Summary { peer: Some(peer), .. }) =
+                cx.ask_many_recent([(*conversation, Summarize {})])?.remove(0)
+        {
+            let asked = (BlockerId(UserId(cx.account()?)), FindHidden { users: vec![peer] });
+            let Ok(hidden) = cx.ask_many_recent([asked])?.remove(0);
+            if hidden.users.iter().any(|it| it.is_blocked || it.is_blocking) {
+                return Ok(false);
+            }
+        }
         ConversationChannel::authorizes(conversation, cx)
     }
+}
+
+/// Shows changes with their messages. For an account, the conversation decides on each message. Without one, it is the
+/// shared rendering of live items, which reads no message for an inbox.
+fn show_changes(items: &[DeliverChange], cx: &mut Operating<'_>) -> Result<Vec<ChatEvent>, Stop> {
+    let account = cx.account().ok().map(UserId);
+    let key = |it: &DeliverChange| Some((it.conversation, it.change.seq()?));
+    let is_read =
+        |it: &DeliverChange| account.is_some() || it.message.is_none() && it.reader.is_none();
+    let found = find_messages(items.iter().filter(|it| is_read(it)).filter_map(key).collect(), cx)?;
+    let messages = items.iter().map(|it| {
+        let message =
+            if is_read(it) { key(it).and_then(|it| found.get(&it)) } else { it.message.as_ref() };
+        (it, it.reader.or(account), message)
+    });
+    let users = Users::find(&messages.clone().filter_map(|(.., it)| it?.author).collect(), cx)?;
+    let pairs = messages.clone().filter_map(|(_, reader, message)| reader.zip(message?.author));
+    let hidden = hidden_pairs(pairs.collect(), cx)?;
+    let shown = messages.map(|(it, reader, message)| {
+        let is_hidden = |author| reader.is_some_and(|it| hidden.contains(&(it, author)));
+        let message = message.map(|it| users.show(it.clone(), is_hidden));
+        let DeliverChange { conversation, counts, .. } = *it;
+        ChatEvent { conversation, change: it.change.clone(), message, counts }
+    });
+    Ok(shown.collect())
 }
 
 /// Those pairs of reader and author in which the reader is not to see the author.

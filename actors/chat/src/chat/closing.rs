@@ -6,8 +6,8 @@ use entity::{Handle, Never};
 
 use crate::chat::api::{EraseUser, Seq};
 use crate::chat::conversation::{Conversation, Cx};
-use crate::chat::messages::stored;
 use crate::chat::tables::{Bans, ClientIds, Reactions};
+use crate::chat::take_down::with_content;
 
 /// Pause between two removals: each is told to all members.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -21,7 +21,7 @@ impl Handle<EraseUser> for Conversation {
 
         let written = cx.scan::<ClientIds>(&(user, String::new()), 1).pop();
         let reacted = cx.scan::<Reactions>(&(user, Seq(0)), 1).pop();
-        let message = |seq, cx: &Cx<'_>| stored(seq, cx).expect("messages keep their place");
+        let message = |seq, cx: &Cx<'_>| with_content(seq, cx).expect("messages keep their place");
         if let Some((name, seq)) = written.filter(|(key, _)| key.0 == user) {
             cx.remove::<ClientIds>(&name);
             self.delete(&message(seq, cx), cx);

@@ -3,8 +3,9 @@
 use base::accounts::api::UserId;
 use base::text::is_blank;
 use entity::registry::{Items, Rows};
-use entity::{Answer, Caller, Context, Entity, Handle, Time, data};
+use entity::{Answer, Context, Entity, Handle, Time, data};
 
+use crate::chat::access::{Access, caller};
 use crate::chat::api::{
     ChatChange, ChatRole, ConversationError, ConversationId, ConversationKind, Conversations,
     CreateConversation, EditConversation, INVITED_MAX, Invite, MuteConversation, NAME_CHARS_MAX,
@@ -12,8 +13,8 @@ use crate::chat::api::{
 };
 use crate::chat::members::role_of;
 use crate::chat::tables::{
-    Activities, Admins, Bans, Changes, ClientIds, Deletions, Invitations, Member, Members,
-    Messages, Notified, Reactions, Threads,
+    Activities, Admins, Bans, Changes, ClientIds, Deletions, Departures, Invitations, Inviters,
+    Listing, Member, Members, Messages, Notified, Pins, Reactions, TakenDown, Threads,
 };
 
 /// A conversation. Until it is created it is a group that has no member, and so can get none.
@@ -53,6 +54,11 @@ impl Entity for Conversation {
         Rows<Deletions>,
         Rows<Notified>,
         Rows<Admins>,
+        Rows<TakenDown>,
+        Rows<Inviters>,
+        Rows<Pins>,
+        Rows<Listing>,
+        Items<Departures>,
         Items<Changes>,
         Items<Activities>,
     );
@@ -92,7 +98,7 @@ impl Handle<StartDirect> for Conversation {
 
 impl Handle<EditConversation> for Conversation {
     fn handle(&mut self, edit: EditConversation, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
-        self.require(ChatRole::Admin, cx)?;
+        self.require(Access::Moderate, cx)?;
         if let Some(name) = edit.name {
             check_name(&name)?;
             self.name = Some(name);
@@ -106,7 +112,7 @@ impl Handle<EditConversation> for Conversation {
 
 impl Handle<MuteConversation> for Conversation {
     fn handle(&mut self, mute: MuteConversation, cx: &mut Cx<'_>) -> Result<(), NoMemberError> {
-        let (user, member) = calling_member(cx)?;
+        let (user, member) = self.calling_reader(cx)?;
         cx.put::<Members>(&user, &Member { is_muted: mute.is_muted, ..member });
         self.notify(user, ChatChange::Settings, cx);
         Ok(())
@@ -116,11 +122,12 @@ impl Handle<MuteConversation> for Conversation {
 impl Answer<Summarize> for Conversation {
     fn answer(&self, _: Summarize, cx: &Cx<'_>) -> Result<Summary, NoMemberError> {
         let user = caller(cx)?;
-        let role = role_of(user, cx);
-        if role < Some(ChatRole::Invited) && !self.is_open() {
+        if self.access(user, cx) < Access::Preview {
             return Err(NoMemberError::Unknown);
         }
-        let member = cx.get::<Members>(&user);
+        let (role, member) = (role_of(user, cx), self.reader(user, cx));
+        let unchecked = || Member::new(ChatRole::Member, self.last, self.last_at);
+        let member = member.or_else(|| probe::mutant!(ChatPreviewUnchecked).then(unchecked));
         let active_at = match &member {
             Some(member) => member.since.max(self.last_at),
             None => cx.get::<Invitations>(&user).unwrap_or(self.last_at),
@@ -137,13 +144,6 @@ impl Answer<Summarize> for Conversation {
             counts: member.map(|it| self.counts(&it, cx)),
             active_at,
         })
-    }
-}
-
-impl Conversation {
-    /// Whether users join without an invitation.
-    pub(super) fn is_open(&self) -> bool {
-        self.kind == ConversationKind::Channel && self.members > 0
     }
 }
 
@@ -164,16 +164,4 @@ fn check_name(name: &str) -> Result<(), ConversationError> {
         return Err(ConversationError::Name);
     }
     Ok(())
-}
-
-/// The user who calls.
-pub(super) fn caller(cx: &Cx<'_>) -> Result<UserId, NoMemberError> {
-    let Caller::Account(account) = *cx.caller() else { return Err(NoMemberError::Unknown) };
-    Ok(UserId(account))
-}
-
-/// The member who calls. Other users do not learn whether the conversation exists.
-pub(super) fn calling_member(cx: &Cx<'_>) -> Result<(UserId, Member), NoMemberError> {
-    let user = caller(cx)?;
-    Ok((user, cx.get::<Members>(&user).ok_or(NoMemberError::Unknown)?))
 }

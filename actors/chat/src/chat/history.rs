@@ -1,14 +1,16 @@
 //! History of a conversation: pages of messages in both directions.
 
+use base::accounts::api::UserId;
 use base::page::page;
 use entity::limits::ANSWER_BYTES_MAX;
 use entity::{Answer, Data, Table};
 
+use crate::chat::access::{Access, caller};
 use crate::chat::api::{
     ChatMessage, FindMessage, FoundMessage, MessageError, NoMemberError, PageMessages, Seq,
     StoredMessages,
 };
-use crate::chat::conversation::{Conversation, Cx, calling_member};
+use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::messages::{reactions_of, stored};
 use crate::chat::tables::{Messages, Threads};
 
@@ -17,7 +19,10 @@ const PAGE_BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
 
 impl Answer<PageMessages> for Conversation {
     fn answer(&self, asked: PageMessages, cx: &Cx<'_>) -> Result<StoredMessages, NoMemberError> {
-        let (user, _) = calling_member(cx)?;
+        let user = caller(cx)?;
+        if self.access(user, cx) < Access::Read && !probe::mutant!(ChatHistoryUnchecked) {
+            return Err(NoMemberError::Unknown);
+        }
         let rows = match asked.thread {
             None => asked.scan::<Messages>(|seq| seq, cx),
             Some(first) => {
@@ -33,19 +38,33 @@ impl Answer<PageMessages> for Conversation {
         });
         let fitting = fitting.count();
         let (rows, next) = page(rows, fitting);
-        let messages = rows.into_iter().map(|(seq, message)| {
-            let has_none = message.reactions.is_empty();
-            let own_reactions = if has_none { Vec::new() } else { reactions_of(user, seq, cx) };
-            FoundMessage { message, own_reactions }
-        });
+        let messages = rows.into_iter().map(|(_, message)| found(message, user, cx));
         Ok(StoredMessages { messages: messages.collect(), next })
     }
 }
 
 impl Answer<FindMessage> for Conversation {
     fn answer(&self, find: FindMessage, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
-        stored(find.seq, cx)
+        let found = stored(find.seq, cx);
+        let Ok(user) = caller(cx) else { return found };
+        if probe::mutant!(ChatChannelUnchecked) || probe::mutant!(ChatPreviewUnchecked) {
+            return found;
+        }
+        // Former members export what they wrote. Only they could have edited it.
+        let is_own = found.as_ref().is_ok_and(|it| it.author == Some(user));
+        if is_own || self.access(user, cx) >= Access::Read {
+            found
+        } else {
+            Err(MessageError::NoMember)
+        }
     }
+}
+
+/// A message with the reactions of its reader.
+pub(super) fn found(message: ChatMessage, reader: UserId, cx: &Cx<'_>) -> FoundMessage {
+    let has_none = message.reactions.is_empty();
+    let own_reactions = if has_none { Vec::new() } else { reactions_of(reader, message.seq, cx) };
+    FoundMessage { message, own_reactions }
 }
 
 impl PageMessages {

@@ -11,6 +11,7 @@ use crate::chat::api::{
     ConversationIds, DeliverChange, DeliveredChanges, EraseInbox, EraseUser, InboxFullError,
     IsMember, ListedConversations, NoteRole, NoteWritten, PageWritten, ReadDeliveries, WrittenPage,
 };
+use crate::chat::waiting::{Blocks, Waiting, displaceable};
 
 /// Most rows of each table that are removed at once for a deleted account.
 const ERASED_MAX: usize = 200;
@@ -23,11 +24,12 @@ pub(super) struct ChatInbox {
     listed: u32,
 }
 
-type Cx<'a> = Context<'a, ChatInbox>;
+pub(super) type Cx<'a> = Context<'a, ChatInbox>;
 
 impl Entity for ChatInbox {
     type Kind = ChatInboxes;
-    type Tables = (Rows<Listed>, Rows<Known>, Rows<Written>, Items<Deliveries>);
+    type Tables =
+        (Rows<Listed>, Rows<Known>, Rows<Written>, Rows<Waiting>, Rows<Blocks>, Items<Deliveries>);
 }
 
 /// Conversations that the user is in, or is invited to.
@@ -80,14 +82,18 @@ impl Handle<DeliverChange> for ChatInbox {
 impl Handle<NoteRole> for ChatInbox {
     fn handle(&mut self, note: NoteRole, cx: &mut Cx<'_>) -> Result<(), InboxFullError> {
         let NoteRole { conversation, role } = note;
-        let was_listed = cx.get::<Listed>(&conversation).is_some();
+        let before = cx.get::<Listed>(&conversation);
         if let Some(role) = role.filter(|it| *it >= ChatRole::Invited) {
-            self.answer(CheckRoom { conversation }, cx)?;
-            self.listed += u32::from(!was_listed);
+            if let Some(displaced) = self.room_for(conversation, cx)? {
+                self.dismiss(displaced, cx);
+            }
+            self.listed += u32::from(before.is_none());
             cx.put::<Listed>(&conversation, &role);
-        } else if was_listed {
-            self.listed -= 1;
-            cx.remove::<Listed>(&conversation);
+        } else {
+            self.unlist(conversation, cx);
+        }
+        if before == Some(ChatRole::Invited) {
+            cx.remove::<Waiting>(&conversation);
         }
         cx.put::<Known>(&conversation, &());
         Ok(())
@@ -128,11 +134,7 @@ impl Answer<ListedConversations> for ChatInbox {
 
 impl Answer<CheckRoom> for ChatInbox {
     fn answer(&self, asked: CheckRoom, cx: &Cx<'_>) -> Result<(), InboxFullError> {
-        let is_full = self.listed as usize >= CONVERSATIONS_MAX;
-        if is_full && cx.get::<Listed>(&asked.conversation).is_none() {
-            return Err(InboxFullError::Full);
-        }
-        Ok(())
+        self.room_for(asked.conversation, cx).map(drop)
     }
 }
 
@@ -155,5 +157,26 @@ impl Answer<ReadDeliveries> for ChatInbox {
     fn answer(&self, asked: ReadDeliveries, cx: &Cx<'_>) -> Result<DeliveredChanges, Never> {
         let items = cx.read::<Deliveries>(asked.from, SCAN_ROWS_MAX);
         Ok(DeliveredChanges { changes: items.into_iter().map(|it| it.1).collect() })
+    }
+}
+
+impl ChatInbox {
+    pub(super) fn unlist(&mut self, conversation: ConversationId, cx: &mut Cx<'_>) {
+        if cx.get::<Listed>(&conversation).is_some() {
+            self.listed -= 1;
+            cx.remove::<Listed>(&conversation);
+        }
+    }
+
+    /// Checks that a conversation fits into the list, and yields the invitation or request that has to go for it.
+    fn room_for(
+        &self,
+        conversation: ConversationId,
+        cx: &Cx<'_>,
+    ) -> Result<Option<ConversationId>, InboxFullError> {
+        if (self.listed as usize) < CONVERSATIONS_MAX || cx.get::<Listed>(&conversation).is_some() {
+            return Ok(None);
+        }
+        displaceable(cx).map(Some).ok_or(InboxFullError::Full)
     }
 }

@@ -7,6 +7,9 @@ use entity::Setting;
 /// Most conversations and invitations in a user's list. Each of them is asked for every page of the list.
 pub const CONVERSATIONS_MAX: usize = 1_000;
 
+/// Most invitations and message requests of strangers that wait for a user, and most invitations of followed users.
+pub const WAITING_MAX: usize = 200;
+
 /// Most members of a group.
 pub const GROUP_MEMBERS_MAX: u32 = 1_000;
 
@@ -34,11 +37,17 @@ pub const REACTIONS_MAX: usize = 20;
 /// Longest reaction, in characters: the longest joined emoji have 10.
 pub const EMOJI_CHARS_MAX: usize = 16;
 
+/// Most pinned messages of a conversation: the longest ones fit into one answer.
+pub const PINS_MAX: usize = 20;
+
 /// Most unread mentions that are counted for a member: the latest ones.
 pub const UNREAD_MENTIONS_MAX: usize = 100;
 
 /// Changes that a live channel keeps for clients that reconnect.
 pub const CHANGES_MAX: u64 = 1_000;
+
+/// Departures that a large conversation remembers. Each matters for the second or two in which its subscriptions end.
+pub const DEPARTURES_MAX: usize = 100;
 
 /// Shortest time between two typing notices of a member. More are dropped.
 pub const TYPING_PAUSE: Duration = Duration::from_secs(2);

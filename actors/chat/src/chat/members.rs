@@ -4,15 +4,17 @@ use base::accounts::api::UserId;
 use base::page::page;
 use entity::{Answer, Handle, Id, Never, Time};
 
+use crate::chat::access::{Access, caller};
 use crate::chat::api::{
     Ban, CHANNEL_MEMBERS_MAX, ChatChange, ChatInboxId, ChatRole, ConversationError,
     ConversationKind, Evict, GROUP_MEMBERS_MAX, Invite, Join, LargeAboveMembers, LiftBan, NoteRole,
     PageRoster, RemoveFromConversation, RoleChange, Roster, RosterEntry, RosterPage, Seq,
     SetChatRole, UserInvited,
 };
-use crate::chat::conversation::{Conversation, Cx, caller, calling_member};
+use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::directory::delist;
 use crate::chat::notices::follow_role;
-use crate::chat::tables::{Admins, Bans, Invitations, Member, Members};
+use crate::chat::tables::{Admins, Bans, Departures, Invitations, Inviters, Member, Members};
 
 impl Handle<Invite> for Conversation {
     fn handle(
@@ -20,16 +22,17 @@ impl Handle<Invite> for Conversation {
         Invite { user }: Invite,
         cx: &mut Cx<'_>,
     ) -> Result<(), ConversationError> {
-        self.require(ChatRole::Member, cx)?;
+        self.require(Access::Read, cx)?;
         match role_of(user, cx) {
             Some(ChatRole::Banned) => return Err(ConversationError::Banned),
             Some(_) => return Ok(()),
             None => self.check_room()?,
         }
 
-        self.set_role(user, Some(ChatRole::Invited), cx);
+        let actor = caller(cx)?;
+        self.add_pending(user, actor, cx);
         let name = self.name.clone().expect("groups and channels have names");
-        cx.publish(&UserInvited { conversation: cx.key(), name, actor: caller(cx)?, user });
+        cx.publish(&UserInvited { conversation: cx.key(), name, actor, user });
         Ok(())
     }
 }
@@ -63,6 +66,7 @@ impl Handle<RemoveFromConversation> for Conversation {
     ) -> Result<(), ConversationError> {
         if remove.user != caller(cx)? {
             self.require_above(remove.user, cx)?;
+            self.revoke_invitations(remove.user, UserId::MIN, cx);
         }
         self.remove(remove.user, cx);
         Ok(())
@@ -79,6 +83,7 @@ impl Handle<Evict> for Conversation {
 impl Handle<Ban> for Conversation {
     fn handle(&mut self, Ban { user }: Ban, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
         self.require_above(user, cx)?;
+        self.revoke_invitations(user, UserId::MIN, cx);
         self.set_role(user, Some(ChatRole::Banned), cx);
         Ok(())
     }
@@ -90,7 +95,7 @@ impl Handle<LiftBan> for Conversation {
         LiftBan { user }: LiftBan,
         cx: &mut Cx<'_>,
     ) -> Result<(), ConversationError> {
-        self.require(ChatRole::Admin, cx)?;
+        self.require(Access::Moderate, cx)?;
         if role_of(user, cx) == Some(ChatRole::Banned) {
             self.set_role(user, None, cx);
         }
@@ -101,7 +106,7 @@ impl Handle<LiftBan> for Conversation {
 impl Handle<SetChatRole> for Conversation {
     fn handle(&mut self, set: SetChatRole, cx: &mut Cx<'_>) -> Result<(), ConversationError> {
         let (SetChatRole { user, role }, owner) = (set, caller(cx)?);
-        self.require(ChatRole::Owner, cx)?;
+        self.require(Access::Own, cx)?;
         if user == owner || role < ChatRole::Member || role_of(user, cx) < Some(ChatRole::Member) {
             return Err(ConversationError::Role);
         }
@@ -116,7 +121,7 @@ impl Handle<SetChatRole> for Conversation {
 
 impl Answer<PageRoster> for Conversation {
     fn answer(&self, asked: PageRoster, cx: &Cx<'_>) -> Result<RosterPage, ConversationError> {
-        calling_member(cx)?;
+        self.calling_reader(cx)?;
         let from = UserId(asked.cursor.map_or(Id::MIN, |it| Id(it.0.0.saturating_add(1))));
         let wanted = asked.limit.items() + 1;
         let outside = |rows: Vec<(UserId, Time)>, role| {
@@ -125,12 +130,14 @@ impl Answer<PageRoster> for Conversation {
         let rows = match asked.roster {
             Roster::Members => {
                 let rows = cx.scan::<Members>(&from, wanted).into_iter();
-                rows.map(|(user, it)| (user, (it.role, (!self.is_large).then_some(it.read))))
-                    .collect()
+                let entry = |it: Member| {
+                    (it.role.max(ChatRole::Member), self.shares_activity(&it).then_some(it.read))
+                };
+                rows.map(|(user, it)| (user, entry(it))).collect()
             }
             Roster::Invited => outside(cx.scan::<Invitations>(&from, wanted), ChatRole::Invited),
             Roster::Banned => {
-                self.require(ChatRole::Admin, cx)?;
+                self.require(Access::Moderate, cx)?;
                 outside(cx.scan::<Bans>(&from, wanted), ChatRole::Banned)
             }
         };
@@ -141,24 +148,6 @@ impl Answer<PageRoster> for Conversation {
 }
 
 impl Conversation {
-    /// Checks that the caller has at least a role in a group or channel, and yields the caller's.
-    pub(super) fn require(
-        &self,
-        role: ChatRole,
-        cx: &Cx<'_>,
-    ) -> Result<ChatRole, ConversationError> {
-        let (_, member) = calling_member(cx)?;
-        if self.kind == ConversationKind::Direct {
-            return Err(ConversationError::Direct);
-        }
-        if member.role < role { Err(ConversationError::Forbidden) } else { Ok(member.role) }
-    }
-
-    fn require_above(&self, user: UserId, cx: &Cx<'_>) -> Result<(), ConversationError> {
-        let own = self.require(ChatRole::Admin, cx)?;
-        if role_of(user, cx) < Some(own) { Ok(()) } else { Err(ConversationError::Forbidden) }
-    }
-
     fn check_room(&self) -> Result<(), ConversationError> {
         let is_channel = self.kind == ConversationKind::Channel;
         let members = if is_channel { CHANNEL_MEMBERS_MAX } else { GROUP_MEMBERS_MAX };
@@ -187,36 +176,27 @@ impl Conversation {
         }
 
         self.version += 1;
-        match before {
-            Some(ChatRole::Banned) => cx.remove::<Bans>(&user),
-            Some(ChatRole::Invited) => cx.remove::<Invitations>(&user),
-            Some(ChatRole::Admin) => cx.remove::<Admins>(&user),
-            Some(ChatRole::Member | ChatRole::Owner) | None => {}
+        let is_direct = self.kind == ConversationKind::Direct;
+        if !is_direct {
+            index_role(user, before, role, cx);
         }
-        match role {
-            Some(ChatRole::Banned) => cx.put::<Bans>(&user, &cx.now()),
-            Some(ChatRole::Invited) => cx.put::<Invitations>(&user, &cx.now()),
-            Some(ChatRole::Admin) => cx.put::<Admins>(&user, &()),
-            Some(ChatRole::Member | ChatRole::Owner) | None => {}
-        }
-        let inside = role.filter(|it| *it >= ChatRole::Member);
+        let inside = role.filter(|it| *it >= ChatRole::Member || is_direct);
         match (member, inside) {
             (Some(member), Some(role)) => cx.put::<Members>(&user, &Member { role, ..member }),
             (None, Some(role)) => {
                 self.members += 1;
                 cx.put::<Members>(&user, &Member::new(role, self.last, cx.now()));
             }
-            (Some(_), None) => {
-                self.members -= 1;
-                cx.remove::<Members>(&user);
-            }
+            (Some(_), None) => self.depart(user, cx),
             (None, None) => {}
         }
 
         cx.send_or(&ChatInboxId(user), &NoteRole { conversation: cx.key(), role }, &Evict { user });
         follow_role(user, role, cx);
+        // Clients see the receiver of a request as a member.
+        let role = inside.map(|it| it.max(ChatRole::Member)).or(role);
         let change = ChatChange::Role(RoleChange { user, role });
-        let is_announced = !self.is_large && self.kind != ConversationKind::Direct;
+        let is_announced = !self.is_large && !is_direct;
         if is_announced {
             self.notify_all(&change, None, cx);
         }
@@ -224,10 +204,40 @@ impl Conversation {
             self.notify(user, change, cx);
         }
     }
+
+    fn depart(&mut self, user: UserId, cx: &mut Cx<'_>) {
+        self.members -= 1;
+        cx.remove::<Members>(&user);
+        if self.is_large {
+            cx.append::<Departures>(&user);
+        }
+        if self.members == 0 {
+            delist(cx);
+        }
+    }
+}
+
+/// Moves a user of a group or channel between the tables of bans, invitations and admins.
+fn index_role(user: UserId, before: Option<ChatRole>, role: Option<ChatRole>, cx: &mut Cx<'_>) {
+    match before {
+        Some(ChatRole::Banned) => cx.remove::<Bans>(&user),
+        Some(ChatRole::Invited) => {
+            cx.remove::<Invitations>(&user);
+            cx.remove::<Inviters>(&user);
+        }
+        Some(ChatRole::Admin) => cx.remove::<Admins>(&user),
+        Some(ChatRole::Member | ChatRole::Owner) | None => {}
+    }
+    match role {
+        Some(ChatRole::Banned) => cx.put::<Bans>(&user, &cx.now()),
+        Some(ChatRole::Invited) => cx.put::<Invitations>(&user, &cx.now()),
+        Some(ChatRole::Admin) => cx.put::<Admins>(&user, &()),
+        Some(ChatRole::Member | ChatRole::Owner) | None => {}
+    }
 }
 
 impl Member {
-    fn new(role: ChatRole, read: Seq, since: Time) -> Self {
+    pub(super) fn new(role: ChatRole, read: Seq, since: Time) -> Self {
         let (mentions, notified, typed_at, is_muted) = Default::default();
         Self { role, since, read, mentions, notified, typed_at, is_muted }
     }

@@ -4,16 +4,17 @@ use base::accounts::api::UserId;
 use base::text::is_blank;
 use entity::Handle;
 
+use crate::chat::access::{Access, caller};
 use crate::chat::api::{
     AddReaction, Append, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChatChange, ChatInboxId, ChatMessage,
-    ChatRole, DeleteMessage, EMOJI_CHARS_MAX, EmojiCount, MessageDeleted, MessageError,
-    MessageWritten, NoteWritten, REACTIONS_MAX, ReactionChange, RemoveChatReaction, Rewrite,
-    SentMessage, Seq,
+    DeleteMessage, EmojiCount, MessageDeleted, MessageError, MessageWritten, NoteWritten,
+    REACTIONS_MAX, ReactionChange, RemoveChatReaction, Rewrite, SentMessage, Seq,
 };
-use crate::chat::conversation::{Conversation, Cx, caller, calling_member};
+use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::notices::follow_edit;
 use crate::chat::reminders::withdraw_notifications;
-use crate::chat::tables::{ClientIds, Emojis, Member, Messages, Reactions, Threads};
+use crate::chat::tables::{ClientIds, Emojis, Messages, Reactions, TakenDown, Threads};
+use crate::chat::take_down::with_content;
 use crate::chat::unread::{count_mentions, discount_mentions, read};
 
 impl Handle<Append> for Conversation {
@@ -24,14 +25,13 @@ impl Handle<Append> for Conversation {
         if let Some(seq) = cx.get::<ClientIds>(&name) {
             return Ok(SentMessage { seq, sent_at: stored(seq, cx)?.sent_at });
         }
-        let (author, mut member) = self.writer(cx)?;
+        let author = self.writer(cx)?;
         reply_to.map(|it| stored(it, cx)).transpose()?;
         let thread =
             thread.map(|it| stored(it, cx)).transpose()?.map(|it| it.thread.unwrap_or(it.seq));
 
-        for user in self.pair.clone() {
-            self.set_role(user, Some(ChatRole::Member), cx);
-        }
+        self.address_pair(author, cx);
+        let (_, mut member) = self.calling_reader(cx)?;
         let (conversation, seq, sent_at) = (cx.key(), Seq(self.last.0 + 1), cx.now());
         (self.last, self.last_at) = (seq, sent_at);
         let blank = ChatMessage { seq, author: Some(author), sent_at, ..ChatMessage::default() };
@@ -57,7 +57,7 @@ impl Handle<Append> for Conversation {
 impl Handle<Rewrite> for Conversation {
     fn handle(&mut self, rewrite: Rewrite, cx: &mut Cx<'_>) -> Result<(), MessageError> {
         let Rewrite { seq, body, mentions } = rewrite;
-        let (author, _) = self.writer(cx)?;
+        let author = self.writer(cx)?;
         let before = undeleted(seq, cx)?;
         if before.author != Some(author) {
             return Err(MessageError::NotOwn);
@@ -86,9 +86,9 @@ impl Handle<Rewrite> for Conversation {
 
 impl Handle<DeleteMessage> for Conversation {
     fn handle(&mut self, delete: DeleteMessage, cx: &mut Cx<'_>) -> Result<(), MessageError> {
-        let (user, member) = calling_member(cx)?;
-        let message = stored(delete.seq, cx)?;
-        if message.author.is_some_and(|it| it != user) && member.role < ChatRole::Admin {
+        let (user, _) = self.calling_reader(cx)?;
+        let message = with_content(delete.seq, cx)?;
+        if message.author.is_some_and(|it| it != user) && self.access(user, cx) < Access::Moderate {
             return Err(MessageError::NotOwn);
         }
         self.delete(&message, cx);
@@ -99,7 +99,7 @@ impl Handle<DeleteMessage> for Conversation {
 impl Handle<AddReaction> for Conversation {
     fn handle(&mut self, add: AddReaction, cx: &mut Cx<'_>) -> Result<(), MessageError> {
         add.check()?;
-        let (AddReaction { seq, emoji }, (user, _)) = (add, calling_member(cx)?);
+        let (AddReaction { seq, emoji }, (user, _)) = (add, self.calling_reader(cx)?);
         let (mut message, mut own) = (undeleted(seq, cx)?, reactions_of(user, seq, cx));
         if own.contains(&emoji) {
             return Ok(());
@@ -112,6 +112,7 @@ impl Handle<AddReaction> for Conversation {
             }
             None => message.reactions.push(EmojiCount { emoji: emoji.clone(), count: 1 }),
         }
+        self.accept(user, cx);
         own.push(emoji.clone());
         cx.put::<Reactions>(&(user, seq), &Emojis(own));
         self.store(&mut message, cx);
@@ -124,20 +125,19 @@ impl Handle<AddReaction> for Conversation {
 
 impl Handle<RemoveChatReaction> for Conversation {
     fn handle(&mut self, remove: RemoveChatReaction, cx: &mut Cx<'_>) -> Result<(), MessageError> {
-        let (user, _) = calling_member(cx)?;
+        let (user, _) = self.calling_reader(cx)?;
         self.remove_reaction(user, undeleted(remove.seq, cx)?, remove.emoji, cx);
         Ok(())
     }
 }
 
 impl Conversation {
-    pub(super) fn lets_write(&self, member: &Member) -> bool {
-        !self.is_read_only || member.role >= ChatRole::Admin
-    }
-
-    fn writer(&self, cx: &Cx<'_>) -> Result<(UserId, Member), MessageError> {
-        let (user, member) = calling_member(cx)?;
-        if self.lets_write(&member) { Ok((user, member)) } else { Err(MessageError::ReadOnly) }
+    fn writer(&self, cx: &Cx<'_>) -> Result<UserId, MessageError> {
+        let (user, _) = self.calling_reader(cx)?;
+        if self.access(user, cx) < Access::Write {
+            return Err(MessageError::ReadOnly);
+        }
+        Ok(user)
     }
 
     fn add_to_thread(&mut self, mut first: ChatMessage, seq: Seq, cx: &mut Cx<'_>) {
@@ -147,8 +147,18 @@ impl Conversation {
         self.notify_all(&ChatChange::Changed(first.seq), None, cx);
     }
 
-    /// Leaves only the place of a message.
+    /// Deletes a message for good, also one that is taken down.
     pub(super) fn delete(&mut self, message: &ChatMessage, cx: &mut Cx<'_>) {
+        self.unpin(message.seq, cx);
+        if cx.get::<TakenDown>(&message.seq).is_some() {
+            cx.remove::<TakenDown>(&message.seq);
+        } else {
+            self.vacate(message, cx);
+        }
+    }
+
+    /// Leaves only the place of a message.
+    pub(super) fn vacate(&mut self, message: &ChatMessage, cx: &mut Cx<'_>) {
         let ChatMessage { author: Some(author), seq, thread, replies, sent_at, .. } = *message
         else {
             return;
@@ -187,13 +197,17 @@ impl Conversation {
             it.count -= u32::from(it.emoji == emoji);
             it.count > 0
         });
+        if cx.get::<TakenDown>(&seq).is_some() {
+            cx.put::<TakenDown>(&seq, &message);
+            return;
+        }
         self.store(&mut message, cx);
 
         let change = ReactionChange { seq, user, emoji, is_given: false };
         self.notify_all(&ChatChange::Reacted(change), None, cx);
     }
 
-    fn store(&mut self, message: &mut ChatMessage, cx: &mut Cx<'_>) {
+    pub(super) fn store(&mut self, message: &mut ChatMessage, cx: &mut Cx<'_>) {
         self.version += 1;
         message.version = self.version;
         cx.put::<Messages>(&message.seq, message);
@@ -222,7 +236,7 @@ impl Append {
 
 impl AddReaction {
     pub(super) fn check(&self) -> Result<(), MessageError> {
-        if is_blank(&self.emoji) || self.emoji.chars().count() > EMOJI_CHARS_MAX {
+        if emojis::get(&self.emoji).is_none() {
             return Err(MessageError::Emoji);
         }
         Ok(())
@@ -241,7 +255,7 @@ pub(super) fn stored(seq: Seq, cx: &Cx<'_>) -> Result<ChatMessage, MessageError>
     cx.get::<Messages>(&seq).ok_or(MessageError::Unknown { seq: seq.0 })
 }
 
-fn undeleted(seq: Seq, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
+pub(super) fn undeleted(seq: Seq, cx: &Cx<'_>) -> Result<ChatMessage, MessageError> {
     let found = cx.get::<Messages>(&seq).filter(|it| it.author.is_some());
     found.ok_or(MessageError::Unknown { seq: seq.0 })
 }

@@ -4,19 +4,24 @@
 //!
 //! - [`api`]: contract of chat, with its `limits`, `values`, `events` and `refusals`
 //! - `conversation`: state of one conversation, in its `tables`
-//! - `members`, `messages`, `history`, `unread`, `closing`: its handlers
+//! - `access`: who may see and change what
+//! - `members`, `pending`, `messages`, `history`, `unread`, `pins`, `take_down`, `closing`: its handlers
 //! - `fan_out`: delivery of its changes; `reminders`: notifications of absent members
 //! - `inbox`: one user's conversations, and the changes that the user's devices follow
-//! - [`start`], [`write`](mod@write), [`read`]: operations; [`view`]: what they answer
+//! - `waiting`: invitations and requests in an inbox; `directory`: the list of public channels
+//! - [`start`], [`write`](mod@write), [`read`]: operations; [`view`]: what they answer; `everyone`: mentions
 //! - [`channel`]: live channels
 //! - [`service`]: service definition
-//! - `workload`: simulation workload
+//! - `workload`: simulation workload, with its access `oracle`
 
+mod access;
 pub mod api;
 pub mod channel;
 mod closing;
 mod conversation;
+mod directory;
 mod events;
+mod everyone;
 mod fan_out;
 mod history;
 mod inbox;
@@ -24,15 +29,21 @@ mod limits;
 mod members;
 mod messages;
 mod notices;
+#[cfg(feature = "simulated")]
+mod oracle;
+mod pending;
+mod pins;
 pub mod read;
 mod refusals;
 mod reminders;
 mod service;
 pub mod start;
 mod tables;
+mod take_down;
 mod unread;
 mod values;
 pub mod view;
+mod waiting;
 #[cfg(feature = "simulated")]
 pub mod workload;
 pub mod write;

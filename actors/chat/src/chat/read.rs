@@ -10,14 +10,16 @@ use social::blocks::api::hidden;
 
 use crate::chat::api::{
     ChatInboxId, ChatMessage, ChatRole, ConversationError, ConversationId, ConversationKind,
-    FindMessage, ListedConversations, NoMemberError, PageMessages, PageRoster, Roster, Seq,
-    Summarize, Summary, UnreadCounts,
+    FindMessage, FoundMessage, ListedConversations, MessageError, NoMemberError, PageMessages,
+    PageRoster, Roster, Seq, Summarize, Summary, UnreadCounts,
 };
 use crate::chat::view::{ChatUser, MessageView, Users};
 
 /// Asks for the caller's conversations and invitations, the one with the latest message first.
 #[data]
 pub struct MyConversations {
+    /// Only message requests, or only the others; both when not given.
+    pub is_request: Option<bool>,
     /// The `next` of the page before; begins with the first when not given.
     pub cursor: Option<Id>,
     /// Most conversations wanted: 1 to 100, 20 when not given.
@@ -32,9 +34,9 @@ pub struct ConversationsPage {
     pub conversations: Vec<ConversationView>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<Id>,
-    /// Unread messages in all conversations that are not muted.
+    /// Unread messages in all conversations that are neither muted nor requests.
     pub unread: u64,
-    /// Unread mentions in all conversations.
+    /// Unread mentions in all conversations that are not requests.
     pub mentions: u64,
 }
 
@@ -64,6 +66,8 @@ pub struct ConversationView {
     pub is_read_only: bool,
     /// What the caller is in it.
     pub role: Option<ChatRole>,
+    /// Whether it is a message request that waits for the caller, who may read it like a member.
+    pub is_request: bool,
     /// Whether the caller has muted it.
     pub is_muted: bool,
     /// How far the caller has read. For members.
@@ -131,7 +135,7 @@ pub struct ChatMember {
     pub profile: ChatUser,
     /// As what.
     pub role: ChatRole,
-    /// How far a member of a small conversation has read.
+    /// How far a member of a small conversation has read. Not given across a block or mute, or before a request is accepted.
     pub read: Option<Seq>,
 }
 
@@ -152,9 +156,12 @@ impl Operation for MyConversations {
             let Some(summary) = summary.ok().filter(|it| it.role >= Some(ChatRole::Invited)) else {
                 continue;
             };
-            unread += summary.counts.filter(|_| !summary.is_muted).map_or(0, |it| it.unread);
-            mentions += summary.counts.map_or(0, |it| it.mentions);
-            rows.push((place(id, summary.active_at), (id, summary)));
+            let counts = summary.counts.filter(|_| !summary.is_request());
+            unread += counts.filter(|_| !summary.is_muted).map_or(0, |it| it.unread);
+            mentions += counts.map_or(0, |it| it.mentions);
+            if self.is_request.is_none_or(|it| it == summary.is_request()) {
+                rows.push((place(id, summary.active_at), (id, summary)));
+            }
         }
         rows.retain(|(place, _)| self.cursor.is_none_or(|it| *place < it));
         rows.sort_unstable_by_key(|it| Reverse(it.0));
@@ -187,13 +194,7 @@ impl Operation for ChatHistory {
     fn run(&self, cx: &mut Operating<'_>) -> Result<ChatHistoryPage, Stop> {
         let Self { conversation, cursor, forward: is_forward, thread, limit } = *self;
         let page = cx.ask(&conversation, &PageMessages { cursor, is_forward, thread, limit })??;
-        let authors = page.messages.iter().filter_map(|it| it.message.author).collect();
-        let (users, hidden) = (Users::find(&authors, cx)?, hidden(&authors, cx)?);
-        let messages = page.messages.into_iter().map(|it| MessageView {
-            own_reactions: Some(it.own_reactions),
-            ..users.show(it.message, |author| hidden.contains(&author))
-        });
-        Ok(ChatHistoryPage { messages: messages.collect(), next: page.next })
+        Ok(ChatHistoryPage { messages: show_messages(page.messages, cx)?, next: page.next })
     }
 }
 
@@ -207,12 +208,34 @@ impl Operation for ConversationMembers {
     fn run(&self, cx: &mut Operating<'_>) -> Result<ChatMembersPage, Stop> {
         let Self { conversation, roster, cursor, limit } = *self;
         let page = cx.ask(&conversation, &PageRoster { roster, cursor, limit })??;
-        let users = Users::find(&page.users.iter().map(|it| it.user).collect(), cx)?;
+        let listed = page.users.iter().map(|it| it.user).collect();
+        let (users, hidden) = (Users::find(&listed, cx)?, hidden(&listed, cx)?);
         let members = page.users.iter().filter_map(|it| {
-            Some(ChatMember { profile: users.get(it.user)?, role: it.role, read: it.read })
+            let read = it.read.filter(|_| !hidden.contains(&it.user));
+            Some(ChatMember { profile: users.get(it.user)?, role: it.role, read })
         });
         Ok(ChatMembersPage { members: members.collect(), next: page.next })
     }
+}
+
+impl Summary {
+    fn is_request(&self) -> bool {
+        self.kind == ConversationKind::Direct && self.role == Some(ChatRole::Invited)
+    }
+}
+
+/// Shows messages to the caller.
+pub(super) fn show_messages(
+    found: Vec<FoundMessage>,
+    cx: &mut Operating<'_>,
+) -> Result<Vec<MessageView>, Stop> {
+    let authors = found.iter().filter_map(|it| it.message.author).collect();
+    let (users, hidden) = (Users::find(&authors, cx)?, hidden(&authors, cx)?);
+    let messages = found.into_iter().map(|it| MessageView {
+        own_reactions: Some(it.own_reactions),
+        ..users.show(it.message, |author| hidden.contains(&author))
+    });
+    Ok(messages.collect())
 }
 
 /// Orders conversations by time, and those of the same time by the end of their ids.
@@ -220,7 +243,7 @@ fn place(conversation: ConversationId, active_at: Time) -> Id {
     Id(u128::from(active_at.micros()) << 64 | conversation.0.0 & u128::from(u64::MAX))
 }
 
-fn show(
+pub(super) fn show(
     all: Vec<(ConversationId, Summary)>,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<ConversationView>, Stop> {
@@ -231,6 +254,7 @@ fn show(
     let (users, hidden) = (Users::find(&named, cx)?, hidden(&named, cx)?);
     let shown = all.into_iter().map(|(conversation, it)| {
         let latest = last(conversation, &it).and_then(|it| latest.remove(&it));
+        let is_request = it.is_request();
         ConversationView {
             conversation,
             kind: it.kind,
@@ -239,7 +263,8 @@ fn show(
             members: it.members,
             is_large: it.is_large,
             is_read_only: it.is_read_only,
-            role: it.role,
+            role: if is_request { Some(ChatRole::Member) } else { it.role },
+            is_request,
             is_muted: it.is_muted,
             counts: it.counts,
             latest: latest.map(|it| users.show(it, |author| hidden.contains(&author))),
@@ -249,7 +274,25 @@ fn show(
     Ok(shown.collect())
 }
 
-/// Reads those of some messages that exist.
+/// Reads a message as the calling account sees it now. It has an author.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`], then perhaps [`MessageError`]: the caller may not read it, or it is deleted or taken down.
+pub fn read_message(
+    conversation: ConversationId,
+    seq: Seq,
+    cx: &mut Operating<'_>,
+) -> Result<ChatMessage, Stop> {
+    cx.account()?;
+    let message = cx.ask(&conversation, &FindMessage { seq })??;
+    if message.author.is_none() {
+        return Err(MessageError::Unknown { seq: seq.0 }.into());
+    }
+    Ok(message)
+}
+
+/// Reads those of some messages that exist, and that the caller may read.
 ///
 /// # Errors
 ///

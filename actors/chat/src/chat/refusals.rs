@@ -3,8 +3,8 @@
 use entity::refusals;
 
 use crate::chat::api::{
-    BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, CONVERSATIONS_MAX, EMOJI_CHARS_MAX, FILES_MAX,
-    INVITED_MAX, NAME_CHARS_MAX, REACTIONS_MAX,
+    BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, CONVERSATIONS_MAX, FILES_MAX, INVITED_MAX, NAME_CHARS_MAX,
+    PINS_MAX, REACTIONS_MAX,
 };
 
 refusals! {
@@ -36,8 +36,23 @@ refusals! {
         ClientId => 422 "message_client_id" "Use a `client_id` of 1 to {CLIENT_ID_CHARS_MAX} characters, such as a UUID.",
         FileCount => 422 "message_file_count" "Attach at most {FILES_MAX} files.",
         FileNotReady => 409 "message_file_not_ready" "A file is not `ready`; `GET /v1/me/files` has its state.",
-        Emoji => 422 "reaction_emoji" "Use a reaction of 1 to {EMOJI_CHARS_MAX} characters, one of them visible.",
+        Emoji => 422 "reaction_emoji" "Use one emoji as a reaction, such as 👍.",
         Reactions => 409 "message_reactions_full" "The message has {REACTIONS_MAX} different reactions; give one of them.",
+    }
+
+    /// Why the pins of a conversation stay as they are.
+    pub PinMessageError {
+        NoMember => 404 "conversation_unknown" "You are in no such conversation; `GET /v1/me/conversations` has yours.",
+        Unknown { seq: u64 } => 404 "message_unknown" "There is no message {seq} in this conversation, or it was deleted.",
+        Forbidden => 403 "conversation_forbidden" "Your role does not allow this; ask an admin or the owner.",
+        Full => 409 "conversation_pins_full" "The conversation has {PINS_MAX} pinned messages; unpin one first.",
+    }
+
+    /// Why a conversation is not put into the public list, or taken out.
+    pub ListingError {
+        NoMember => 404 "conversation_unknown" "You are in no such conversation; `GET /v1/me/conversations` has yours.",
+        NoChannel => 409 "conversation_no_channel" "Only channels are in the public list.",
+        Forbidden => 403 "conversation_forbidden" "Your role does not allow this; ask an admin or the owner.",
     }
 
     /// Why a conversation does not come into a user's list.

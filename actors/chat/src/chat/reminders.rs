@@ -11,8 +11,8 @@ use social::notifications::api::{
 };
 
 use crate::chat::api::{
-    ChatMessage, ConversationId, MessageMissed, NOTIFY_AFTER, Remind, RemindMentioned, Seq,
-    UserInvited,
+    ChatMessage, ChatRole, ConversationId, MessageMissed, NOTIFY_AFTER, Remind, RemindMentioned,
+    Seq, UserInvited,
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::tables::{Member, Members, Messages, Notified, NotifiedUsers};
@@ -51,7 +51,7 @@ impl Handle<Remind> for Conversation {
 impl Handle<RemindMentioned> for Conversation {
     fn handle(&mut self, remind: RemindMentioned, cx: &mut Cx<'_>) -> Result<(), Never> {
         if let Some(message) = cx.get::<Messages>(&remind.seq) {
-            let members = message.mentioned().filter_map(|it| Some((it, cx.get::<Members>(&it)?)));
+            let members = message.mentioned().filter_map(|it| Some((it, self.reader(it, cx)?)));
             notify(MENTION, &message, members.collect(), cx);
         }
         Ok(())
@@ -80,7 +80,9 @@ fn notify(
     cx: &mut Cx<'_>,
 ) {
     let seq = message.seq;
-    members.retain(|(_, it)| it.read < seq);
+    // A request is notified once, however many messages it has.
+    members
+        .retain(|(_, it)| it.read < seq && (it.role >= ChatRole::Member || it.notified == Seq(0)));
     let Some(author) = message.author.filter(|_| !members.is_empty()) else { return };
 
     let users: Vec<UserId> = members.iter().map(|it| it.0).collect();

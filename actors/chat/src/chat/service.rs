@@ -4,14 +4,18 @@ use base::accounts::api::AccountClosed;
 use entity::Method::{Delete, Get, Post, Put};
 use entity::route::Of;
 use entity::{Route, Service};
+use social::blocks::api::{UserBlocked, UserUnblocked};
 
 use crate::chat::api::{
     ChatInboxId, DeleteMessage, EditConversation, EraseInbox, LargeAboveMembers, LiftBan,
     MarkConversationRead, MessageDeleted, MessageMissed, MessageWritten, MuteConversation,
-    RemoveChatReaction, RemoveFromConversation, SetChatRole, UserInvited,
+    NoteChatBlock, PinMessage, PinnedMessages, PublicChannels, ReadChannelListing,
+    RemoveChatReaction, RemoveFromConversation, SetChannelListing, SetChatRole, UnpinMessage,
+    UserInvited,
 };
 use crate::chat::channel::{ActivityChannel, ConversationChannel, InboxChannel};
 use crate::chat::conversation::Conversation;
+use crate::chat::directory::ChannelDirectory;
 use crate::chat::inbox::ChatInbox;
 use crate::chat::read::{ChatHistory, ConversationMembers, MyConversations, ReadConversation};
 use crate::chat::reminders::{invited, missed};
@@ -24,12 +28,15 @@ use crate::chat::write::{AddChatReaction, EditMessage, SendMessage, SendTyping};
 const ONE: &str = "/v1/conversations/{conversation}";
 const BAN: &str = "/v1/conversations/{conversation}/bans/{user}";
 const INVITATION: &str = "/v1/conversations/{conversation}/invitations/{user}";
+const LISTING: &str = "/v1/conversations/{conversation}/listing";
 const MEMBERS: &str = "/v1/conversations/{conversation}/members";
 const MEMBER: &str = "/v1/conversations/{conversation}/members/{user}";
 const MESSAGES: &str = "/v1/conversations/{conversation}/messages";
 const MESSAGE: &str = "/v1/conversations/{conversation}/messages/{seq}";
 const REACTIONS: &str = "/v1/conversations/{conversation}/messages/{seq}/reactions";
 const MUTE: &str = "/v1/conversations/{conversation}/mute";
+const PINS: &str = "/v1/conversations/{conversation}/pins";
+const PIN: &str = "/v1/conversations/{conversation}/pins/{seq}";
 const READ: &str = "/v1/conversations/{conversation}/read";
 const TYPING: &str = "/v1/conversations/{conversation}/typing";
 
@@ -39,6 +46,7 @@ pub fn service() -> Service {
     Service::new("chat")
         .entity::<Conversation>()
         .entity::<ChatInbox>()
+        .entity::<ChannelDirectory>()
         .setting::<LargeAboveMembers>()
         .publishes::<MessageWritten>()
         .publishes::<MessageDeleted>()
@@ -47,6 +55,12 @@ pub fn service() -> Service {
         .on(missed)
         .on(invited)
         .on(|it: &AccountClosed| vec![(ChatInboxId(it.user), EraseInbox { is_last: false })])
+        .on(|it: &UserBlocked| {
+            NoteChatBlock { blocker: it.actor, blocked: it.user, is_active: true }.for_both()
+        })
+        .on(|it: &UserUnblocked| {
+            NoteChatBlock { blocker: it.actor, blocked: it.user, is_active: false }.for_both()
+        })
         .route(Route::operation::<MyConversations>(Get, "/v1/me/conversations"))
         .route(Route::operation::<OpenDirectConversation>(Put, "/v1/me/conversations/{user}"))
         .route(Route::operation::<CreateConversation>(Post, "/v1/conversations").creates())
@@ -68,6 +82,12 @@ pub fn service() -> Service {
         .route(Route::command::<MarkConversationRead>(Put, READ, of))
         .route(Route::command::<MuteConversation>(Put, MUTE, of))
         .route(Route::operation::<SendTyping>(Post, TYPING))
+        .route(Route::operation::<PinnedMessages>(Get, PINS))
+        .route(Route::operation::<PinMessage>(Put, PIN))
+        .route(Route::command::<UnpinMessage>(Delete, PIN, of))
+        .route(Route::operation::<PublicChannels>(Get, "/v1/channels"))
+        .route(Route::query::<ReadChannelListing>(LISTING, of))
+        .route(Route::command::<SetChannelListing>(Put, LISTING, of))
         .channel::<InboxChannel>()
         .channel::<ConversationChannel>()
         .channel::<ActivityChannel>()

@@ -8,6 +8,7 @@ use crate::chat::api::{
     Ban, ChatInboxId, CheckRoom, ConversationError, ConversationId, ConversationKind, INVITED_MAX,
     InboxFullError, Invite, Join, NAME_CHARS_MAX, StartDirect,
 };
+use crate::chat::pending::admit_followers;
 
 /// Creates a group or a channel. The caller is its owner.
 #[data]
@@ -27,8 +28,8 @@ pub struct CreateConversation {
     pub invited: Vec<UserId>,
 }
 
-/// Opens the one conversation of the caller and another user, who sees it with the first message. A repeat changes
-/// nothing.
+/// Opens the one conversation of the caller and another user, who sees it with the first message: as a request,
+/// unless they follow the caller. A repeat changes nothing.
 #[data]
 pub struct OpenDirectConversation {
     /// The other user.
@@ -51,7 +52,8 @@ pub struct InviteToConversation {
     pub user: UserId,
 }
 
-/// Accepts an invitation, or joins a channel. Earlier messages can be read, and count as read. A repeat changes nothing.
+/// Accepts an invitation or a message request, or joins a channel. Earlier messages of a group or channel can be read, and
+/// count as read. A repeat changes nothing.
 #[data]
 pub struct JoinConversation {
     /// Which one.
@@ -80,6 +82,7 @@ impl Operation for CreateConversation {
         check_reachable(&self.invited, cx)?;
         check_room(conversation, cx)?;
         cx.call(&conversation, self)??;
+        admit_followers(conversation, &self.invited, cx)?;
         Ok(OpenedConversation { conversation })
     }
 }
@@ -109,7 +112,8 @@ impl Operation for InviteToConversation {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         check_reachable(&[self.user], cx)?;
-        Ok(cx.call(&self.conversation, &Invite { user: self.user })??)
+        cx.call(&self.conversation, &Invite { user: self.user })??;
+        admit_followers(self.conversation, &[self.user], cx)
     }
 }
 

@@ -3,7 +3,9 @@
 use base::accounts::api::UserId;
 use entity::{Stream, Table, Time, data};
 
-use crate::chat::api::{CHANGES_MAX, ChatActivity, ChatMessage, ChatRole, DeliverChange, Seq};
+use crate::chat::api::{
+    CHANGES_MAX, ChatActivity, ChatMessage, ChatRole, DEPARTURES_MAX, DeliverChange, Seq,
+};
 
 /// A member of a conversation.
 #[data]
@@ -29,7 +31,7 @@ pub(super) struct Emojis(pub(super) Vec<String>);
 #[derive(Default)]
 pub(super) struct NotifiedUsers(pub(super) Vec<UserId>);
 
-/// Members, admins and the owner.
+/// Members, admins and the owner, and the receiver of a request.
 pub(super) enum Members {}
 
 impl Table for Members {
@@ -148,4 +150,54 @@ impl Stream for Activities {
     /// Few: they are outdated within seconds.
     const ITEMS_MAX: u64 = 16;
     type Item = ChatActivity;
+}
+
+/// The content of messages that are taken down.
+pub(super) enum TakenDown {}
+
+impl Table for TakenDown {
+    const NAME: &'static str = "taken_down";
+    const TAG: u8 = 13;
+    type Key = Seq;
+    type Row = ChatMessage;
+}
+
+/// Who invited each invited user. Invitations from before release 3 have no row.
+pub(super) enum Inviters {}
+
+impl Table for Inviters {
+    const NAME: &'static str = "inviters";
+    const TAG: u8 = 14;
+    type Key = UserId;
+    type Row = UserId;
+}
+
+/// Pinned messages.
+pub(super) enum Pins {}
+
+impl Table for Pins {
+    const NAME: &'static str = "pins";
+    const TAG: u8 = 15;
+    type Key = Seq;
+    type Row = ();
+}
+
+/// One row if the conversation is in the directory of public channels.
+pub(super) enum Listing {}
+
+impl Table for Listing {
+    const NAME: &'static str = "listing";
+    const TAG: u8 = 16;
+    type Key = ();
+    type Row = ();
+}
+
+/// The users who last left a large conversation, or were removed from it.
+pub(super) enum Departures {}
+
+impl Stream for Departures {
+    const NAME: &'static str = "departures";
+    const TAG: u8 = 17;
+    const ITEMS_MAX: u64 = DEPARTURES_MAX as u64;
+    type Item = UserId;
 }

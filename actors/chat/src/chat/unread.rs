@@ -9,11 +9,12 @@ use std::iter::successors;
 use base::accounts::api::UserId;
 use entity::Handle;
 
+use crate::chat::access::Access;
 use crate::chat::api::{
     ChatActivity, ChatChange, ChatMessage, MarkConversationRead, MessageError, NoMemberError,
     NoteTyping, ReadReceipt, Seq, TYPING_PAUSE, UNREAD_MENTIONS_MAX, UnreadCounts,
 };
-use crate::chat::conversation::{Conversation, Cx, calling_member};
+use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::reminders::mark_notifications;
 use crate::chat::tables::{Activities, Deletions, Member, Members};
 
@@ -23,7 +24,7 @@ impl Handle<MarkConversationRead> for Conversation {
         mark: MarkConversationRead,
         cx: &mut Cx<'_>,
     ) -> Result<UnreadCounts, MessageError> {
-        let ((user, mut member), seq) = (calling_member(cx)?, mark.seq);
+        let ((user, mut member), seq) = (self.calling_reader(cx)?, mark.seq);
         if seq > self.last {
             return Err(MessageError::Unknown { seq: seq.0 });
         }
@@ -31,7 +32,7 @@ impl Handle<MarkConversationRead> for Conversation {
             self.version += 1;
             read(user, &mut member, seq, cx);
             self.notify(user, ChatChange::Counts, cx);
-            if !self.is_large {
+            if self.shares_activity(&member) {
                 cx.append::<Activities>(&ChatActivity::Read(ReadReceipt { user, seq }));
             }
         }
@@ -41,9 +42,9 @@ impl Handle<MarkConversationRead> for Conversation {
 
 impl Handle<NoteTyping> for Conversation {
     fn handle(&mut self, _: NoteTyping, cx: &mut Cx<'_>) -> Result<(), NoMemberError> {
-        let (user, member) = calling_member(cx)?;
+        let (user, member) = self.calling_reader(cx)?;
         let is_due = cx.now().since(member.typed_at) >= TYPING_PAUSE;
-        if is_due && !self.is_large && self.lets_write(&member) {
+        if is_due && self.shares_activity(&member) && self.access(user, cx) >= Access::Write {
             cx.put::<Members>(&user, &Member { typed_at: cx.now(), ..member });
             cx.append::<Activities>(&ChatActivity::Typing(user));
         }
@@ -73,6 +74,15 @@ impl Conversation {
         self.last_deleted = self.last_deleted.max(seq);
         for node in nodes_with(seq) {
             cx.put::<Deletions>(&node, &(cx.get::<Deletions>(&node).unwrap_or(0) + 1));
+        }
+    }
+
+    /// Puts a message back into the unread counts of the members who have not read past it.
+    pub(super) fn count_restored(seq: Seq, cx: &mut Cx<'_>) {
+        for node in nodes_with(seq) {
+            if let Some(deleted) = cx.get::<Deletions>(&node) {
+                cx.put::<Deletions>(&node, &(deleted - 1));
+            }
         }
     }
 }

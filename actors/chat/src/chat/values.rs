@@ -23,7 +23,17 @@ pub struct ChatInboxId(pub UserId);
 #[schemars(inline)]
 pub struct Seq(pub u64);
 
-entity::key! { ConversationId(Id) ChatInboxId(UserId) Seq(u64) }
+/// Names the directory of public channels, of which there is one.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct ChannelDirectoryId(pub u8);
+
+entity::key! { ChannelDirectoryId(u8) ConversationId(Id) ChatInboxId(UserId) Seq(u64) }
+
+impl ChannelDirectoryId {
+    /// The only one.
+    pub const ONLY: Self = Self(0);
+}
 
 /// Set in the ids of direct conversations. Other ids begin with a time, which does not reach it.
 const DIRECT_BIT: u128 = 1 << 127;
@@ -171,7 +181,7 @@ pub enum ChatChange {
     Role(RoleChange),
     /// Only the counts have changed.
     Counts,
-    /// Its name, or whether it is large, read-only or muted, has changed: read the conversation again.
+    /// Its name or its pins, or whether it is large, read-only or muted, have changed: read the conversation again.
     Settings,
 }
 

@@ -1,7 +1,8 @@
 //! Simulation workload: users who write, read, come and go in several conversations, with several devices at once.
 //!
 //! Every inbox has the messages of a conversation in its one order, without a gap while the user is a member. Counts are
-//! what follows from messages and read positions, and are the last ones that the devices were told.
+//! what follows from messages and read positions, and are the last ones that the devices were told. Who sees
+//! what is checked by the `oracle`.
 
 use std::collections::BTreeMap;
 
@@ -15,9 +16,10 @@ use workload::{Call, Chance, Done, Fate, PendingOperations, Under, View, Workloa
 use crate::chat::api::{
     AddReaction, Append, Ban, ChatChange, ChatInboxId, ConversationId, ConversationKind,
     Conversations, CreateConversation, DeleteMessage, DeliverChange, Join, LiftBan,
-    MarkConversationRead, ReadDeliveries, RemoveChatReaction, RemoveFromConversation, Rewrite,
-    Roster, SentMessage, Seq, StartDirect, UnreadCounts,
+    MarkConversationRead, PinMessage, ReadDeliveries, RemoveChatReaction, RemoveFromConversation,
+    RestoreMessage, Rewrite, Roster, SentMessage, Seq, StartDirect, TakeDownMessage, UnreadCounts,
 };
+use crate::chat::oracle::{Fact, Facts, Reader};
 use crate::chat::read::{ChatHistory, ConversationMembers, ConversationView, MyConversations};
 use crate::chat::view::MessageView;
 
@@ -32,8 +34,8 @@ pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> 
     let channels = (0..chance.within(1..=2)).map(|it| ConversationId(user(100 + it).0));
     let conversations = channels.chain([ConversationId::direct(user(0), user(1))]).collect();
     let (clients, users) = (chance.index(6) + 1, chance.within(2..=7));
-    let (calls, pending, last, sent, read) = Default::default();
-    Box::new(Chatting { clients, users, conversations, calls, pending, last, sent, read })
+    let (calls, pending, last, sent, read, facts) = Default::default();
+    Box::new(Chatting { clients, users, conversations, calls, pending, last, sent, read, facts })
 }
 
 #[derive(Debug)]
@@ -49,13 +51,14 @@ struct Chatting {
     users: u64,
     conversations: Vec<ConversationId>,
     calls: u32,
-    pending: PendingOperations<(ConversationId, UserId, Doing)>,
+    pending: PendingOperations<(ConversationId, UserId, Doing, u32)>,
     /// The latest acknowledged message.
     last: BTreeMap<ConversationId, Seq>,
     /// Acknowledged messages, by their client ids.
     sent: BTreeMap<(ConversationId, UserId, String), Seq>,
     /// Acknowledged read positions.
     read: BTreeMap<(ConversationId, UserId), Seq>,
+    facts: Facts,
 }
 
 fn user(number: u64) -> UserId {
@@ -81,13 +84,16 @@ impl Workload for Chatting {
         let (kind, name) = (ConversationKind::Channel, "Tea".to_owned());
         let create = CreateConversation { kind, name, is_read_only: false, invited: Vec::new() };
         let conversations = self.conversations.iter().map(|it| {
+            self.facts.begin((*it, Fact::Member(user(0))), 1, 0);
             if it.is_direct() {
                 call(user(0), *it, &StartDirect { user: user(1) })
             } else {
                 call(user(0), *it, &create)
             }
         });
-        accounts.chain(conversations).collect()
+        let calls = accounts.chain(conversations).collect();
+        self.facts.end(0, Fate::Done, 0);
+        calls
     }
 
     fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
@@ -99,35 +105,56 @@ impl Workload for Chatting {
         let seq = Seq(last.saturating_sub(chance.below(4)));
         let mention = chance.flips().then(|| Mention { user: user(other), handle: handle(other) });
         let (mentions, other) = (Vec::from_iter(mention), user(other));
-        let (body, emoji) = (self.calls.to_string(), chance.below(2).to_string());
+        let (body, emoji) = (self.calls.to_string(), (*chance.pick(&["👍", "🎉"])).to_owned());
         let mut doing = Doing::Other;
-        let call = match chance.below(24) {
-            0..=3 => call(by, to, &Join {}),
-            4 => call(other, to, &RemoveFromConversation { user: other }),
-            5 => call(by, to, &Ban { user: other }),
+        let (now, moderator) = (self.calls, user(99));
+        let mut setting = |fact, value, call| {
+            self.facts.begin((to, fact), value, now);
+            call
+        };
+        let call = match chance.below(29) {
+            0..=3 => setting(Fact::Member(by), 1, call(by, to, &Join {})),
+            4 => setting(
+                Fact::Member(other),
+                0,
+                call(other, to, &RemoveFromConversation { user: other }),
+            ),
+            5 => setting(Fact::Member(other), 0, call(by, to, &Ban { user: other })),
             6 => call(user(0), to, &LiftBan { user: other }),
-            7..=9 => call(by, to, &DeleteMessage { seq }),
-            10 => call(by, to, &Rewrite { seq, body, mentions }),
+            7..=9 => setting(Fact::Deleted(seq), 1, call(by, to, &DeleteMessage { seq })),
+            10 | 24 => {
+                setting(Fact::Edit(seq), now, call(by, to, &Rewrite { seq, body, mentions }))
+            }
             11 => call(by, to, &AddReaction { seq, emoji }),
             12 => call(by, to, &RemoveChatReaction { seq, emoji }),
             13..=15 => {
                 doing = Doing::Read(seq);
                 call(by, to, &MarkConversationRead { seq })
             }
+            25 | 26 => {
+                setting(Fact::TakenDown(seq), 1, call(moderator, to, &TakeDownMessage { seq }))
+            }
+            27 => setting(Fact::TakenDown(seq), 0, call(moderator, to, &RestoreMessage { seq })),
+            28 => call(user(0), to, &PinMessage { conversation: to, seq }),
             drawn => {
                 // Calls in a row share an id, as devices do that send again.
                 let (client_id, thread) =
                     ((self.calls / 4).to_string(), (drawn == 16).then_some(seq));
                 doing = Doing::Send(client_id.clone());
+                if to.is_direct() {
+                    // It brings the other user back, unless it is a repeat: a write whose outcome stays unknown.
+                    self.facts.begin((to, Fact::Member(user(1))), 1, u32::MAX);
+                }
                 call(by, to, &Append { client_id, body, mentions, thread, ..Append::default() })
             }
         };
-        self.pending.begin(client, (to, by, doing));
+        self.pending.begin(client, (to, by, doing, now));
         Some(call)
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        let (to, by, doing) = self.pending.end(client);
+        let (to, by, doing, begun_at) = self.pending.end(client);
+        self.facts.end(begun_at, Fate::of(done), self.calls);
         let seq = match doing {
             Doing::Send(id) => {
                 let Some(SentMessage { seq, .. }) = done.reply() else { return Ok(()) };
@@ -159,6 +186,7 @@ impl Chatting {
         view: &mut View<'_>,
     ) -> Result<(), String> {
         let messages = history(conversation, view)?;
+        self.facts.check_messages(conversation, &messages)?;
         for ((_, by, id), seq) in self.sent.iter().filter(|(key, _)| key.0 == conversation) {
             let found = messages.iter().find(|it| it.seq == *seq);
             let is_it = |it: &MessageView| {
@@ -170,11 +198,22 @@ impl Chatting {
         let members = ConversationMembers { conversation, roster, cursor: None, limit };
         let members = view.perform(&Caller::Account(user(0).0), &members)?.members;
         for user in (0..self.users).map(user) {
-            let list =
-                view.perform(&Caller::Account(user.0), &MyConversations { cursor: None, limit })?;
+            let list = view.perform(
+                &Caller::Account(user.0),
+                &MyConversations { is_request: None, cursor: None, limit },
+            )?;
             let listed = list.conversations.into_iter().find(|it| it.conversation == conversation);
             let is_member = members.iter().any(|it| it.profile.user == user);
             holds(listed.is_some() == is_member, || format!("{user} lists {listed:?}"))?;
+            self.facts.check_reader(
+                &Reader { conversation, user, is_member, messages: &messages },
+                view,
+            )?;
+            let has_receipt = members.iter().any(|it| it.profile.user == user && it.read.is_some());
+            let is_request = listed.as_ref().is_some_and(|it| it.is_request);
+            holds(!(is_request && has_receipt), || {
+                format!("the sender of a request sees how far {user} has read")
+            })?;
             let mut told =
                 view.ask(&ChatInboxId(user), &ReadDeliveries { from: Offset(1) })?.changes;
             told.retain(|it| it.conversation == conversation);

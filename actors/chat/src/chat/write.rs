@@ -4,14 +4,15 @@ use base::accounts::api::{Profile, ProfileError, UserId};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::media::api::{FileId, FileState, FileView, LibraryId, ReadFile, UnknownFileError};
 use social::blocks::api::{BlockedError, check_blocked};
-use social::posts::api::mentioned;
 
 use crate::chat::api::{
     AddReaction, Append, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChatFile, ConversationId,
     EMOJI_CHARS_MAX, FILES_MAX, MessageError, NoMemberError, NoteTyping, Rewrite, SentMessage, Seq,
     Summarize,
 };
+use crate::chat::everyone::mentioned_in;
 use crate::chat::messages::check_size;
+use crate::chat::pending::admit_followers;
 
 /// Sends a message, and marks the conversation as read.
 #[data]
@@ -22,7 +23,8 @@ pub struct SendMessage {
     /// gets the first reply.
     #[schemars(length(min = 1, max = CLIENT_ID_CHARS_MAX))]
     pub client_id: String,
-    /// The text, at most 4096 characters. `@handle` mentions a member. It may be empty if files are attached.
+    /// The text, at most 4096 characters. `@handle` mentions a member, `@everyone` all in a small conversation. It may
+    /// be empty if files are attached.
     #[schemars(length(max = BODY_CHARS_MAX))]
     pub body: String,
     /// Own files that are ready, at most 4.
@@ -54,7 +56,7 @@ pub struct AddChatReaction {
     pub conversation: ConversationId,
     /// Which message.
     pub seq: Seq,
-    /// An emoji, or another text of at most 16 characters.
+    /// One emoji.
     #[schemars(length(min = 1, max = EMOJI_CHARS_MAX))]
     pub emoji: String,
 }
@@ -78,9 +80,11 @@ impl Operation for SendMessage {
         let files = attach(&files, cx)?;
         let mut append = Append { client_id, body, mentions: Vec::new(), files, reply_to, thread };
         append.check()?;
-        check_peer(conversation, cx)?;
-        append.mentions = mentioned(&append.body, cx)?;
-        Ok(cx.call(&conversation, &append)??)
+        let absent = check_peer(conversation, cx)?;
+        append.mentions = mentioned_in(conversation, &append.body, cx)?;
+        let sent = cx.call(&conversation, &append)??;
+        admit_followers(conversation, absent.as_slice(), cx)?;
+        Ok(sent)
     }
 }
 
@@ -95,7 +99,7 @@ impl Operation for EditMessage {
         let Self { conversation, seq, body } = self.clone();
         check_size(&body)?;
         check_peer(conversation, cx)?;
-        let mentions = mentioned(&body, cx)?;
+        let mentions = mentioned_in(conversation, &body, cx)?;
         Ok(cx.call(&conversation, &Rewrite { seq, body, mentions })??)
     }
 }
@@ -128,14 +132,19 @@ impl Operation for SendTyping {
     }
 }
 
-/// Checks that the other user of a direct conversation can be reached.
-fn check_peer(conversation: ConversationId, cx: &mut Operating<'_>) -> Result<(), Stop> {
+/// Checks that the other user of a direct conversation can be reached. Yields that user if they are not in it now.
+pub(super) fn check_peer(
+    conversation: ConversationId,
+    cx: &mut Operating<'_>,
+) -> Result<Option<UserId>, Stop> {
     if !conversation.is_direct() {
-        return Ok(());
+        return Ok(None);
     }
-    let peer = cx.ask(&conversation, &Summarize {})??.peer.ok_or(ProfileError::Unknown)?;
+    let summary = cx.ask(&conversation, &Summarize {})??;
+    let peer = summary.peer.ok_or(ProfileError::Unknown)?;
     cx.ask_many_recent([(peer, Profile {})])?.remove(0)?;
-    check_blocked(peer, cx)
+    check_blocked(peer, cx)?;
+    Ok((summary.members == 1).then_some(peer))
 }
 
 fn attach(files: &[FileId], cx: &mut Operating<'_>) -> Result<Vec<ChatFile>, Stop> {

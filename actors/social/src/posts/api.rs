@@ -18,6 +18,7 @@ pub use crate::posts::events::{
     PostTakenDown,
 };
 pub use crate::posts::followers::{FindFollowers, FollowerList};
+pub use crate::posts::markup::mentions;
 pub(crate) use crate::posts::markup::tags;
 pub use crate::posts::new_post::mentioned;
 pub use crate::posts::pins::{Pin, Pinned, Unpin};

@@ -100,7 +100,9 @@ async fn a_conversation_becomes_large_and_is_published_to_its_members_only() {
     let counts = &inbox.gets("/change", json!("counts")).await["counts"];
     assert_eq!(json!([counts["unread"], counts["mentions"]]), json!([3, 2]));
     ann.does(&format!("PUT {chat}/bans/{}", cho.id), NONE).await;
-    follower.is_unsubscribed().await;
+    ann.says(&chat, "kingfisher").await;
+    assert!(!cho.recalls(&published).await.contains("kingfisher"));
+    assert!(!follower.is_unsubscribed().await.contains("kingfisher"));
     cho.cannot(&join, NONE, "conversation_banned").await;
 }
 
@@ -115,6 +117,17 @@ async fn a_full_list_takes_no_more_conversations() {
             device.gets("/change/role/role", json!("owner")).await;
         }
     }
+    // The last place goes to an invitation, which gives way to a conversation.
+    let last = ann.get("/v1/me/conversations").await["conversations"][0]["conversation"].take();
+    let last = last.as_str().unwrap();
+    ann.does(&format!("DELETE /v1/conversations/{last}/members/{}", ann.id), NONE).await;
+    device.gets("/change/role/role", NONE).await;
+    let offer = json!({ "name": "Offer", "invited": [ann.id] });
+    let offer = ben.starts("POST /v1/conversations", offer).await;
+    device.gets("/change/role/role", json!("invited")).await;
+    ann.gathers("group", &[]).await;
+    ben.finds(&format!("{offer}/members?roster=invited"), "/members", json!([])).await;
+
     ann.cannot("POST /v1/conversations", json!({ "name": "More" }), "conversations_full").await;
     assert!(ann.get("/v1/me/conversations").await["next"].is_string());
     let chat = ben.gathers("group", &[]).await;

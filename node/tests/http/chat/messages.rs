@@ -17,6 +17,7 @@ async fn all_devices_have_the_same_counts() {
     let rig = rig().await;
     let [ann, ben, cho] = three(&rig).await;
     let chat = ann.starts(&format!("PUT {MINE}/{}", ben.id), NONE).await;
+    ben.does(&format!("PUT /v1/me/following/{}", ann.id), NONE).await;
     let devices = [ben.device().await, ben.device().await];
     let mut activity = ann.follows(&channel("activity", &chat)).await.unwrap();
     for (body, seq) in [("one", 1), ("@ben @cho two", 2), ("one", 1), ("👩‍👩‍👧 שלוש", 3)]

@@ -100,6 +100,13 @@ impl<'a> Person<'a> {
         self.cannot(&format!("POST {path}/messages"), message, code).await;
     }
 
+    /// How far a member has read, as this user sees it.
+    pub(super) async fn read_position(&self, path: &str, member: &Self) -> Value {
+        let roster = self.get(&format!("{path}/members")).await;
+        let mut members = roster["members"].as_array().expect("a list").iter();
+        members.find(|it| it["profile"]["user"] == member.id).expect("a member")["read"].clone()
+    }
+
     /// None if it is not allowed.
     pub(super) async fn follows(&self, channel: &str) -> Option<Device> {
         let mut socket = Socket::connected(self.rig, &self.token).await;
@@ -112,6 +119,13 @@ impl<'a> Person<'a> {
         }
         assert!(reply["subscribe"].is_object(), "{reply}");
         Some(Device(socket))
+    }
+
+    /// What the history of a channel has, as text.
+    pub(super) async fn recalls(&self, channel: &str) -> String {
+        let mut socket = Socket::connected(self.rig, &self.token).await;
+        socket.say(&json!({ "id": 2, "history": { "channel": channel, "limit": 100 } })).await;
+        socket.hear().await.to_string()
     }
 
     pub(super) async fn device(&self) -> Device {
@@ -130,7 +144,15 @@ impl Device {
         }
     }
 
-    pub(super) async fn is_unsubscribed(&mut self) {
-        while !self.0.hear().await["push"]["unsubscribe"].is_object() {}
+    /// Waits for the end of the subscription, and yields what came until then.
+    pub(super) async fn is_unsubscribed(&mut self) -> String {
+        let mut heard = String::new();
+        loop {
+            let push = self.0.hear().await["push"].take();
+            if push["unsubscribe"].is_object() {
+                return heard;
+            }
+            heard += &push.to_string();
+        }
     }
 }

@@ -9,7 +9,7 @@ use crate::posts::api::{MENTIONS_MAX, TAGS_MAX};
 use crate::posts::tag_name::{TagName, is_of_tag};
 
 /// Handles that a text mentions: each once, in their order, at most [`MENTIONS_MAX`].
-pub(in crate::posts) fn mentions(text: &str) -> Vec<HandleName> {
+pub fn mentions(text: &str) -> Vec<HandleName> {
     first(marked(text, &['@'], handle), MENTIONS_MAX)
 }
 

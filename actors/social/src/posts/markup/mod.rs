@@ -5,5 +5,5 @@
 mod links;
 mod marks;
 
-pub(super) use marks::mentions;
+pub use marks::mentions;
 pub(crate) use marks::tags;

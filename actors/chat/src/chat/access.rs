@@ -1,0 +1,113 @@
+//! The access rule of chat: what a user may see and change in a conversation now.
+//!
+//! Every command and query asks [`Conversation::access`]. Operations and channels have no rule of their own: they ask the
+//! conversation as their caller.
+
+use base::accounts::api::UserId;
+use entity::{Answer, Caller, Never, Offset, data};
+
+use crate::chat::api::{
+    ChatRole, ConversationError, ConversationKind, DEPARTURES_MAX, NoMemberError,
+};
+use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::members::role_of;
+use crate::chat::tables::{Departures, Invitations, Member, Members};
+
+/// What a user may do in a conversation. Each level includes the ones before it.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) enum Access {
+    /// The user does not learn whether it exists.
+    None,
+    /// Sees its name and size.
+    Preview,
+    /// Reads messages, members, counts, typing notices and read positions, and reacts. These users are the rows of
+    /// [`Members`], to which changes and reminders are sent.
+    Read,
+    /// Sends and edits messages. The receiver of a request accepts it by that.
+    Write,
+    /// Changes settings, deletes messages of others, removes and bans members.
+    Moderate,
+    /// Gives roles.
+    Own,
+}
+
+/// Asks who has recently lost access to a large conversation, and may still be subscribed to its channel.
+#[data]
+pub struct ListDepartures {}
+
+/// Users who have left a conversation. Some may be back.
+#[data]
+pub struct DepartedUsers {
+    /// At most [`DEPARTURES_MAX`].
+    pub users: Vec<UserId>,
+}
+
+impl Conversation {
+    /// What a user may do now.
+    pub(super) fn access(&self, user: UserId, cx: &Cx<'_>) -> Access {
+        match cx.get::<Members>(&user).map(|it| it.role) {
+            Some(ChatRole::Owner) => Access::Own,
+            Some(ChatRole::Admin) => Access::Moderate,
+            Some(_) if self.is_read_only => Access::Read,
+            Some(_) => Access::Write,
+            None if self.is_open() || cx.get::<Invitations>(&user).is_some() => Access::Preview,
+            None => Access::None,
+        }
+    }
+
+    /// The membership of a user who may read.
+    pub(super) fn reader(&self, user: UserId, cx: &Cx<'_>) -> Option<Member> {
+        (self.access(user, cx) >= Access::Read).then(|| cx.get::<Members>(&user))?
+    }
+
+    /// The caller, who may read. Other users do not learn whether the conversation exists.
+    pub(super) fn calling_reader(&self, cx: &Cx<'_>) -> Result<(UserId, Member), NoMemberError> {
+        let user = caller(cx)?;
+        Ok((user, self.reader(user, cx).ok_or(NoMemberError::Unknown)?))
+    }
+
+    /// Checks the caller's access to a group or channel, and yields the caller's role.
+    pub(super) fn require(
+        &self,
+        access: Access,
+        cx: &Cx<'_>,
+    ) -> Result<ChatRole, ConversationError> {
+        let (user, member) = self.calling_reader(cx)?;
+        if self.kind == ConversationKind::Direct {
+            return Err(ConversationError::Direct);
+        }
+        if self.access(user, cx) < access {
+            return Err(ConversationError::Forbidden);
+        }
+        Ok(member.role)
+    }
+
+    /// Checks that the caller moderates, and has a higher role than a user.
+    pub(super) fn require_above(&self, user: UserId, cx: &Cx<'_>) -> Result<(), ConversationError> {
+        let own = self.require(Access::Moderate, cx)?;
+        if role_of(user, cx) < Some(own) { Ok(()) } else { Err(ConversationError::Forbidden) }
+    }
+
+    /// Whether the others see that a member types and reads: not in a large conversation, nor before a request is accepted.
+    pub(super) fn shares_activity(&self, member: &Member) -> bool {
+        !self.is_large && member.role >= ChatRole::Member
+    }
+
+    /// Whether users join without an invitation.
+    pub(super) fn is_open(&self) -> bool {
+        self.kind == ConversationKind::Channel && self.members > 0
+    }
+}
+
+impl Answer<ListDepartures> for Conversation {
+    fn answer(&self, _: ListDepartures, cx: &Cx<'_>) -> Result<DepartedUsers, Never> {
+        let latest = cx.read_back::<Departures>(Offset(u64::MAX), DEPARTURES_MAX);
+        Ok(DepartedUsers { users: latest.into_iter().map(|it| it.1).collect() })
+    }
+}
+
+/// The user who calls.
+pub(super) fn caller(cx: &Cx<'_>) -> Result<UserId, NoMemberError> {
+    let Caller::Account(account) = *cx.caller() else { return Err(NoMemberError::Unknown) };
+    Ok(UserId(account))
+}

@@ -1,0 +1,199 @@
+//! Access oracle of the workload: computes from the calls who may see what, and compares every way out with that.
+
+use std::collections::BTreeMap;
+
+use base::accounts::api::UserId;
+use base::page::PageLimit;
+use entity::{Caller, Channel, Offset, Operating, Operation, Stop};
+use workload::{Fate, View, holds};
+
+use crate::chat::api::{
+    ChatInboxId, ConversationId, PinnedMessages, ReadDeliveries, Roster, Seq, read_message,
+};
+use crate::chat::channel::{ActivityChannel, ConversationChannel, InboxChannel};
+use crate::chat::read::{ChatHistory, ConversationMembers, ReadConversation};
+use crate::chat::view::{MessageState, MessageView};
+
+/// Something that calls change.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) enum Fact {
+    /// 1 while the user is a member.
+    Member(UserId),
+    /// 1 once the message is deleted.
+    Deleted(Seq),
+    /// 1 while the message is taken down.
+    TakenDown(Seq),
+    /// The text of the latest edit, which is a number.
+    Edit(Seq),
+}
+
+/// A call that sets a fact. Times count the calls that have begun.
+#[derive(Debug)]
+struct Write {
+    value: u32,
+    begun_at: u32,
+    acknowledged_at: Option<u32>,
+}
+
+/// The writes of each fact that were not refused. Every fact begins as 0.
+#[derive(Debug, Default)]
+pub(super) struct Facts(BTreeMap<(ConversationId, Fact), Vec<Write>>);
+
+impl Facts {
+    pub(super) fn begin(&mut self, key: (ConversationId, Fact), value: u32, now: u32) {
+        self.0.entry(key).or_default().push(Write { value, begun_at: now, acknowledged_at: None });
+    }
+
+    /// Notes the outcome of the write that began at a time. One with an unknown outcome may take effect at any time.
+    pub(super) fn end(&mut self, begun_at: u32, fate: Fate, now: u32) {
+        for writes in self.0.values_mut() {
+            writes.retain(|it| it.begun_at != begun_at || fate != Fate::Refused);
+            for write in writes.iter_mut().filter(|it| it.begun_at == begun_at) {
+                write.acknowledged_at = (fate == Fate::Done).then_some(now);
+            }
+        }
+    }
+
+    /// The values that a fact can have in the end: those that no acknowledged later write has replaced.
+    fn values(&self, conversation: ConversationId, fact: Fact) -> Vec<u32> {
+        let writes = self.0.get(&(conversation, fact)).into_iter().flatten();
+        let acknowledged = writes.clone().filter(|it| it.acknowledged_at.is_some());
+        let latest = acknowledged.map(|it| it.begun_at).max();
+        let standing = writes.filter(|it| it.acknowledged_at.is_none_or(|at| Some(at) >= latest));
+        standing.map(|it| it.value).chain(latest.is_none().then_some(0)).collect()
+    }
+
+    /// Checks the history that the owner reads against edits, deletions and take-downs.
+    pub(super) fn check_messages(
+        &self,
+        conversation: ConversationId,
+        messages: &[MessageView],
+    ) -> Result<(), String> {
+        messages.iter().try_for_each(|it| {
+            let gone = [Fact::Deleted(it.seq), Fact::TakenDown(it.seq)]
+                .map(|it| self.values(conversation, it));
+            let is_right = if it.state == MessageState::Visible {
+                let is_text = |edit: &u32| {
+                    *edit == 0 && it.edited_at.is_none() || edit.to_string() == it.body
+                };
+                gone.iter().all(|it| it.contains(&0))
+                    && self.values(conversation, Fact::Edit(it.seq)).iter().any(is_text)
+            } else {
+                gone.iter().any(|it| it.contains(&1)) && it.body.is_empty()
+            };
+            holds(is_right, || format!("no order of the calls leads to {it:?}"))
+        })
+    }
+
+    /// Checks that every way out gives a member the messages as they are, and another user nothing.
+    pub(super) fn check_reader(
+        &self,
+        reader: &Reader<'_>,
+        view: &mut View<'_>,
+    ) -> Result<(), String> {
+        let Reader { conversation, user, is_member, .. } = *reader;
+        let is_possible =
+            self.values(conversation, Fact::Member(user)).contains(&u32::from(is_member));
+        holds(is_possible, || {
+            format!("no order of the calls leads to {user} being a member: {is_member}")
+        })?;
+        reader.check_routes(view)?;
+        reader.check_channels(view)
+    }
+}
+
+/// A user who tries to read a conversation.
+pub(super) struct Reader<'a> {
+    pub(super) conversation: ConversationId,
+    pub(super) user: UserId,
+    pub(super) is_member: bool,
+    /// All its messages.
+    pub(super) messages: &'a [MessageView],
+}
+
+impl Reader<'_> {
+    fn check_routes(&self, view: &mut View<'_>) -> Result<(), String> {
+        let (conversation, limit) = (self.conversation, PageLimit::MAX);
+        let history =
+            ChatHistory { conversation, cursor: None, forward: false, thread: None, limit };
+        let history = self.attempt(view, |cx| history.run(cx))?.map(|it| it.messages);
+        let pins =
+            self.attempt(view, |cx| PinnedMessages { conversation }.run(cx))?.map(|it| it.messages);
+        for (way, messages) in [("history", history), ("pins", pins)] {
+            self.check_admitted(way, messages.is_some())?;
+            for it in messages.into_iter().flatten() {
+                self.check_text(way, it.seq, Some(&it.body))?;
+            }
+        }
+
+        let roster =
+            ConversationMembers { conversation, roster: Roster::Members, cursor: None, limit };
+        self.check_admitted("read positions", self.attempt(view, |cx| roster.run(cx))?.is_some())?;
+        let summary = self.attempt(view, |cx| ReadConversation { conversation }.run(cx))?;
+        self.check_admitted("counts", summary.as_ref().is_some_and(|it| it.counts.is_some()))?;
+        let Some(last) = self.messages.last() else { return Ok(()) };
+        let preview = summary.and_then(|it| it.latest).map(|it| it.body);
+        self.check_admitted("preview", preview.is_some())?;
+        if preview.is_some() {
+            self.check_text("preview", last.seq, preview.as_deref())?;
+        }
+        let single = self.attempt(view, |cx| read_message(conversation, last.seq, cx))?;
+        if last.author.is_none() {
+            return holds(single.is_none(), || {
+                format!("{} reads the deleted {single:?}", self.user)
+            });
+        }
+        self.check_text("single message", last.seq, single.map(|it| it.body).as_deref())
+    }
+
+    fn check_channels(&self, view: &mut View<'_>) -> Result<(), String> {
+        let (conversation, caller) = (self.conversation, Caller::Account(self.user.0));
+        self.check_admitted(
+            "conversation channel",
+            view.run(&caller, |cx| ConversationChannel::authorizes(&conversation, cx))?,
+        )?;
+        self.check_admitted(
+            "activity channel",
+            view.run(&caller, |cx| ActivityChannel::authorizes(&conversation, cx))?,
+        )?;
+
+        let mut items =
+            view.ask(&ChatInboxId(self.user), &ReadDeliveries { from: Offset(1) })?.changes;
+        items.retain(|it| it.conversation == conversation);
+        for event in view.run(&caller, |cx| InboxChannel::show(&items, cx))? {
+            if let Some(seq) = event.change.seq() {
+                self.check_text("inbox channel", seq, event.message.map(|it| it.body).as_deref())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs an operation as the user; none if it is refused.
+    fn attempt<T>(
+        &self,
+        view: &mut View<'_>,
+        operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
+    ) -> Result<Option<T>, String> {
+        view.run(&Caller::Account(self.user.0), |cx| match operation(cx) {
+            Err(Stop::Refused(_)) => Ok(None),
+            other => other.map(Some),
+        })
+    }
+
+    fn check_admitted(&self, way: &str, is_admitted: bool) -> Result<(), String> {
+        let Self { user, is_member, .. } = *self;
+        holds(is_admitted == is_member, || {
+            format!("{way}: {user} gets it: {is_admitted}, is a member: {is_member}")
+        })
+    }
+
+    /// A message is for members and for its author.
+    fn check_text(&self, way: &str, seq: Seq, shown: Option<&str>) -> Result<(), String> {
+        let is_own = |it: &MessageView| it.author.as_ref().is_some_and(|it| it.user == self.user);
+        let message = self.messages.iter().find(|it| it.seq == seq);
+        let expected = message.filter(|it| self.is_member || is_own(it)).map(|it| it.body.as_str());
+        holds(shown == expected, || {
+            format!("{way}: {} gets {shown:?} for {seq}, not {expected:?}", self.user)
+        })
+    }
+}

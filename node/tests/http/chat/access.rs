@@ -1,0 +1,96 @@
+//! Former members and blocked users learn nothing more, and what was pending ends.
+
+use serde_json::json;
+
+use super::person::{NONE, channel, column, three};
+use crate::rig::rig;
+
+#[tokio::test]
+async fn a_former_member_reads_no_edit() {
+    let rig = rig().await;
+    let [ann, ben, _] = three(&rig).await;
+    let inbox = format!("chat:{}", ben.id);
+    let endings = [(&ann, "PUT", "bans"), (&ann, "DELETE", "members"), (&ben, "DELETE", "members")];
+    for (actor, method, list) in endings {
+        let chat = ann.gathers("channel", &[&ben]).await;
+        let mut device = ben.device().await;
+        ann.says(&chat, "sparrow").await;
+        ann.does(&format!("PUT {chat}/pins/1"), NONE).await;
+        device.gets("/message/body", json!("sparrow")).await;
+        assert!(ben.recalls(&inbox).await.contains("sparrow"));
+
+        actor.does(&format!("{method} {chat}/{list}/{}", ben.id), NONE).await;
+        ann.does(&format!("PUT {chat}/messages/1"), json!({ "body": "kingfisher" })).await;
+        for shown in [ben.recalls(&inbox).await, ben.get(&chat).await.to_string()] {
+            assert!(!shown.contains("kingfisher") && !shown.contains("sparrow"), "{shown}");
+        }
+        for list in ["messages", "members", "pins"] {
+            ben.cannot(&format!("GET {chat}/{list}"), NONE, "conversation_unknown").await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_removal_revokes_the_invitations_of_the_removed_member() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    let mut others = Vec::new();
+    for number in 0..6 {
+        others.push(rig.register(&format!("fan{number}")).await.id);
+    }
+    for (method, list) in [("PUT", "bans"), ("DELETE", "members")] {
+        let chat = ann.gathers("group", &[&ben]).await;
+        for other in &others {
+            ben.does(&format!("PUT {chat}/invitations/{other}"), NONE).await;
+        }
+        ann.does(&format!("PUT {chat}/invitations/{}", cho.id), NONE).await;
+        ann.does(&format!("{method} {chat}/{list}/{}", ben.id), NONE).await;
+        let invited = format!("{chat}/members?roster=invited&limit=1");
+        let left = ann.finds(&invited, "/next", NONE).await;
+        assert_eq!(column(&left["members"], "/profile/handle"), json!(["cho"]));
+    }
+}
+
+#[tokio::test]
+async fn a_block_ends_invitations_and_requests_of_both_sides() {
+    let rig = rig().await;
+    let [ann, ben, _] = three(&rig).await;
+    let invite = |user: &str| json!({ "name": "Tea", "invited": [user] });
+    let of_ann = ann.starts("POST /v1/conversations", invite(&ben.id)).await;
+    let of_ben = ben.starts("POST /v1/conversations", invite(&ann.id)).await;
+    let direct = ann.starts(&format!("PUT /v1/me/conversations/{}", ben.id), NONE).await;
+    ann.says(&direct, "Hello").await;
+
+    ben.does(&format!("PUT /v1/me/blocks/{}", ann.id), NONE).await;
+    for (owner, chat, invited) in [(&ann, &of_ann, &ben), (&ben, &of_ben, &ann)] {
+        owner.finds(&format!("{chat}/members?roster=invited"), "/members", json!([])).await;
+        invited.cannot(&format!("POST {chat}/members"), NONE, "conversation_unknown").await;
+    }
+    ben.finds("/v1/me/conversations?is_request=true", "/conversations", json!([])).await;
+
+    ben.does(&format!("DELETE /v1/me/blocks/{}", ann.id), NONE).await;
+    ann.finds(&format!("/v1/users/{}/relationship", ben.id), "/is_blocking", json!(false)).await;
+    ann.says(&direct, "Again").await;
+    ben.finds(
+        "/v1/me/conversations?is_request=true",
+        "/conversations/0/latest/body",
+        json!("Again"),
+    )
+    .await;
+}
+
+#[tokio::test]
+async fn a_block_ends_read_receipts() {
+    let rig = rig().await;
+    let [ann, ben, _] = three(&rig).await;
+    let chat = ann.starts(&format!("PUT /v1/me/conversations/{}", ben.id), NONE).await;
+    ben.starts(&format!("PUT /v1/me/conversations/{}", ann.id), NONE).await;
+    ann.says(&chat, "Hello").await;
+    let mut activity = ann.follows(&channel("activity", &chat)).await.unwrap();
+
+    ben.does(&format!("PUT /v1/me/blocks/{}", ann.id), NONE).await;
+    activity.is_unsubscribed().await;
+    ben.does(&format!("PUT {chat}/read"), json!({ "seq": 1 })).await;
+    assert!(ann.follows(&channel("activity", &chat)).await.is_none());
+    assert_eq!(ann.read_position(&chat, &ben).await, NONE);
+}
