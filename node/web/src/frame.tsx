@@ -8,6 +8,7 @@ import { Perched } from './parts/Bird';
 import { Icon, type IconName } from './parts/Icon';
 import { Suggested } from './people/Suggested';
 import { TrendingTags } from './posts/TrendingTags';
+import { siteName } from './siteName';
 import { me } from './state';
 import { texts } from './texts';
 
@@ -16,7 +17,7 @@ export const Top = () => (
   <header class="top">
     <a class="name" href="/">
       <Perched />
-      roost
+      <span>{siteName}</span>
     </a>
     <Connection />
     {me.value && (

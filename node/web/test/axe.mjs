@@ -126,6 +126,7 @@ async function threadPages(ann) {
     'About forty, and more are coming',
     '내일도 올까요?',
     'They stay until March',
+    'See you there',
   ]) {
     const more = posts.length ? { reply_to: { author, post: posts.at(-1) } } : {};
     posts.push((await request(ann, 'POST', '/me/feed', { body, ...more })).post);

@@ -1,5 +1,5 @@
 import { join } from '../account';
-import { go } from '../address';
+import { resumeReading } from '../address';
 import { Perched } from '../parts/Bird';
 import { Ghosts } from '../parts/Ghosts';
 import { Problem } from '../parts/Problem';
@@ -25,7 +25,7 @@ export const Join = () => {
     const handle = String(fields.get('handle')).trim().replace(/^@/, '');
     void run(async () => {
       await join({ handle, password: String(fields.get('password')) });
-      go('/');
+      resumeReading();
     });
   };
   return (
