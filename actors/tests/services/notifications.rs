@@ -10,11 +10,11 @@ use actors::chat::api::{
 use actors::notifications::api::{
     AddTarget, Address, Category, Delivery, DispatcherId, Dispatchers, Hide, ITEMS_MAX, InboxId,
     Inboxes, KEYS_MAX, Language, Line, ListDeliveries, ListNotifications, Notice, NotificationId,
-    Notify, STRANGERS_ITEMS_MAX, Sendable, sendable,
+    Notify, STRANGERS_ITEMS_MAX, Sendable, Subject, sendable,
 };
 use actors::page::PageLimit;
 use actors::polls::api::{PollId, Vote};
-use actors::posts::api::{AuthorId, SetSuspended, TakeDownPost};
+use actors::posts::api::{AuthorId, PostRef, RestorePost, SetSuspended, TakeDownPost};
 use entity::{Caller, Id, Key, Kind, Time};
 use serde_json::{Value, json};
 
@@ -89,6 +89,20 @@ fn sent(world: &mut World, line: &Line) -> Option<String> {
         Sendable::Current(mut delivery, _) => delivery.lines.pop().map(|it| it.excerpt),
         Sendable::Obsolete => None,
         Sendable::Unreachable => panic!("every entity answers here"),
+    }
+}
+
+/// What a job holds of a notice of user 2 that is not listed.
+fn unlisted(category: Category, key: &str) -> Line {
+    Line {
+        notification: NotificationId::of(&category, key),
+        category,
+        actors: vec![user(2)],
+        others: 0,
+        subject: None,
+        excerpt: "first".to_owned(),
+        link: None,
+        at: Time(0),
     }
 }
 
@@ -210,20 +224,71 @@ fn what_is_sent_but_not_listed_follows_too() {
     let Ok(()) = world.call(&InboxId(user(READER)), &Hide { categories: vec![category.clone()] });
     let post = publish(&mut world, READER, &json!({ "body": "Hello" }));
     let answer = comment(&mut world, 2, &post, "first");
-    let job = Line {
-        notification: NotificationId::of(&category, &answer),
-        category,
-        actors: vec![user(2)],
-        others: 0,
-        subject: None,
-        excerpt: "first".to_owned(),
-        link: None,
-        at: Time(0),
-    };
+    let job = unlisted(category, &answer);
     edit(&mut world, 2, &answer, "edited");
     assert_eq!((listed(&mut world), sent(&mut world, &job)), (vec![], Some("edited".to_owned())));
     tell(&mut world, 2, &format!("DELETE /v1/me/posts/{answer}"));
     assert_eq!(sent(&mut world, &job), None);
+}
+
+#[test]
+fn what_release_2_did_not_list_is_still_sent() {
+    let mut world = world(0, 1..3);
+    let categories = ["comment", "test"].map(Category::new);
+    let Ok(()) = world.call(&InboxId(user(READER)), &Hide { categories: categories.to_vec() });
+    let post = publish(&mut world, READER, &json!({ "body": "Hello" }));
+    let answer = comment(&mut world, 2, &post, "first");
+    forget_later_tables::<Inboxes>(&mut world);
+    let subject = Subject { author: user(READER), post: post.parse().expect("an id") };
+    let jobs = categories.map(|it| Line { subject: Some(subject), ..unlisted(it, &answer) });
+    let texts = |world: &mut World| jobs.each_ref().map(|it| sent(world, it));
+
+    edit(&mut world, 2, &answer, "edited");
+    assert_eq!(texts(&mut world), [Some("edited".to_owned()), Some(String::new())]);
+    tell(&mut world, 2, &format!("DELETE /v1/me/posts/{answer}"));
+    assert_eq!(texts(&mut world), [None, Some(String::new())]);
+    tell(&mut world, READER, &format!("PUT /v1/me/blocks/{}", user(2)));
+    assert_eq!(texts(&mut world), [None, None]);
+}
+
+#[test]
+fn a_comment_that_was_deleted_under_release_2_has_no_text() {
+    let mut world = world(0, 1..3);
+    let post = publish(&mut world, READER, &json!({ "body": "Hello" }));
+    let answer = comment(&mut world, 2, &post, "first");
+    tell(&mut world, 2, &format!("DELETE /v1/me/posts/{answer}"));
+    // Release 2 withdrew nothing.
+    let [answer, post] = [(2, answer), (READER, post)]
+        .map(|(by, post)| PostRef { author: user(by), post: post.parse().expect("an id") });
+    let notice = Notice { excerpt: "first".to_owned(), ..Notice::of_comment(answer, post) };
+    world.call(&InboxId(user(READER)), &Notify { notice }).expect("it is within the limits");
+    forget_later_tables::<Inboxes>(&mut world);
+
+    let job = stored(&world).remove(0);
+    assert_eq!(job.excerpt, "first");
+    assert_eq!((listed(&mut world), sent(&mut world, &job)), (vec!["comment: ".to_owned()], None));
+}
+
+#[test]
+fn a_restored_comment_is_listed_again_unless_it_was_removed_from_its_thread() {
+    let mut world = world(0, 1..3);
+    let post = publish(&mut world, READER, &json!({ "body": "Hello" }));
+    let answer = comment(&mut world, 2, &post, "first");
+    let take_down_and_restore = |world: &mut World| {
+        let post = answer.parse().expect("an id");
+        world.call(&AuthorId(user(2)), &TakeDownPost { post }).expect("it is there");
+        world.settle();
+        assert_eq!(listed(world), [""; 0]);
+        world.call(&AuthorId(user(2)), &RestorePost { post }).expect("it is taken down");
+        world.settle();
+        listed(world)
+    };
+    assert_eq!(take_down_and_restore(&mut world), ["comment: first"]);
+
+    let path = format!("/v1/users/{}/posts/{post}/comments/{answer}", user(READER));
+    tell(&mut world, READER, &format!("DELETE {path}"));
+    assert_eq!(listed(&mut world), [""; 0]);
+    assert_eq!(take_down_and_restore(&mut world), [""; 0]);
 }
 
 #[test]

@@ -6,13 +6,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{HandleName, Profile, UserId};
+use base::page::PageLimit;
 use entity::{Operating, Stop};
 
 use crate::blocks::api::hidden;
 use crate::notifications::api::{
-    Delivery, FindNotifications, FoundLine, InboxId, Line, ListedLine, NotificationId, excerpt,
+    COMMENT, Delivery, FindNotifications, FoundLine, FoundNotifications, InboxId, Line, ListedLine,
+    NotificationId, excerpt,
 };
-use crate::posts::api::{PostRef, look_up};
+use crate::posts::api::{PostId, PostRef, look_up};
+use crate::reactions::api::{CommentOrder, ListComments};
 
 /// Category of posts that mention the user.
 pub const MENTION: &str = "mention";
@@ -50,9 +53,11 @@ pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable,
     // Lines without an actor have no text of a user, and codes are in no inbox.
     let is_of_user = |it: &&Line| !it.actors.is_empty() && !probe::mutant!(DeliveryUnchecked);
     let asked = delivery.lines.iter().filter(is_of_user).map(|it| it.notification).collect();
-    let Some(found) = current(asked, cx)? else { return Ok(Sendable::Unreachable) };
-    let mut found = found.into_values().filter(|it| !it.listed.is_read).collect::<Vec<_>>();
-    found.extend(delivery.lines.iter().filter(|it| !is_of_user(it)).cloned().map(unread));
+    let Some(known) = current(asked, cx)? else { return Ok(Sendable::Unreachable) };
+    let (of_users, others): (Vec<_>, Vec<_>) = delivery.lines.iter().partition(is_of_user);
+    let mut found: Vec<_> = others.into_iter().cloned().map(unread).collect();
+    found.extend(of_users.into_iter().filter(|it| known.is_untracked(it)).cloned().map(untracked));
+    found.extend(known.items.into_iter().filter(|it| !it.listed.is_read));
     let (checked, handles) = check(found, cx)?;
 
     let mut lines = BTreeMap::new();
@@ -76,21 +81,21 @@ pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable,
 pub(super) fn current(
     notifications: BTreeSet<NotificationId>,
     cx: &mut Operating<'_>,
-) -> Result<Option<BTreeMap<NotificationId, FoundLine>>, Stop> {
+) -> Result<Option<FoundNotifications>, Stop> {
     if notifications.is_empty() {
-        return Ok(Some(BTreeMap::new()));
+        return Ok(Some(FoundNotifications::default()));
     }
     let inbox = InboxId(UserId(cx.account()?));
     let find = FindNotifications { notifications: notifications.into_iter().collect() };
-    let Some(Some(Ok(found))) = cx.ask_reachable([(inbox, find)])?.pop() else { return Ok(None) };
-    Ok(Some(found.items.into_iter().map(|it| (it.listed.line.notification, it)).collect()))
+    Ok(cx.ask_reachable([(inbox, find)])?.pop().flatten().map(|Ok(found)| found))
 }
 
 /// Applies the rule to notifications, each in its place.
 pub(super) fn check(
-    found: Vec<FoundLine>,
+    mut found: Vec<FoundLine>,
     cx: &mut Operating<'_>,
 ) -> Result<(Vec<Checked>, Handles), Stop> {
+    find_comments(&mut found, cx)?;
     let reader = UserId(cx.account()?);
     let people: BTreeSet<UserId> = found.iter().flat_map(|it| it.listed.line.people()).collect();
     let hidden = hidden(&people, cx)?;
@@ -100,7 +105,8 @@ pub(super) fn check(
 
     let text = |found: &FoundLine| {
         let line = &found.listed.line;
-        if line.actors.first().is_some_and(|it| !handles.contains_key(it)) {
+        let is_hidden = line.actors.first().is_some_and(|it| !handles.contains_key(it));
+        if is_hidden || unknown_comment_on(found).is_some() {
             return None;
         }
         let Some(source) = source(found) else { return Some(line.excerpt.clone()) };
@@ -128,6 +134,37 @@ fn source(found: &FoundLine) -> Option<PostRef> {
         MENTION | POST => line.subject.map(|it| PostRef { author: it.author, post: it.post }),
         _ => Some(PostRef { author: *line.actors.first()?, post: found.comment? }),
     }
+}
+
+/// Finds the comments that notifications of release 2 quote: of the latest comments on the post, the one that the actor
+/// wrote closest to the time of the notification. A deleted comment is not found.
+fn find_comments(found: &mut [FoundLine], cx: &mut Operating<'_>) -> Result<(), Stop> {
+    let list =
+        ListComments { order: CommentOrder::Newest, cursor: None, limit: PageLimit::default() };
+    let posts = found.iter().filter_map(unknown_comment_on);
+    let pages = cx.ask_many_recent(posts.map(|post| (post, list.clone())))?;
+    let unknown = found.iter_mut().filter(|it| unknown_comment_on(it).is_some());
+    for (FoundLine { listed: ListedLine { line, .. }, comment }, Ok(page)) in unknown.zip(pages) {
+        let shown = page.comments.into_iter().filter(|it| !it.is_deleted).map(|it| it.comment);
+        let own = shown.filter(|it| line.actors.first() == Some(&it.author)).map(|it| it.post);
+        *comment = own.min_by_key(|it| it.0.time().0.abs_diff(line.at.0));
+    }
+    Ok(())
+}
+
+/// The answered post, if a notification quotes a comment without naming it.
+fn unknown_comment_on(found: &FoundLine) -> Option<PostId> {
+    let line = &found.listed.line;
+    let is_quote = line.category.as_str() == COMMENT && !line.excerpt.is_empty();
+    line.subject.filter(|_| is_quote && found.comment.is_none()).map(|it| it.post)
+}
+
+/// A line that no edit or deletion reaches is sent without its text, unless that is read from a post.
+fn untracked(mut line: Line) -> FoundLine {
+    if ![COMMENT, MENTION, POST].contains(&line.category.as_str()) {
+        line.excerpt.clear();
+    }
+    unread(line)
 }
 
 fn unread(line: Line) -> FoundLine {

@@ -48,7 +48,7 @@ impl Channel for NotificationsChannel {
         });
         let found = current(changed.clone().map(|it| it.line.notification).collect(), cx)?;
         let found = match found.filter(|_| !probe::mutant!(NotificationChannelUnchecked)) {
-            Some(found) => found.into_values().collect(),
+            Some(found) => found.items,
             // Without an answer of the inbox it is unknown whether the stored text still holds.
             None => changed.map(without_text).collect(),
         };

@@ -7,7 +7,7 @@ use entity::{Context, Handle, Never, data};
 use crate::notifications::api::{
     AUTHORS_MAX, DropAll, IgnoreAuthor, Leave, LeaveTopic, SubscriberId, TOPICS_MAX,
 };
-use crate::notifications::copies::amend_unlisted;
+use crate::notifications::copies::{UNLISTED_MAX, Unlisted};
 use crate::notifications::dispatcher::{Dispatcher, NotifiedCategories, Preferences};
 use crate::notifications::hidden_actors::HiddenActors;
 use crate::notifications::inbox::{Changes, Inbox, Items, KeyOrder, Keys};
@@ -69,7 +69,9 @@ impl Handle<EmptyInbox> for Inbox {
         for (user, ()) in &hidden {
             cx.remove::<HiddenActors>(user);
         }
-        amend_unlisted(cx, |_| None);
+        for (number, _) in cx.scan_all::<Unlisted>(UNLISTED_MAX) {
+            cx.remove::<Unlisted>(&number);
+        }
 
         let changes = cx.forget::<Changes>(PAGE);
 

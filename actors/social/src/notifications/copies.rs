@@ -3,10 +3,12 @@
 //! Changes in the live channel and jobs of workers hold old copies of a notification. Both are shown from what
 //! [`FindNotifications`] answers instead.
 
+use std::collections::BTreeSet;
+
 use entity::{Answer, Context, Handle, Id, Never, Table, data};
 
 use crate::notifications::api::{
-    Amend, Category, DispatcherId, ListedLine, Notice, NotificationId, excerpt,
+    Amend, Category, DispatcherId, Line, ListedLine, Notice, NotificationId, excerpt,
 };
 use crate::notifications::inbox::{Inbox, find};
 use crate::notifications::item::{Item, key_of};
@@ -17,7 +19,7 @@ type Cx<'a> = Context<'a, Inbox>;
 /// Category of comments. The subject of such a notice is the answered post, and its key is the id of the comment.
 pub const COMMENT: &str = "comment";
 
-/// Most notifications that are kept only to be sent. Older ones are not sent any more.
+/// Most notifications that are kept only to be sent. Older ones are not tracked, as those of release 2.
 pub(super) const UNLISTED_MAX: usize = 200;
 
 /// Replaces the excerpt of a notice whose text was edited, if a notification shows it. Nothing is sent again.
@@ -49,9 +51,23 @@ pub struct FindNotifications {
 
 /// Notifications as they are now.
 #[data]
+#[derive(Default)]
 pub struct FoundNotifications {
     /// Those that still exist, at most 100.
     pub items: Vec<FoundLine>,
+    /// Those that were never listed and are withdrawn, at most 100.
+    pub withdrawn: Vec<NotificationId>,
+    /// The categories that are sent but not listed, at most 64.
+    pub unlisted: Vec<Category>,
+}
+
+impl FoundNotifications {
+    /// Whether the inbox has no record of a line that may still hold: release 2 kept none of what it did not list.
+    pub(super) fn is_untracked(&self, line: &Line) -> bool {
+        self.unlisted.contains(&line.category)
+            && !self.withdrawn.contains(&line.notification)
+            && !self.items.iter().any(|it| it.listed.line.notification == line.notification)
+    }
 }
 
 /// A notification with the reference to its text.
@@ -90,6 +106,8 @@ pub struct UnlistedItem {
     group: NotificationId,
     comment: Option<PostId>,
     pub(super) item: Item,
+    /// A withdrawn one is kept without its text, so that waiting jobs leave it out.
+    is_withdrawn: bool,
 }
 
 impl Handle<Reword> for Inbox {
@@ -123,24 +141,34 @@ impl Handle<WithdrawGroups> for Inbox {
 
 impl Answer<FindNotifications> for Inbox {
     fn answer(&self, asked: FindNotifications, cx: &Cx<'_>) -> Result<FoundNotifications, Never> {
-        let (mut items, mut missing) = (Vec::new(), Vec::new());
+        let (mut items, mut missing) = (Vec::new(), BTreeSet::new());
         for notification in asked.notifications {
             match find(notification, cx) {
                 Some((place, item)) => items.push(FoundLine {
                     listed: self.listed(place, &item),
                     comment: cx.get::<QuotedComments>(&item.shown),
                 }),
-                None => missing.push(notification),
+                None => {
+                    missing.insert(notification);
+                }
             }
         }
-        if !missing.is_empty() {
-            let unlisted = cx.scan_all::<Unlisted>(UNLISTED_MAX).into_iter().map(|it| it.1);
-            items.extend(unlisted.filter(|it| missing.contains(&it.item.notification)).map(|it| {
-                let listed = ListedLine { line: it.item.line(), is_seen: false, is_read: false };
-                FoundLine { listed, comment: it.comment }
-            }));
+        let mut withdrawn = Vec::new();
+        let rows =
+            if missing.is_empty() { Vec::new() } else { cx.scan_all::<Unlisted>(UNLISTED_MAX) };
+        // The latest row counts: a withdrawn notice may have come again.
+        for (_, UnlistedItem { comment, item, is_withdrawn, .. }) in rows.into_iter().rev() {
+            if !missing.remove(&item.notification) {
+                continue;
+            }
+            if is_withdrawn {
+                withdrawn.push(item.notification);
+            } else {
+                let listed = ListedLine { line: item.line(), is_seen: false, is_read: false };
+                items.push(FoundLine { listed, comment });
+            }
         }
-        Ok(FoundNotifications { items })
+        Ok(FoundNotifications { items, withdrawn, unlisted: self.hidden.clone() })
     }
 }
 
@@ -155,7 +183,10 @@ pub(super) fn add_unlisted(notice: Notice, number: u64, cx: &mut Cx<'_>) -> Item
         (NotificationId::of(&notice.category, &notice.group), quoted_comment(&notice));
     let item = Item::new(Notice { group: notice.key.clone(), ..notice }, number, cx.now());
     let next = cx.scan_back::<Unlisted>(&u64::MAX, 1).first().map_or(0, |(last, _)| last + 1);
-    cx.put::<Unlisted>(&next, &UnlistedItem { group, comment, item: item.clone() });
+    cx.put::<Unlisted>(
+        &next,
+        &UnlistedItem { group, comment, item: item.clone(), is_withdrawn: false },
+    );
     if let Some(oldest) = next.checked_sub(UNLISTED_MAX as u64) {
         cx.remove::<Unlisted>(&oldest);
     }
@@ -164,13 +195,17 @@ pub(super) fn add_unlisted(notice: Notice, number: u64, cx: &mut Cx<'_>) -> Item
 
 /// Replaces each notification that is not listed by what is left of it, and tells the dispatcher of changes.
 pub(super) fn amend_unlisted(cx: &mut Cx<'_>, left: impl Fn(&UnlistedItem) -> Option<Item>) {
-    for (number, row) in cx.scan_all::<Unlisted>(UNLISTED_MAX) {
+    let rows = cx.scan_all::<Unlisted>(UNLISTED_MAX).into_iter();
+    for (number, row) in rows.filter(|(_, it)| !it.is_withdrawn) {
         let (notification, left) = (row.item.notification, left(&row));
         let line = left.as_ref().map(Item::line);
         match left {
             Some(item) if item == row.item => continue,
             Some(item) => cx.put::<Unlisted>(&number, &UnlistedItem { item, ..row }),
-            None => cx.remove::<Unlisted>(&number),
+            None => {
+                let item = row.item.clone().reworded(row.item.shown, "");
+                cx.put::<Unlisted>(&number, &UnlistedItem { item, is_withdrawn: true, ..row });
+            }
         }
         cx.send(&DispatcherId(cx.key().0), &Amend { notification, line });
     }

@@ -37,7 +37,7 @@ pub struct Inbox {
     /// Number of the latest key.
     keys: u64,
     /// What the user does not want here, at most 64.
-    hidden: Vec<Category>,
+    pub(super) hidden: Vec<Category>,
 }
 
 impl Entity for Inbox {

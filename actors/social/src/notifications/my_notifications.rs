@@ -1,5 +1,7 @@
 //! List operation: notifications of the calling user, with the handles of those who caused them.
 
+use std::collections::BTreeMap;
+
 use base::accounts::api::{HandleName, UserId};
 use base::page::PageLimit;
 use entity::{Id, Operating, Operation, ProblemClass, Stop, Time, data};
@@ -83,7 +85,9 @@ impl Operation for MyNotifications {
         // Only comments need a second question: other notifications name their source in the list.
         let lines = list.items.iter().map(|it| &it.line);
         let comments = lines.filter(|it| it.category.as_str() == COMMENT).map(|it| it.notification);
-        let mut comments = current(comments.collect(), cx)?.unwrap_or_default();
+        let comments = current(comments.collect(), cx)?.unwrap_or_default().items.into_iter();
+        let mut comments: BTreeMap<_, _> =
+            comments.map(|it| (it.listed.line.notification, it)).collect();
         let found = list.items.into_iter().map(|listed| {
             let current = comments.remove(&listed.line.notification);
             current.unwrap_or(FoundLine { listed, comment: None })

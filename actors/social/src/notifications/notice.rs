@@ -3,8 +3,8 @@
 use base::accounts::api::UserId;
 use entity::data;
 
-use crate::notifications::api::{Category, NoticeError, Reword, Withdraw};
-use crate::posts::api::PostId;
+use crate::notifications::api::{COMMENT, Category, NoticeError, Reword, Withdraw};
+use crate::posts::api::{PostId, PostRef};
 
 /// Longest key and group of a notice, in bytes. Only a digest is kept.
 pub const KEY_BYTES_MAX: usize = 200;
@@ -73,6 +73,16 @@ impl Notice {
         let (category, key) = (Category::new(category), key.into());
         let (actor, subject, excerpt, link, urgency) = Default::default();
         Self { category, group: key.clone(), key, actor, subject, excerpt, link, urgency }
+    }
+
+    /// The notice of a comment for the answered author, without its text. All comments on a post are one line.
+    pub fn of_comment(comment: PostRef, answered: PostRef) -> Self {
+        Self {
+            group: answered.post.to_string(),
+            actor: Some(comment.author),
+            subject: Some(Subject { author: answered.author, post: answered.post }),
+            ..Self::new(COMMENT, comment.post.to_string())
+        }
     }
 
     /// What takes it back.

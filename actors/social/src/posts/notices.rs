@@ -1,12 +1,13 @@
 //! Notices of posts: authors hear of comments, one line per post, and accounts of posts that mention them. The notices
-//! follow edits and deletions.
+//! follow edits, deletions and take-downs.
 
 use base::accounts::api::UserId;
 use entity::Context;
 
-use crate::notifications::api::{COMMENT, InboxId, MENTION, Notice, Notify, Subject};
+use crate::notifications::api::{InboxId, MENTION, Notice, Notify, Subject};
 use crate::posts::api::{PostCommented, PostId, PostMentioned, PostRef};
 use crate::posts::author::{Author, Followers};
+use crate::posts::edit::notify_mentioned;
 use crate::posts::post::Post;
 
 pub(super) fn commented(it: &PostCommented) -> Vec<(InboxId, Notify)> {
@@ -14,7 +15,7 @@ pub(super) fn commented(it: &PostCommented) -> Vec<(InboxId, Notify)> {
         return Vec::new();
     }
     let answered = PostRef { author: it.author, post: it.post };
-    let notice = comment(PostRef { author: it.actor, post: it.comment }, answered);
+    let notice = Notice::of_comment(PostRef { author: it.actor, post: it.comment }, answered);
     vec![(InboxId(it.author), Notify { notice: Notice { excerpt: it.excerpt.clone(), ..notice } })]
 }
 
@@ -28,7 +29,7 @@ pub(super) fn withdraw_notices(post: PostId, row: &Post, cx: &mut Context<'_, Au
     let author = cx.key().0;
     cx.send_many(row.mentioned().into_iter().map(InboxId), &mention(author, post).withdrawn());
     if let Some(answered) = row.reply_to() {
-        let notice = comment(PostRef { author, post }, answered);
+        let notice = Notice::of_comment(PostRef { author, post }, answered);
         cx.send(&InboxId(answered.author), &notice.withdrawn());
     }
 }
@@ -48,22 +49,27 @@ pub(super) fn reword_notices(
     cx.send_many(kept.into_iter().map(InboxId), &reworded(mention(author, post)));
 
     let Some(answered) = row.reply_to() else { return };
-    let (inbox, notice) = (InboxId(answered.author), comment(PostRef { author, post }, answered));
-    let is_follower = cx.get::<Followers>(&answered.author).is_some();
-    if row.visibility().admits(answered.author, row.mentions(), is_follower) {
+    let (inbox, notice) =
+        (InboxId(answered.author), Notice::of_comment(PostRef { author, post }, answered));
+    if is_reader(answered.author, row, cx) {
         cx.send(&inbox, &reworded(notice));
     } else {
         cx.send(&inbox, &notice.withdrawn());
     }
 }
 
-fn comment(comment: PostRef, answered: PostRef) -> Notice {
-    Notice {
-        group: answered.post.to_string(),
-        actor: Some(comment.author),
-        subject: Some(Subject { author: answered.author, post: answered.post }),
-        ..Notice::new(COMMENT, comment.post.to_string())
+/// Lists the notices of a restored post again. An inbox that still knows their keys does not send them again.
+pub(super) fn restore_notices(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
+    let of = PostRef { author: cx.key().0, post };
+    notify_mentioned(of, row.mentioned(), row, cx);
+    if let Some(answered) = row.reply_to().filter(|it| is_reader(it.author, row, cx)) {
+        let notice = Notice { excerpt: row.excerpt(), ..Notice::of_comment(of, answered) };
+        cx.send(&InboxId(answered.author), &Notify { notice });
     }
+}
+
+fn is_reader(user: UserId, row: &Post, cx: &Context<'_, Author>) -> bool {
+    row.visibility().admits(user, row.mentions(), cx.get::<Followers>(&user).is_some())
 }
 
 fn mention(author: UserId, post: PostId) -> Notice {

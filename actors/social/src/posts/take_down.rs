@@ -5,6 +5,7 @@ use entity::{Answer, Context, Handle, Never, Table, data};
 use crate::posts::api::{PostId, PostRef, PostRestored, PostTakenDown, PostView, UnknownPostError};
 use crate::posts::author::{Archive, Author, CommentArchive};
 use crate::posts::edit::retag;
+use crate::posts::notices::restore_notices;
 use crate::posts::post::Post;
 
 /// Hides a post from everybody, its author too. It keeps its reactions and comments. A repeat changes nothing.
@@ -98,6 +99,7 @@ impl Handle<RestorePost> for Author {
         };
 
         retag(PostRef { author, post }, "", row.public_body(), cx);
+        restore_notices(post, &row, cx);
         cx.publish(&PostRestored { author, post });
         Ok(())
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use base::accounts::api::UserId;
 use entity::{Answer, Context, Handle, Kind, Never, Operating, Query, Stop, Table, data};
 
+use crate::notifications::api::{InboxId, Notice};
 use crate::posts::api::{PostCard, PostId, PostRef, PostView, Reader, UnknownPostError, cards};
 use crate::reactions::api::ReactorId;
 use crate::reactions::comments::CommentsBelow;
@@ -160,6 +161,12 @@ impl ReactedPost {
 
     fn limit(&mut self, limits: Limits, cx: &mut Context<'_, Self>) {
         cx.put::<Limited>(&(), &limits);
+        // Also after a moderator has restored it, which lists its notification again.
+        if let Some(place) = self.place.filter(|_| limits.is_removed) {
+            let comment = PostRef { author: place.author, post: cx.key() };
+            let notice = Notice::of_comment(comment, place.reply_to);
+            cx.send(&InboxId(place.reply_to.author), &notice.withdrawn());
+        }
         self.report_to_parent(cx);
     }
 }
