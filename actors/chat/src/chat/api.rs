@@ -12,6 +12,7 @@ pub use crate::chat::directory::{
 };
 pub use crate::chat::events::{MessageDeleted, MessageMissed, MessageWritten, UserInvited};
 pub use crate::chat::limits::*;
+pub use crate::chat::notices::RewordInvitations;
 pub use crate::chat::pending::{AdmitFollowers, EndPending, RevokeInvitations};
 pub use crate::chat::pins::{ChatPins, PinMessage, PinnedMessages, UnpinMessage};
 pub use crate::chat::read::{find_messages, read_message};
@@ -68,6 +69,7 @@ contract! {
             #[frees_space]
             28: UnpinMessage -> () | PinMessageError,
             29: SetChannelListing -> () | ListingError,
+            30: RewordInvitations -> (),
         }
         queries {
             1: Summarize -> Summary | NoMemberError,

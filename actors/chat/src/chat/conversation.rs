@@ -102,6 +102,7 @@ impl Handle<EditConversation> for Conversation {
         if let Some(name) = edit.name {
             check_name(&name)?;
             self.name = Some(name);
+            self.reword_invitations(UserId::MIN, cx);
         }
         self.is_read_only = edit.is_read_only.unwrap_or(self.is_read_only);
 

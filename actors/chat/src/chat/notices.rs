@@ -3,14 +3,44 @@
 use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
+use entity::{Handle, Never, data};
 use social::notifications::api::{
     Category, InboxId, Notice, NotificationId, WithdrawGroups, excerpt,
 };
 
 use crate::chat::api::{ChatMessage, ChatRole, Seq};
-use crate::chat::conversation::Cx;
+use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::reminders::{INVITATION, MENTION, MESSAGE, notice};
-use crate::chat::tables::{Notified, NotifiedUsers};
+use crate::chat::tables::{Invitations, Notified, NotifiedUsers};
+
+/// Most invitations that one command rewords.
+const PAGE: usize = 500;
+
+/// Puts the conversation's new name into the notifications of its open invitations, page by page.
+#[data]
+pub struct RewordInvitations {
+    /// The first invited user.
+    pub from: UserId,
+}
+
+impl Handle<RewordInvitations> for Conversation {
+    fn handle(&mut self, reword: RewordInvitations, cx: &mut Cx<'_>) -> Result<(), Never> {
+        self.reword_invitations(reword.from, cx);
+        Ok(())
+    }
+}
+
+impl Conversation {
+    pub(super) fn reword_invitations(&self, from: UserId, cx: &mut Cx<'_>) {
+        let rows = cx.scan::<Invitations>(&from, PAGE);
+        if let Some((last, _)) = rows.get(PAGE - 1) {
+            cx.wake_at(cx.now(), &RewordInvitations { from: last.next() });
+        }
+        let excerpt = self.name.clone().expect("groups and channels have names");
+        let invitation = Notice { excerpt, ..notice(INVITATION, cx.key(), Seq(0), from) };
+        cx.send_many(rows.into_iter().map(|(user, _)| InboxId(user)), &invitation.reworded());
+    }
+}
 
 /// Changes the notifications of an edited message. A user whom it no longer mentions loses that of the mention.
 pub(super) fn follow_edit(message: &ChatMessage, cx: &mut Cx<'_>) {
