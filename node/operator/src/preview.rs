@@ -30,7 +30,6 @@ const TEXT_CHARS_MAX: usize = 200;
 /// What a messenger shows of a link.
 #[derive(Debug)]
 struct Preview {
-    site: String,
     /// The value of `og:type`.
     kind: &'static str,
     title: String,
@@ -65,7 +64,8 @@ async fn serve(_: Arc<()>, request: AdapterRequest, _: Body) -> Result<Response,
     match timeout(READ_TIMEOUT, pass.run(|cx| Preview::read(&handle, post, cx))).await {
         Ok(Ok(preview)) => {
             let scheme = if request.peer.is_secure { "https" } else { "http" };
-            Ok(app::page_with(&preview.tags(&format!("{scheme}://{host}"))))
+            let tags = preview.tags(&request.gateway.site.name, &format!("{scheme}://{host}"));
+            Ok(app::page_with(&tags))
         }
         Ok(Err(_)) | Err(_) => Ok(app::page(headers)),
     }
@@ -75,8 +75,7 @@ async fn serve(_: Arc<()>, request: AdapterRequest, _: Body) -> Result<Response,
 fn subject(path: &str) -> Option<(HandleName, Option<PostId>)> {
     let mut parts = path.strip_prefix("/u/")?.split('/');
     let handle = parts.next()?.parse().ok()?;
-    let post = parts.next().map(str::parse).transpose().ok()?;
-    Some((handle, post.map(PostId)))
+    Some((handle, parts.next().map(str::parse).transpose().ok()?))
 }
 
 impl Preview {
@@ -89,7 +88,6 @@ impl Preview {
         let UserProfile { handle, display_name, about, avatar, .. } =
             cx.ask(&user, &ReadProfile {})??;
         let profile = Self {
-            site: "roost".to_owned(),
             kind: "profile",
             title: display_name.map_or(format!("@{handle}"), |it| format!("{it} (@{handle})")),
             description: about,
@@ -109,7 +107,7 @@ impl Preview {
     }
 
     /// The elements for the head of the page. `origin` is the site as the client has named it.
-    fn tags(&self, origin: &str) -> String {
+    fn tags(&self, site: &str, origin: &str) -> String {
         let (card, picture, alt) = match &self.picture {
             None => ("summary", None, None),
             Some(Picture::Avatar(path)) => ("summary", Some(path), None),
@@ -117,7 +115,7 @@ impl Preview {
                 ("summary_large_image", Some(path), description.as_deref())
             }
         };
-        let (site, title) = (line(&self.site), line(&self.title));
+        let (site, title) = (line(site), line(&self.title));
         let description = self.description.as_deref().map(line).filter(|it| !it.is_empty());
         let url = escaped(&format!("{origin}{}", self.path));
         let mut tags = vec![

@@ -5,7 +5,7 @@
 use serde_json::{Value, json};
 
 use crate::files::{address, fetch, photo, processed};
-use crate::rig::{Rig, User, ask, rig};
+use crate::rig::{Rig, User, ask, quick, rig};
 
 /// A page as a crawler gets it, which does not ask for HTML.
 async fn page(rig: &Rig, path: &str, headers: &[&str]) -> String {
@@ -29,7 +29,7 @@ async fn publish(rig: &Rig, user: &User, post: Value) -> String {
 
 #[tokio::test]
 async fn public_posts_and_profiles_have_previews() {
-    let rig = rig().await;
+    let rig = Rig::start(&quick().with("site", "name", "Tea & birds")).await;
     let ann = rig.register("ann").await;
     assert_eq!(tag(&page(&rig, "/u/ann", &[]).await, "og:title"), Some("@ann"));
 
@@ -46,7 +46,7 @@ async fn public_posts_and_profiles_have_previews() {
     assert_eq!(shown.matches("</title>").count(), 1, "{shown}");
     assert!(shown.contains(r#"<link rel="canonical" href="http://test/u/ann">"#), "{shown}");
     for (name, expected) in [
-        ("og:site_name", "roost"),
+        ("og:site_name", "Tea &amp; birds"),
         ("og:type", "profile"),
         ("og:title", title),
         ("og:description", "Birds &amp; &lt;b&gt;tea&lt;/b&gt;"),
