@@ -21,8 +21,10 @@ use crate::rig::{Answer, Ask, Rig, ask, quick};
 /// Far above what a purge takes, and below the lifetime of the stored response.
 const PURGE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Tests that contradict the standard, each with the reason.
-const CONTRADICTING: [(&str, &str); 13] = [
+/// Tests that contradict the standard or our rule for cookies, each with the reason.
+const CONTRADICTING: [(&str, &str); 15] = [
+    ("304-etag-update-response-Set-Cookie", COOKIE_IS_PERSONAL),
+    ("headers-store-Set-Cookie", COOKIE_IS_PERSONAL),
     ("age-parse-dup-0", FIRST_AGE),
     ("age-parse-dup-0-twoline", FIRST_AGE),
     ("age-parse-dup-old", FIRST_AGE),
@@ -38,6 +40,7 @@ const CONTRADICTING: [(&str, &str); 13] = [
     ("stale-close-s-maxage=2", ERROR_IS_CACHED),
 ];
 
+const COOKIE_IS_PERSONAL: &str = "A response with Set-Cookie is not stored.";
 const FIRST_AGE: &str = "Of several values of Age the first one counts (RFC 9111, 5.1).";
 const INVALID_AGE: &str = "A value of Age that is no number is ignored (RFC 9111, 5.1).";
 const ERROR_IS_CACHED: &str = "It takes the 502 of a gateway for a stored response.";

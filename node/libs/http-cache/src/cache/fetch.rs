@@ -186,6 +186,10 @@ impl Fetch {
         if !is_storable || !self.insert(&storing, purge_count) {
             self.shared.store.remove(stale);
         }
+        if let Some(flight) = self.flight.take_if(|_| !is_storable) {
+            // The new headers are for this client only: they may have its cookie.
+            flight.land(Landing::Unshared);
+        }
         self.land(Landing::Stored(storing.entry), None);
     }
 

@@ -4,7 +4,7 @@
 use std::time::{Duration, SystemTime};
 
 use http::StatusCode;
-use http::header::{AGE, DATE, EXPIRES, HeaderMap, HeaderName, LAST_MODIFIED, SET_COOKIE};
+use http::header::{AGE, DATE, EXPIRES, HeaderMap, HeaderName, LAST_MODIFIED};
 
 use super::directives::{Directives, seconds};
 
@@ -74,11 +74,9 @@ impl Freshness {
         };
         let heuristic = || {
             let is_known = HEURISTIC.contains(&status.as_u16()) || directives.has("public");
-            // A cookie may be for one client only.
-            let may_assume = is_known && !headers.contains_key(SET_COOKIE);
             let modified = self::date(headers, &LAST_MODIFIED);
             let lifetime = modified.map_or(0, |it| seconds_between(it, date) / HEURISTIC_DIVISOR);
-            may_assume.then(|| lifetime.min(HEURISTIC_SECONDS_MAX))
+            is_known.then(|| lifetime.min(HEURISTIC_SECONDS_MAX))
         };
         let explicit = directives.seconds("s-maxage").or_else(|| directives.seconds("max-age"));
         let explicit = explicit.or_else(expires);
@@ -184,7 +182,7 @@ mod tests {
         const SOON: &str = "Sun, 06 Nov 1994 08:50:37 GMT";
         const PAST: &str = "Sun, 06 Nov 1994 08:48:37 GMT";
         const DAYS_AGO: &str = "Thu, 27 Oct 1994 08:49:37 GMT";
-        let cases: [(u16, Lines<'_>, Option<i64>); 14] = [
+        let cases: [(u16, Lines<'_>, Option<i64>); 13] = [
             (200, &[("cache-control", "max-age=60")], Some(60)),
             (200, &[("cache-control", "max-age=60, s-maxage=5")], Some(5)),
             (200, &[("cache-control", "max-age=60"), ("age", "100")], Some(-40)),
@@ -197,7 +195,6 @@ mod tests {
             (200, &[("last-modified", DAYS_AGO)], Some(86_400)),
             (302, &[("last-modified", DAYS_AGO)], None),
             (302, &[("last-modified", DAYS_AGO), ("cache-control", "public")], Some(86_400)),
-            (200, &[("last-modified", DAYS_AGO), ("set-cookie", "a=b")], None),
             (200, &[], Some(0)),
         ];
         for (status, headers, expected) in cases {

@@ -1,6 +1,6 @@
 //! Storability: which responses a shared cache may store (RFC 9111, 3).
 
-use http::header::{AUTHORIZATION, HeaderMap};
+use http::header::{AUTHORIZATION, COOKIE, HeaderMap, SET_COOKIE};
 use http::response::Parts;
 
 use super::directives::Directives;
@@ -36,6 +36,11 @@ pub fn storable(request: &HeaderMap, response: &Parts, exchange: Exchange) -> Op
     }
     let is_permitted = PERMIT_CREDENTIALS.iter().any(|it| directives.has(it));
     if request.contains_key(AUTHORIZATION) && !is_permitted {
+        return None;
+    }
+    // Stricter than the standard: many servers send personal pages and sessions without `private`.
+    let is_public = directives.has("public") || Directives::of(headers).has("public");
+    if headers.contains_key(SET_COOKIE) || request.contains_key(COOKIE) && !is_public {
         return None;
     }
     Freshness::of(&directives, is_targeted, response.status, headers, exchange)

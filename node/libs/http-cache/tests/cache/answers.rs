@@ -63,6 +63,45 @@ async fn responses_for_one_client_are_not_shared() {
 }
 
 #[tokio::test]
+async fn a_cookie_reaches_only_the_client_that_it_is_set_for() {
+    // The first response has no cookie. It is validated by a 304 with one.
+    let rig = Rig::new(async |request: http::Request<_>| {
+        tokio::task::yield_now().await;
+        let is_known = request.headers().contains_key("if-none-match");
+        let mut response = with_status(if is_known { 304 } else { 200 });
+        let headers = response.headers_mut();
+        headers.insert("cache-control", "public, max-age=60".parse().unwrap());
+        headers.insert("etag", "\"1\"".parse().unwrap());
+        if let Some(name) = request.headers().get("name") {
+            headers.insert("set-cookie", name.clone());
+        }
+        Ok(response)
+    });
+    rig.get("/stale").await;
+    rig.pass_seconds(60);
+    let names: Vec<String> = (0..5).map(|it| it.to_string()).collect();
+    for path in ["/new", "/stale"] {
+        let ask = async |name: &String| rig.get_with(path, &[("name", name)]).await;
+        let answers = join_all(names.iter().map(ask)).await;
+        let cookies: Vec<&str> = answers.iter().map(|it| it.header("set-cookie")).collect();
+        assert_eq!(cookies, names, "{path}");
+        assert_eq!(rig.get(path).await.header("set-cookie"), "", "{path}");
+    }
+}
+
+#[tokio::test]
+async fn a_response_to_a_cookie_is_shared_only_if_it_is_public() {
+    for (header, asked) in
+        [("cache-control: max-age=60", 2), ("cache-control: public, max-age=60", 1)]
+    {
+        let rig = Rig::new(move |_| async move { Ok(with_header(header, "hello")) });
+        rig.get_with("/a", &[("cookie", "session=1")]).await;
+        rig.get("/a").await;
+        assert_eq!(rig.asked(), asked, "{header}");
+    }
+}
+
+#[tokio::test]
 async fn each_variant_is_fetched_once() {
     let rig = Rig::new(async |request: http::Request<_>| {
         tokio::task::yield_now().await;
