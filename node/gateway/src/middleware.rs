@@ -24,6 +24,10 @@ use crate::trace;
 /// Names the trace in every answer, as the logs of all nodes do.
 pub const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
+/// `Content-Security-Policy` of uploaded bytes: as a page they have an origin of their own, run no script and load nothing.
+pub const SANDBOX: HeaderValue =
+    HeaderValue::from_static("default-src 'none'; style-src 'unsafe-inline'; sandbox");
+
 /// Longest value of one header, in bytes. A token has 122.
 pub(crate) const HEADER_BYTES_MAX: usize = 8 * 1024;
 

@@ -6,7 +6,11 @@ use s3s::{S3Error, S3ErrorCode};
 
 /// The S3 error for a problem.
 pub(crate) fn failed(problem: Problem) -> S3Error {
-    let mut error = S3Error::with_message(code(&problem), problem.detail);
+    let code = code(&problem);
+    if code == S3ErrorCode::InternalError {
+        tracing::warn!(code = problem.class.code, error = problem.detail, "S3 request failed");
+    }
+    let mut error = S3Error::with_message(code, problem.detail);
     if problem.class.code == "storage_quota" {
         // Clients repeat what fails with 507.
         error.set_status_code(StatusCode::FORBIDDEN);

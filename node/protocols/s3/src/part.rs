@@ -4,15 +4,19 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use axum::extract::Request;
-use axum::http::StatusCode;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use config::{Config, SettingError};
 use entity::Problem;
 use gateway::adapter::AdapterRequest;
+use gateway::middleware::SANDBOX;
 use gateway::part::{Mount, OpenError, Part};
 
 use crate::requests::is_s3;
 use crate::service::Service;
+
+/// Media types that browsers show in a viewer of their own. That runs no script of the site, and a sandbox would block it.
+const VIEWED: [&str; 5] = ["application/pdf", "audio/mp4", "audio/mpeg", "video/mp4", "video/webm"];
 
 /// The protocol of S3. It needs the [`ObjectClient`](blobs::ObjectClient).
 #[derive(Debug)]
@@ -38,10 +42,19 @@ async fn serve(
     let AdapterRequest { arrival, head, .. } = request;
     let served = service.serve(Request::from_parts(head, s3s::Body::http_body_unsync(body))).await;
     Ok(match served {
-        Ok(response) => response.map(Body::new),
+        Ok(response) => sandboxed(response.map(Body::new)),
         Err(error) => {
             tracing::debug!(trace = %arrival.trace, ?error, "a request of S3 broke off");
             StatusCode::BAD_REQUEST.into_response()
         }
     })
+}
+
+/// Keeps an object from running as a page: a presigned address has the origin of the web app.
+fn sandboxed(mut response: Response) -> Response {
+    let headers = response.headers_mut();
+    if !headers.get(header::CONTENT_TYPE).is_some_and(|of| VIEWED.iter().any(|it| of == it)) {
+        headers.insert(header::CONTENT_SECURITY_POLICY, SANDBOX);
+    }
+    response
 }

@@ -37,13 +37,16 @@ const MOVED: [(&str, &str); 27] = [
     ("workers", "pool"),
 ];
 
+/// Applies unless the filter names this target. The library of S3 logs every refusal as an error, also a missing key.
+const QUIET: &str = "s3s=off";
+
 /// The filter that the configuration names.
 pub(super) fn filter(config: &Config) -> Result<EnvFilter, CommandError> {
     let refused = |error: ParseError| {
         let (filter, error) = (config.log.clone(), error.to_string());
         CommandError::Log { filter, error }
     };
-    EnvFilter::try_new(with_moved(&config.log)).map_err(refused)
+    EnvFilter::try_new(format!("{QUIET},{}", with_moved(&config.log))).map_err(refused)
 }
 
 /// Puts directives for the targets that have moved in front of a filter. Of two for one target, the later one counts.

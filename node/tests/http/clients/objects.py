@@ -219,6 +219,10 @@ def presigned(s3: Any) -> None:
     get = s3.generate_presigned_url("get_object", Params=name, ExpiresIn=60)
     with urllib.request.urlopen(get) as answer:
         assert answer.read() == b"from a browser"
+    for kind in ["text/html", "image/svg+xml", "video/mp4, text/html", "application/pdf"]:
+        shown = {**name, "ResponseContentType": kind, "ResponseContentDisposition": "inline"}
+        with urllib.request.urlopen(s3.generate_presigned_url("get_object", Params=shown)) as answer:
+            assert ("sandbox" in answer.headers.get("Content-Security-Policy", "")) == (kind != "application/pdf"), kind
     assert status("GET", get.replace("shared", "large")) == 403
     assert status("GET", s3.generate_presigned_url("get_object", Params=name, ExpiresIn=8 * 24 * 3600)) == 400
     assert status("GET", f"{URL}/photos/shared") == 404, "requests without a signature are none of S3"
