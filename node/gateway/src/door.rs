@@ -195,6 +195,33 @@ impl Pass {
         self.drive.key = key;
     }
 
+    /// Finds the caller of a request that entered with [`Credentials::Public`], once its response turns out to depend on
+    /// the caller. With a token that is refused it stays anonymous.
+    ///
+    /// # Errors
+    ///
+    /// 503 or 504 if the token cannot be verified now.
+    pub async fn identify(&mut self, headers: &HeaderMap) -> Result<(), Problem> {
+        match self.authenticate_anew(headers).await {
+            Ok(caller) => self.drive.caller = caller,
+            Err(problem) if problem.class.status >= 500 => return Err(problem),
+            Err(_refused) => {}
+        }
+        Ok(())
+    }
+
+    /// Verifies the token in `headers` now, with a deadline of its own: a session may end while a body streams.
+    ///
+    /// # Errors
+    ///
+    /// The token is refused, or cannot be verified now.
+    pub async fn authenticate_anew(&self, headers: &HeaderMap) -> Result<Caller, Problem> {
+        let at = Instant::now();
+        let arrival =
+            Arrival { trace: self.trace(), at, deadline: at + self.gateway.request_timeout };
+        self.gateway.authenticate(headers, Access::Anyone, arrival).await
+    }
+
     /// Has its operations count nothing, such as the visit of a link.
     pub(crate) fn skip_counting(&mut self) {
         self.drive.is_counted = false;

@@ -16,6 +16,7 @@ mod demo;
 mod docs;
 mod door;
 mod export;
+mod file_access;
 mod files;
 mod forms;
 mod frames;
@@ -38,6 +39,7 @@ mod operations;
 mod operator;
 #[path = "../shared/oracle.rs"]
 mod oracle;
+mod originals;
 mod origins;
 mod people;
 mod players;

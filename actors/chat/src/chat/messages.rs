@@ -11,6 +11,7 @@ use crate::chat::api::{
     REACTIONS_MAX, ReactionChange, RemoveChatReaction, Rewrite, SentMessage, Seq,
 };
 use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::file_uses;
 use crate::chat::notices::follow_edit;
 use crate::chat::reminders::withdraw_notifications;
 use crate::chat::tables::{ClientIds, Emojis, Messages, Reactions, TakenDown, Threads};
@@ -41,6 +42,7 @@ impl Handle<Append> for Conversation {
         count_mentions(&mut message, cx);
         self.store(&mut message, cx);
         cx.put::<ClientIds>(&name, &seq);
+        file_uses::sent(author, &message, cx);
 
         self.notify_all(&ChatChange::Sent(seq), Some(&message), cx);
         self.report_counts(message.mentioned().chain([author]), cx);
@@ -150,6 +152,7 @@ impl Conversation {
     /// Deletes a message for good, also one that is taken down.
     pub(super) fn delete(&mut self, message: &ChatMessage, cx: &mut Cx<'_>) {
         self.unpin(message.seq, cx);
+        file_uses::deleted(message, cx);
         if cx.get::<TakenDown>(&message.seq).is_some() {
             cx.remove::<TakenDown>(&message.seq);
         } else {

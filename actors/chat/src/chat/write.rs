@@ -2,7 +2,7 @@
 
 use base::accounts::api::{Profile, ProfileError, UserId};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
-use files::media::api::{FileId, FileState, FileView, LibraryId, ReadFile, UnknownFileError};
+use files::media::api::{FileId, FileView, LibraryId, ReadFile, UnknownFileError};
 use social::blocks::api::{BlockedError, check_blocked};
 
 use crate::chat::api::{
@@ -154,10 +154,8 @@ fn attach(files: &[FileId], cx: &mut Operating<'_>) -> Result<Vec<ChatFile>, Sto
     let library = LibraryId(UserId(cx.account()?));
     let found = cx.ask_many(files.iter().map(|file| (library, ReadFile { file: *file })))?;
     let attached = found.into_iter().map(|it| {
-        let FileView { file, name, bytes, state, picture, is_video, description, .. } = it?;
-        if state != FileState::Ready {
-            return Err(MessageError::FileNotReady.into());
-        }
+        let FileView { file, name, bytes, picture, is_video, description, .. } =
+            Some(it?).filter(FileView::is_shown).ok_or(MessageError::FileNotReady)?;
         Ok(ChatFile { file, name, bytes, picture, is_video, description })
     });
     attached.collect()

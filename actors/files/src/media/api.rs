@@ -11,7 +11,14 @@ pub use crate::media::custom_size::{
 pub use crate::media::refusals::{
     AddFileError, DescribeFileError, FindFileError, SignPictureError, UnknownFileError,
 };
+pub use crate::media::sign_picture::{PictureAddress, SignPicture};
 pub use crate::media::size::{NoSize, Size, Stored, is_picture_key};
+pub use crate::media::take_down::{InspectFile, InspectedFile, RestoreFile, TakeDownFile};
+pub use crate::media::uses::{
+    AttachFiles, DetachFiles, FileAudience, FileUse, FileUses, ReadUses, USES_MAX, attach_files,
+    detach_files,
+};
+pub use crate::media::viewer_key::ViewerKey;
 
 contract! {
     /// The family of libraries: the uploaded files of a user, one library each.
@@ -24,12 +31,20 @@ contract! {
             4: DeleteFile -> () | UnknownFileError,
             #[frees_space]
             5: DeleteAllFiles -> (),
+            #[frees_space]
+            6: TakeDownFile -> () | UnknownFileError,
+            7: RestoreFile -> () | UnknownFileError,
+            8: AttachFiles -> (),
+            #[frees_space]
+            9: DetachFiles -> (),
         }
         queries {
             1: CheckUpload -> () | AddFileError,
             2: ReadFile -> FileView | UnknownFileError,
             3: ListFiles -> FileList,
             4: LocateFile -> Located | FindFileError,
+            5: InspectFile -> InspectedFile | UnknownFileError,
+            6: ReadUses -> FileUses | FindFileError,
         }
     }
 }
@@ -97,7 +112,7 @@ pub struct FileDeleted {
 #[derive(Copy, Ord, PartialOrd)]
 pub struct LibraryId(pub UserId);
 
-/// Names a file. Later files have larger ids. It cannot be guessed: its address shows the file to everyone who has it.
+/// Names a file. Later files have larger ids. It cannot be guessed.
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 #[schemars(inline)]
@@ -280,7 +295,7 @@ pub struct FileView {
     pub bytes: u64,
     /// How far it is.
     pub state: FileState,
-    /// Why it is not shown, at most 200 bytes.
+    /// Why it is not shown, at most 200 bytes. A file that is `ready` has a reason while it is taken down.
     pub reason: Option<String>,
     /// What it shows, if it is a picture.
     pub picture: Option<Picture>,
@@ -290,6 +305,13 @@ pub struct FileView {
     pub description: Option<String>,
     /// When it was uploaded.
     pub created_at: Time,
+}
+
+impl FileView {
+    /// Whether it is ready and not taken down. Only such a file can be attached.
+    pub fn is_shown(&self) -> bool {
+        self.state == FileState::Ready && self.reason.is_none()
+    }
 }
 
 /// How far a file is.

@@ -4,7 +4,7 @@ use base::accounts::api::{ProfileError, PutProfile, PutProfileError, ReadProfile
 use entity::export::schemars::JsonSchema;
 use entity::{Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
 
-use crate::media::api::{FileId, FileState, LibraryId, ReadFile, UnknownFileError};
+use crate::media::api::{FileId, LibraryId, ReadFile, UnknownFileError};
 
 /// [`PutProfile`], after a check that the avatar is a picture of the caller.
 #[data]
@@ -32,7 +32,7 @@ impl Operation for EditProfile {
             let before = cx.ask(&user, &ReadProfile {})??.avatar;
             if before != Some(avatar) {
                 let file = cx.ask(&LibraryId(user), &ReadFile { file: FileId(avatar) })??;
-                if file.state != FileState::Ready || file.picture.is_none() {
+                if !file.is_shown() || file.picture.is_none() {
                     return Err(PutProfileError::Avatar.into());
                 }
             }

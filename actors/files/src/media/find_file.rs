@@ -1,4 +1,4 @@
-//! Operation that finds the object of a file in a size, for everyone who has its address.
+//! Operation that finds the object of a file in a size. Its caller has checked access.
 
 use base::accounts::api::UserId;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};

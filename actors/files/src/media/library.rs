@@ -15,6 +15,7 @@ use crate::media::api::{
     NoteProcessed, Outcome, Picture, REASON_BYTES_MAX, ReadFile, Size, Stored, Task,
     UnknownFileError, VideoUploaded, WAITING_MAX, queue,
 };
+use crate::media::uses::{Uses, track};
 
 /// Most files deleted by one command.
 const PAGE: usize = 100;
@@ -34,7 +35,7 @@ pub struct Library {
 
 impl Entity for Library {
     type Kind = Libraries;
-    type Tables = (Rows<Files>,);
+    type Tables = (Rows<Files>, Rows<Uses>);
 }
 
 /// The files.
@@ -53,15 +54,16 @@ pub struct StoredFile {
     name: String,
     content_type: String,
     bytes: u64,
-    state: FileState,
-    reason: Option<String>,
+    pub(super) state: FileState,
+    /// Why it is refused, or else that it is taken down.
+    pub(super) reason: Option<String>,
     picture: Option<Picture>,
     is_video: bool,
     description: Option<String>,
     created_at: Time,
 }
 
-type Cx<'a> = Context<'a, Library>;
+pub(super) type Cx<'a> = Context<'a, Library>;
 
 impl Handle<AddFile> for Library {
     fn handle(&mut self, add: AddFile, cx: &mut Cx<'_>) -> Result<FileView, AddFileError> {
@@ -86,6 +88,7 @@ impl Handle<AddFile> for Library {
             created_at,
         };
         cx.put::<Files>(&file, &stored);
+        track(file, cx);
         self.files += 1;
         self.waiting += 1;
 
@@ -107,8 +110,8 @@ impl Handle<NoteProcessed> for Library {
 
         stored.is_video = outcome == Outcome::Video;
         (stored.state, stored.reason, stored.picture) = match outcome {
-            Outcome::Video => (FileState::Ready, None, None),
-            Outcome::Ready(picture) => (FileState::Ready, None, picture),
+            Outcome::Video => (FileState::Ready, stored.reason, None),
+            Outcome::Ready(picture) => (FileState::Ready, stored.reason, picture),
             Outcome::Infected(signature) => (FileState::Infected, Some(cut(signature)), None),
             Outcome::TooLargeToScan => (FileState::TooLargeToScan, None, None),
             Outcome::Unreadable(reason) => (FileState::Unreadable, Some(cut(reason)), None),
@@ -187,6 +190,7 @@ impl Library {
 
     fn remove(&mut self, file: FileId, stored: &StoredFile, cx: &mut Cx<'_>) {
         cx.remove::<Files>(&file);
+        cx.remove::<Uses>(&file);
         self.files -= 1;
         if stored.state == FileState::Waiting {
             self.waiting -= 1;
@@ -222,6 +226,7 @@ impl Answer<LocateFile> for Library {
         let LocateFile { file, size, takes_webp } = asked;
         let stored = cx.get::<Files>(&file).ok_or(FindFileError::Unknown)?;
         match stored.state {
+            _ if stored.is_taken_down() => return Err(FindFileError::Refused),
             FileState::Ready => {}
             FileState::Waiting => return Err(FindFileError::Waiting),
             FileState::Infected | FileState::TooLargeToScan | FileState::Unreadable => {
@@ -259,7 +264,7 @@ fn picture_type(is_webp: bool) -> String {
     if is_webp { "image/webp" } else { "image/jpeg" }.to_owned()
 }
 
-fn view(file: FileId, stored: StoredFile, cx: &Cx<'_>) -> FileView {
+pub(super) fn view(file: FileId, stored: StoredFile, cx: &Cx<'_>) -> FileView {
     let StoredFile { name, content_type, bytes, .. } = stored;
     let StoredFile { state, reason, picture, is_video, description, created_at, .. } = stored;
     FileView {

@@ -6,10 +6,10 @@
 //! - [`api`]: contract of libraries, with all `refusals`
 //! - [`size`]: named sizes of pictures, and the objects that hold them
 //! - `custom_size`: sizes that are made on request
-//! - `library`: the files of one user
+//! - `library`: the files of one user; `take_down`: their moderation; `uses`: the posts and messages that show them
 //! - `edit_profile`: operation that replaces a profile, and checks its avatar
 //! - [`find_file`]: operation that finds the object of a file in a size
-//! - [`sign_picture`]: operation that signs the address of a picture in a size that is made on request
+//! - `sign_picture`: signed addresses of pictures in any size; `viewer_key`: addresses for one account
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 
@@ -20,10 +20,14 @@ pub mod find_file;
 mod library;
 mod refusals;
 mod service;
-pub mod sign_picture;
+mod sign_picture;
 pub mod size;
+mod take_down;
+mod uses;
+mod viewer_key;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
 pub use library::{Files, Library, StoredFile};
 pub use service::service;
+pub use uses::Uses;

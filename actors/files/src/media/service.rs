@@ -1,6 +1,7 @@
 //! Service definition of uploaded files: entity, events, subscription, and routes.
 //!
-//! Uploads and downloads are no routes but an adapter of the gateway, because their bodies are streams.
+//! Uploads and downloads are no routes but an adapter of the gateway, because their bodies are streams. Chat registers the
+//! route of `SignPicture`, together with the access rule.
 
 use base::accounts::api::AccountClosed;
 use entity::route::Of;
@@ -10,7 +11,6 @@ use crate::media::api::{
     DeleteAllFiles, DeleteFile, DescribeFile, FileAdded, FileDeleted, FileReady, FileRefused,
     LibraryId, ListFiles, ReadFile, VideoUploaded,
 };
-use crate::media::sign_picture::SignPicture;
 use crate::media::{Library, edit_profile};
 
 /// Entity, events, subscription, routes of uploaded files.
@@ -29,8 +29,4 @@ pub fn service() -> Service {
         .route(Route::query::<ReadFile>(one, me))
         .route(Route::command::<DescribeFile>(Method::Put, one, me))
         .route(Route::command::<DeleteFile>(Method::Delete, one, me))
-        .route(Route::operation::<SignPicture>(
-            Method::Get,
-            "/v1/users/{user}/files/{file}/address",
-        ))
 }

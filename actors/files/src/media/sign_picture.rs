@@ -1,15 +1,15 @@
-//! Operation that signs the address of a picture in a size that is made on request.
+//! Signed addresses of pictures in any size.
 
 use base::accounts::api::UserId;
-use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use entity::{Operating, Stop, data};
 
 use crate::media::api::{
-    AnySize, CustomSize, FileId, FindFileError, LibraryId, LocateFile, PictureShape,
-    SignPictureError, Size, WIDTH_MAX, WIDTH_MIN,
+    AnySize, CustomSize, FileAudience, FileId, FindFileError, LibraryId, LocateFile, PictureShape,
+    SignPictureError, Size, ViewerKey, WIDTH_MAX, WIDTH_MIN,
 };
 
-/// Signs the address of a picture in any size. Everyone who has the address sees the picture, without an account, for as
-/// long as there is the file.
+/// Signs the address of a picture in any size. The address needs no token. If the picture is not public, the address
+/// names the caller, and works for a day while the caller may see the picture.
 #[data]
 #[derive(Copy)]
 pub struct SignPicture {
@@ -32,14 +32,17 @@ pub struct PictureAddress {
     pub address: String,
 }
 
-impl Operation for SignPicture {
-    type Reply = PictureAddress;
-
-    fn problems() -> Vec<ProblemClass> {
-        [SignPictureError::PROBLEMS, FindFileError::PROBLEMS].concat()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<PictureAddress, Stop> {
+impl SignPicture {
+    /// Signs the address for a caller who may fetch the picture.
+    ///
+    /// # Errors
+    ///
+    /// [`SignPictureError`], [`FindFileError`]
+    pub fn sign(
+        &self,
+        audience: FileAudience,
+        cx: &mut Operating<'_>,
+    ) -> Result<PictureAddress, Stop> {
         let Self { user, file, width, shape } = *self;
         if !(WIDTH_MIN..=WIDTH_MAX).contains(&width) {
             return Err(SignPictureError::Width { width }.into());
@@ -56,6 +59,7 @@ impl Operation for SignPicture {
             let address = format!("/media/{user}/{file}/{size}");
             format!("{address}-{}", cx.sign(&address)?)
         };
-        Ok(PictureAddress { address })
+        let query = ViewerKey::sign(&address, audience, cx)?.map(|key| format!("?viewer={key}"));
+        Ok(PictureAddress { address: address + query.as_deref().unwrap_or_default() })
     }
 }

@@ -23,3 +23,8 @@ pub fn signed_text(video: VideoId, until: u64) -> String {
 pub fn address(video: VideoId, until: u64, signature: &str) -> String {
     format!("/video/{video}/{until}-{signature}/")
 }
+
+/// What a viewer key of a video is signed for.
+pub fn key_subject(video: VideoId) -> String {
+    format!("/video/{video}/")
+}

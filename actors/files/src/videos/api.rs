@@ -5,6 +5,7 @@ use base::jobs::api::QueueId;
 use entity::{Id, Time, contract, data, event};
 
 use crate::media::api::FileId;
+pub use crate::videos::address::address_until;
 pub use crate::videos::plan::{
     Plan, Rate, Rendition, SEGMENT_SECONDS, Source, SourceTrack, frames_of_chunk,
 };

@@ -5,7 +5,8 @@
 //! - `video`: one video, with its `rendering`s and `viewers`; `change`: retry and cancellation; `stall`: its end when nothing is
 //!   reported; `removal`: deletion; `read`: its queries
 //! - `watcher`: where one user has stopped
-//! - [`watch_video`]: operation that shows a video; [`address`]: signed addresses, which the gateway checks
+//! - `watch_video`: a video as viewers get it; [`address`]: signed addresses, which the gateway checks
+//! - [`coordinates`]: finds locations in the texts of a video
 //! - `channel`: live channel of a video
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
@@ -14,6 +15,7 @@ pub mod address;
 pub mod api;
 mod change;
 mod channel;
+pub mod coordinates;
 mod plan;
 mod read;
 mod refusals;
@@ -24,7 +26,7 @@ mod stall;
 mod task;
 mod video;
 mod viewers;
-pub mod watch_video;
+mod watch_video;
 mod watcher;
 #[cfg(feature = "simulated")]
 pub mod workload;

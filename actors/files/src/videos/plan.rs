@@ -5,6 +5,7 @@ use std::ops::Range;
 use entity::data;
 
 use crate::videos::api::{DURATION_SECONDS_MAX, TRACKS_MAX, TaskId};
+use crate::videos::coordinates::has_coordinates;
 
 /// Length of a segment, in seconds: players switch between renditions as often.
 pub const SEGMENT_SECONDS: u32 = 4;
@@ -148,7 +149,7 @@ impl Source {
             tracks.truncate(TRACKS_MAX);
             for track in tracks {
                 track.language = track.language.take().filter(|it| it.len() <= LANGUAGE_BYTES_MAX);
-                let title = track.title.take();
+                let title = track.title.take().filter(|it| !has_coordinates(it));
                 track.title = title.map(|it| it.chars().take(TITLE_CHARS_MAX).collect());
             }
         }

@@ -11,14 +11,14 @@ use crate::videos::api::{
 };
 use crate::videos::channel::VideoChannel;
 use crate::videos::video::Video;
-use crate::videos::watch_video::WatchVideo;
 use crate::videos::watcher::Watcher;
 
 /// Entities, events, subscriptions, routes, channel, setting of videos.
 ///
-/// Operators may do what owners may, so the entity checks who retries, cancels and lists tasks, and not the route.
+/// Operators may do what owners may, so the entity checks who retries, cancels and lists tasks, and not the route. Chat
+/// registers the route of `WatchVideo`, together with the access rule.
 pub fn service() -> Service {
-    let (one, video) = ("/v1/videos/{video}", Of::Path("video"));
+    let video = Of::Path("video");
     let position = "/v1/videos/{video}/position";
     Service::new("videos")
         .entity::<Video>()
@@ -29,7 +29,6 @@ pub fn service() -> Service {
         .on(|it: &VideoUploaded| vec![(VideoId(it.file), StartVideo { owner: it.owner })])
         .on(|it: &FileDeleted| vec![(VideoId(it.file), DeleteVideo {})])
         .on(|it: &AccountClosed| vec![(WatcherId(it.user), ForgetPositions { is_last: false })])
-        .route(Route::operation::<WatchVideo>(Method::Get, one).anyone())
         .route(Route::query::<ListTasks>("/v1/videos/{video}/tasks", video).anyone())
         .route(Route::command::<CountView>(Method::Post, "/v1/videos/{video}/views", video))
         .route(Route::command::<NotePosition>(Method::Put, position, Of::Caller))

@@ -1,17 +1,17 @@
-//! Operation that shows a video with the address of its parts, and where the caller has stopped.
+//! A video as viewers get it: with the address of its parts, and where the caller has stopped.
 
 use std::time::Duration;
 
 use base::accounts::api::UserId;
-use entity::{Caller, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
+use entity::{Caller, Operating, Stop, Time, data};
 
-use crate::videos::address::{address, address_until, signed_text};
+use crate::media::api::{FileAudience, ViewerKey};
+use crate::videos::address::{address, address_until, key_subject, signed_text};
 use crate::videos::api::{
-    Previews, ReadPosition, ReadVideo, Rendition, Source, UnknownVideoError, VideoId, VideoState,
-    VideoView, WatcherId,
+    Previews, ReadPosition, Rendition, Source, VideoId, VideoState, VideoView, WatcherId,
 };
 
-/// Shows a video to everyone who knows its id.
+/// Shows a video to callers who may fetch its file.
 #[data]
 #[derive(Copy)]
 pub struct WatchVideo {
@@ -55,34 +55,39 @@ pub struct WatchedVideo {
     pub position_ms: u64,
 }
 
-impl Operation for WatchVideo {
-    type Reply = WatchedVideo;
-
-    fn problems() -> Vec<ProblemClass> {
-        UnknownVideoError::PROBLEMS.to_vec()
-    }
-
-    fn run(&self, cx: &mut Operating<'_>) -> Result<WatchedVideo, Stop> {
-        let video = self.video;
-        let view = cx.ask(&video, &ReadVideo {})??;
+impl WatchedVideo {
+    /// Adds position and address to a video that the caller may fetch.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`]
+    pub fn for_caller(
+        view: VideoView,
+        audience: FileAudience,
+        cx: &mut Operating<'_>,
+    ) -> Result<Self, Stop> {
+        let video = view.video;
         let position_ms = match *cx.caller() {
             Caller::Account(account) => {
                 cx.ask(&WatcherId(UserId(account)), &ReadPosition { video })??.position_ms
             }
             Caller::Anyone | Caller::Operator | Caller::Entity(_) | Caller::Itself => 0,
         };
-        let mut watched = WatchedVideo::of(view, position_ms);
+        let mut watched = Self::of(view, position_ms);
         if watched.is_playable {
-            let until = address_until(cx.request()?.time());
-            let signature = cx.sign(&signed_text(video, until))?;
-            watched.address = Some(address(video, until, &signature));
+            let subject = key_subject(video);
+            let (address, until) = if let Some(key) = ViewerKey::sign(&subject, audience, cx)? {
+                (format!("{subject}{key}/"), key.until)
+            } else {
+                let until = address_until(cx.request()?.time());
+                (address(video, until, &cx.sign(&signed_text(video, until))?), until)
+            };
+            watched.address = Some(address);
             watched.until = Some(Time::default() + Duration::from_secs(until));
         }
         Ok(watched)
     }
-}
 
-impl WatchedVideo {
     fn of(view: VideoView, position_ms: u64) -> Self {
         let VideoView { video, owner, state, is_playable, reason, tasks_done, tasks, .. } = view;
         let VideoView { source, renditions, previews, views, created_at, .. } = view;
@@ -143,13 +148,13 @@ mod tests {
         let hour = Time::default() + Duration::from_hours(1);
         for (is_playable, expected) in [(false, None), (true, Some("/video/VIDEO/90000-abc/"))] {
             let done = [
-                answer(&|| view(is_playable).encoded(Release::NEWEST)),
                 answer(&|| position.encoded(Release::NEWEST)),
                 Done::Request(Id::random(hour, 0)),
                 Done::Signature("abc".to_owned()),
             ];
             let caller = Caller::Account(Id(2));
-            let watched = WatchVideo { video: VIDEO }.run(&mut Operating::new(&caller, &done));
+            let cx = &mut Operating::new(&caller, &done);
+            let watched = WatchedVideo::for_caller(view(is_playable), FileAudience::Public, cx);
             let watched = watched.unwrap();
             let expected = expected.map(|it| it.replace("VIDEO", &VIDEO.to_string()));
             assert_eq!((watched.address, watched.position_ms), (expected, 9));

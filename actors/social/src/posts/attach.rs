@@ -2,7 +2,7 @@
 
 use base::accounts::api::UserId;
 use entity::{Operating, Stop, data};
-use files::media::api::{FileId, FileState, FileView, LibraryId, ReadFile};
+use files::media::api::{FileId, FileView, LibraryId, ReadFile};
 use files::videos::api::{ReadVideo, VideoId, VideoState, VideoView};
 
 use crate::polls::api::{PollId, check_attachable};
@@ -40,6 +40,9 @@ pub(super) fn attach(
     });
     let files = cx.ask_many(files.map(|file| (LibraryId(author), ReadFile { file: *file })))?;
     let files: Vec<FileView> = files.into_iter().collect::<Result<_, _>>()?;
+    if !files.iter().all(FileView::is_shown) {
+        return Err(PublishError::NoPicture.into());
+    }
     let videos = files.iter().filter(|it| it.is_video).map(|it| (VideoId(it.file), ReadVideo {}));
     let mut videos = cx.ask_many(videos)?.into_iter();
     let shown = files.into_iter().map(|file| {
@@ -70,8 +73,8 @@ fn check(wanted: &[NewAttachment]) -> Result<(), PublishError> {
 }
 
 fn picture(file: FileView) -> Result<AttachedPicture, PublishError> {
-    let FileView { file, state, picture, description, .. } = file;
-    let picture = picture.filter(|_| state == FileState::Ready).ok_or(PublishError::NoPicture)?;
+    let FileView { file, picture, description, .. } = file;
+    let picture = picture.ok_or(PublishError::NoPicture)?;
     Ok(AttachedPicture {
         file,
         width: picture.width,
@@ -104,6 +107,7 @@ mod tests {
     use entity::{Id, Time};
 
     use super::*;
+    use files::media::api::FileState;
     use files::videos::api::{Rate, Source};
 
     #[test]

@@ -16,6 +16,7 @@ use crate::posts::api::{
     PublishPost, Published, PullAboveFollowers, RemoveFollower, UnknownPostError,
 };
 use crate::posts::edit::{Newcomers, Revisions, forget_revisions, notify_mentioned, retag};
+use crate::posts::file_uses;
 use crate::posts::notices::withdraw_notices;
 use crate::posts::pins::Pins;
 use crate::posts::post::Post;
@@ -172,6 +173,7 @@ impl Handle<Delete> for Author {
         let row = row.ok_or(UnknownPostError::Unknown)?;
 
         forget_revisions(post, &row, cx);
+        file_uses::deleted(post, &row, cx);
         self.remove(post, &row, cx);
         cx.publish(&PostDeleted { author, post });
         if row.is_in_feeds(author) {
@@ -241,6 +243,7 @@ impl Author {
         }
 
         cx.send_many(row.polls(), &NoteAttached { to: PostRef { author, post } });
+        file_uses::published(post, &row, cx);
         cx.publish(&row.published(PostRef { author, post }));
         notify_mentioned(PostRef { author, post }, row.mentioned(), &row, cx);
         retag(PostRef { author, post }, "", row.public_body(), cx);

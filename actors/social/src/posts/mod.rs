@@ -7,7 +7,7 @@
 //! - [`api`]: contract of posts, with its `events` and all `refusals`
 //! - `author`: one author, with its queries in `read` and its rows in `post`
 //! - `access`: who may read which post; `pages`: lists of what a reader may read
-//! - `attachment`: visibility of a post, and what is attached to it; `attach`: what authors attach
+//! - `attachment`: visibility of a post, and what is attached to it; `attach`: what authors attach; `file_uses`: its report
 //! - `edit`: edits and their history; `pins`: pinned posts; `markup`: mentions and hashtags in texts
 //! - `followers`: list of followers
 //! - `backfill`: posts from before the author knew a follower; `closing`: removal of all posts
@@ -37,6 +37,7 @@ mod closing;
 mod edit;
 pub mod edit_own_post;
 mod events;
+mod file_uses;
 mod followers;
 mod markup;
 pub mod new_post;

@@ -12,6 +12,8 @@ use gateway::signer::Signer;
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) struct SignedPath<'a> {
     pub(crate) video: VideoId,
+    /// The part with the signature. It is a viewer key if the video is not public.
+    pub(crate) key: &'a str,
     /// When it ends, in seconds since 1970.
     until: u64,
     signature: &'a str,
@@ -44,7 +46,8 @@ impl<'a> SignedPath<'a> {
         let mut parts = path.strip_prefix("/video/")?.splitn(3, '/');
         let (video, key, rest) = (parts.next()?, parts.next()?, parts.next()?);
         let (until, signature) = key.split_once('-')?;
-        Some(Self { video: VideoId(video.parse().ok()?), until: number(until)?, signature, rest })
+        let video = VideoId(video.parse().ok()?);
+        Some(Self { video, key, until: number(until)?, signature, rest })
     }
 
     /// Whether this cluster has signed it, and it has not ended yet.

@@ -1,4 +1,4 @@
-//! `GET /video/{video}/{until}-{signature}/…`: what players load, for everyone who has an address that is still valid.
+//! `GET /video/{video}/{until}-{signature}/…`: what players load, for callers with a valid address who may fetch the video.
 
 use std::sync::Arc;
 
@@ -9,23 +9,25 @@ use axum::http::{HeaderMap, HeaderValue, Uri, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
 use blobs::{FileStorage, ObjectClient};
+use chat::chat::api::video_audience;
 use config::{Config, SettingError};
 use entity::reply::Content;
-use entity::route::Access;
-use entity::{Problem, ProblemClass};
+use entity::{Operating, Problem, ProblemClass};
 use files::media::api::cache_tag;
+use files::videos::address::key_subject;
 use files::videos::api::{
     LocatePart, Part, ReadTracks, ReadVideo, TrackList, VideoId, VideoState, VideoView,
 };
-use gateway::Gateway;
+use files::videos::coordinates::without_coordinates;
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::answer::content;
 use gateway::authentication::NOTHING;
-use gateway::door::{Credentials, Pass};
+use gateway::door::Pass;
 use gateway::part::{self, Mount, OpenError};
 use gateway::problem::{INTERNAL, NOT_FOUND, respond};
 use proxy::EdgeCache;
-use uploads::{CACHE_TAG, FOR_EVER, ObjectBytes, ascii};
+use uploads::access::{authorize, enter, restrict, viewer_key};
+use uploads::{CACHE_TAG, FOR_EVER, ObjectBytes, ascii, read};
 
 use crate::path::{Resource, SignedPath};
 use crate::{dash, master, playlist, previews};
@@ -73,8 +75,19 @@ impl part::Part for Streaming {
 }
 
 async fn serve(videos: Arc<Videos>, request: AdapterRequest, _: Body) -> Result<Response, Problem> {
-    let pass = request.enter(Access::Anyone, Credentials::Public(&request.head.headers)).await?;
-    let (wanted, cached) = admit(&request.gateway, &request.head)?;
+    let AdapterRequest { gateway, head, .. } = &request;
+    let path = SignedPath::read(head.uri.path());
+    let key = path.and_then(|it| viewer_key(&request, it.key, &key_subject(it.video)));
+    let now = gateway.driver.ports.clock.now();
+    let path = path.filter(|it| key.is_some() || it.is_valid(&gateway.driver.signer, now));
+    let mut pass = enter(&request, key).await?;
+    let (wanted, cached) = admit(path, head)?;
+    let rule = |cx: &mut Operating<'_>| {
+        let view = cx.ask_many_recent([(wanted.video, ReadVideo {})])?.remove(0)?;
+        video_audience(&view, cx)
+    };
+    let audience = authorize(&mut pass, &head.headers, rule).await?;
+
     let origin = Arc::new((Arc::clone(&videos), pass));
     let fetch = move |request: Request| {
         let origin = Arc::clone(&origin);
@@ -85,14 +98,14 @@ async fn serve(videos: Arc<Videos>, request: AdapterRequest, _: Body) -> Result<
         }
     };
     let served = videos.cache.serve(cached, fetch).await;
-    served.map_err(|error| INTERNAL.because(format!("The video was not read: {error}")))
+    let served =
+        served.map_err(|error| INTERNAL.because(format!("The video was not read: {error}")));
+    Ok(restrict(served?, audience, &head.headers))
 }
 
-/// Checks the address, and yields the request as the cache sees it: without what differs between viewers.
-fn admit(gateway: &Gateway, head: &Parts) -> Result<(Wanted, Request), Problem> {
-    let now = gateway.driver.ports.clock.now();
-    let path = SignedPath::read(head.uri.path());
-    let path = path.filter(|it| it.is_valid(&gateway.driver.signer, now)).ok_or_else(|| {
+/// Reads a valid address, and yields the request as the cache sees it: without what differs between viewers.
+fn admit(path: Option<SignedPath<'_>>, head: &Parts) -> Result<(Wanted, Request), Problem> {
+    let path = path.ok_or_else(|| {
         ADDRESS_INVALID.because(
             "The address of the video is wrong or no longer valid; ask GET /v1/videos/{video} for a new one.",
         )
@@ -187,5 +200,13 @@ async fn stored(
     let range = located.from..located.from + located.bytes;
     let found = found.filter(|it| range.end <= it.size());
     let found = found.ok_or_else(|| NOT_FOUND.because("This part of the video was deleted."))?;
-    Ok(ObjectBytes::of(storage.clone(), found, range, described).respond(asked, pass.trace()))
+    let bytes = if matches!(part, Part::Captions(_)) {
+        // Filtered here and not when they are made, so that it holds for videos of every release.
+        let captions = read(storage, &found, range).await?;
+        let captions = without_coordinates(&String::from_utf8_lossy(&captions));
+        ObjectBytes::made(captions.into(), found.version(), described)
+    } else {
+        ObjectBytes::of(storage.clone(), found, range, described)
+    };
+    Ok(bytes.respond(asked, pass.trace()))
 }

@@ -10,6 +10,7 @@ use gateway::problem::{RANGE_NOT_SATISFIABLE, SIGNATURE_INVALID, UNAUTHENTICATED
 use gateway::responses::of_adapter;
 use serde_json::{Value, json};
 
+use crate::original::ORIGINAL_PRIVATE;
 use crate::show::SHOW;
 use crate::upload::{NAME, UPLOAD};
 
@@ -46,7 +47,7 @@ fn upload(file: &Value) -> Value {
 }
 
 fn show() -> Value {
-    let own = [RANGE_NOT_SATISFIABLE, SIGNATURE_INVALID];
+    let own = [ORIGINAL_PRIVATE, RANGE_NOT_SATISFIABLE, SIGNATURE_INVALID];
     let mut responses = of_adapter(Method::Get, &[&own, FindFileError::PROBLEMS].concat());
     responses["200"] = json!({ "description": "All of it.", "content": binary("*/*") });
     responses["206"] = json!({ "description": "A range of it.", "content": binary("*/*") });
@@ -59,7 +60,8 @@ fn show() -> Value {
     json!({
         "operationId": SHOW.name,
         "summary": summary,
-        "description": format!("{summary}\n\nThe format of a picture depends on `Accept`. `Range` and `If-None-Match` work."),
+        "description": format!("{summary}\n\nThe format of a picture depends on `Accept`. `Range` and `If-None-Match` work. \
+            An attachment of a post or message that is not public needs the token of a reader."),
         "tags": [TAG],
         "security": security(Access::Anyone),
         "parameters": [

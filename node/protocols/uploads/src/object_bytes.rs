@@ -45,7 +45,7 @@ impl ObjectBytes {
     }
 
     /// Bytes that were made for a request.
-    pub(crate) fn made(bytes: Bytes, tag: String, described: HeaderMap) -> Self {
+    pub fn made(bytes: Bytes, tag: String, described: HeaderMap) -> Self {
         let place = |it: u64| usize::try_from(it).expect("it is in memory");
         let size = bytes.len() as u64;
         let read = move |it: Range<u64>| Body::from(bytes.slice(place(it.start)..place(it.end)));

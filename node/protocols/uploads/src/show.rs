@@ -1,4 +1,4 @@
-//! `GET /media/{owner}/{file}/{size}`: the bytes of a file, for everyone who has its address.
+//! `GET /media/{owner}/{file}/{size}`: the bytes of a file, for callers who may fetch it.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -11,21 +11,23 @@ use axum::response::Response;
 use axum::routing::MethodFilter;
 use base::accounts::api::UserId;
 use blobs::FileStorage;
+use chat::chat::api::file_audience;
 use entity::digest::{hex, sha256};
-use entity::route::Access;
-use entity::{Operation, Problem};
-use files::media::api::{AnySize, FileId, Located, Size, cache_tag};
+use entity::{Caller, Operating, Operation, Problem};
+use files::media::api::{AnySize, FileAudience, FileId, Located, Size, cache_tag};
 use files::media::find_file::FindFile;
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::authentication::NOTHING;
-use gateway::door::{Credentials, Pass};
+use gateway::door::Pass;
 use gateway::problem::{INTERNAL, NOT_FOUND, SIGNATURE_INVALID, respond};
 use gateway::signer::Signer;
 use sizes::Output;
 use tokio::time::Instant;
 
 use crate::Files;
+use crate::access::{REVALIDATED, authorize, enter, restrict, viewer_key};
 use crate::object_bytes::{ObjectBytes, ascii};
+use crate::original::{ORIGINAL_PRIVATE, may_hold_location};
 use crate::resizer::Made;
 
 /// Shows files.
@@ -41,9 +43,9 @@ const UNSIGNED: &str = "The address is not signed, or was altered. Ask for it: G
 /// What an address shows never changes.
 pub const FOR_EVER: HeaderValue = HeaderValue::from_static("public, max-age=31536000, immutable");
 
-/// What users upload runs no script and loads nothing, whatever it is.
-const SANDBOX: HeaderValue =
-    HeaderValue::from_static("default-src 'none'; style-src 'unsafe-inline'; sandbox");
+/// The error for an original that may hold a location.
+const PRIVATE: &str =
+    "The original may tell where it was taken, so only its owner can download it.";
 
 /// Media types that only those clients get that name them.
 const AVIF: &str = "image/avif";
@@ -54,19 +56,31 @@ pub(crate) async fn serve(
     request: AdapterRequest,
     _: Body,
 ) -> Result<Response, Problem> {
-    let pass = request.enter(Access::Anyone, Credentials::Public(&request.head.headers)).await?;
+    let Parts { uri, headers, .. } = &request.head;
+    let key = uri.query().and_then(|it| it.strip_prefix("viewer="));
+    let mut pass = enter(&request, key.and_then(|it| viewer_key(&request, it, uri.path()))).await?;
+    let find = read(uri.path(), headers, &request.gateway.driver.signer)?;
+    let rule = |cx: &mut Operating<'_>| Ok(file_audience(find.owner, find.file, cx)??);
+    let audience = authorize(&mut pass, headers, rule).await?;
+    if find.size == AnySize::Named(Size::Original) && *pass.caller() == Caller::Anyone {
+        // Its owner may get more than others.
+        pass.identify(headers).await?;
+    }
+
     let cached = cached(&request.head, files.resizer.has_avif());
-    let origin = Arc::new((Arc::clone(&files), request.gateway, pass));
+    let origin = Arc::new((Arc::clone(&files), pass));
     let fetch = move |request: Request| {
         let origin = Arc::clone(&origin);
         async move {
-            let ((files, gateway, pass), (head, _)) = (&*origin, request.into_parts());
-            let shown = attempt(files, &gateway.driver.signer, pass, &head).await;
+            let ((files, pass), (head, _)) = (&*origin, request.into_parts());
+            let shown = attempt(files, pass, (find, audience), &head.headers).await;
             shown.unwrap_or_else(|problem| respond(&problem, pass.trace()))
         }
     };
     let served = files.cache.serve(cached, fetch).await;
-    served.map_err(|error| INTERNAL.because(format!("The file was not read: {error}")))
+    let served =
+        served.map_err(|error| INTERNAL.because(format!("The file was not read: {error}")));
+    Ok(restrict(served?, audience, headers))
 }
 
 /// A request as the cache sees it: without a query string, and `Accept` only names the formats that are offered. So all
@@ -89,32 +103,37 @@ fn cached(head: &Parts, has_avif: bool) -> Request {
 
 async fn attempt(
     files: &Files,
-    signer: &Signer,
     pass: &Pass,
-    head: &Parts,
+    (find, audience): (FindFile, FileAudience),
+    headers: &HeaderMap,
 ) -> Result<Response, Problem> {
-    let headers = &head.headers;
-    let find = read(head.uri.path(), headers, signer)?;
     let located = pass.run(|cx| find.run(cx)).await?;
-    let shown = open(files, &find, &located, takes(headers, AVIF), pass.deadline()).await?;
+    let shown = open(files, pass, (&find, audience), &located, takes(headers, AVIF)).await?;
     Ok(shown.respond(headers, pass.trace()))
 }
 
 /// Finds what is stored, and makes what is not.
 async fn open(
     files: &Files,
-    find: &FindFile,
+    pass: &Pass,
+    (find, audience): (&FindFile, FileAudience),
     located: &Located,
     takes_avif: bool,
-    deadline: Instant,
 ) -> Result<ObjectBytes, Problem> {
-    let storage = FileStorage::new(files.objects.clone());
+    let (storage, deadline) = (FileStorage::new(files.objects.clone()), pass.deadline());
     let found = storage.find(find.owner, located.key.clone()).await?;
     let found = found.ok_or_else(|| NOT_FOUND.because("The file was deleted."))?;
     let (bytes, version) = (found.size(), found.version());
     let mut described = description(located);
     // The cache drops it when the file is deleted.
     described.insert(CACHE_TAG, ascii(&cache_tag(find.file)));
+    if located.picture.is_none() && may_hold_location(&storage, &found, audience).await? {
+        if *pass.caller() != Caller::Account(find.owner.0) {
+            return Err(ORIGINAL_PRIVATE.because(PRIVATE));
+        }
+        // This also keeps it out of the edge cache, where other callers would find it.
+        described.insert(header::CACHE_CONTROL, REVALIDATED);
+    }
     let is_photo = located.picture.as_ref().is_some_and(|it| it.is_opaque && !it.is_animated);
     if takes_avif && is_photo && find.size != AnySize::Named(Size::Original) {
         // The other half of the time is left for another format.
@@ -185,7 +204,6 @@ fn description(located: &Located) -> HeaderMap {
     let mut headers = HeaderMap::new();
     headers.insert(header::CONTENT_TYPE, ascii(&located.content_type));
     headers.insert(header::CACHE_CONTROL, FOR_EVER);
-    headers.insert(header::CONTENT_SECURITY_POLICY, SANDBOX);
     let how = if located.picture.is_some() { "inline" } else { "attachment" };
     headers.insert(header::CONTENT_DISPOSITION, ascii(&disposition(how, &located.name)));
     if located.picture.is_some() {

@@ -88,7 +88,11 @@ async fn attempt(
 
     let fingerprint = fingerprint(&head.method, &head.uri, digest.finish().as_ref());
     pass.set_key(key.map(|it| IdempotencyKey { fingerprint, ..it }));
-    let added = pass.run_anew(|cx| Ok(cx.call(&LibraryId(owner), &add)??)).await;
+    let added = async {
+        pass.authenticate_anew(&head.headers).await?;
+        pass.run_anew(|cx| Ok(cx.call(&LibraryId(owner), &add)??)).await
+    };
+    let added = added.await;
     let is_unused = match &added {
         // Another request with the same key was quicker.
         Ok(view) => view.file != file,

@@ -52,11 +52,16 @@ case $behaviour in
 *noisy*) while [ $((lines += 1)) -lt 20000 ]; do echo "line $lines" >&2; done ;;
 esac
 
+captions=WEBVTT
+case $behaviour in
+*drone*) captions=$(printf 'WEBVTT\n\n00:01.000 --> 00:02.000\nGPS (2.2945, 48.8584)\n\n00:02.000 --> 00:03.000\nHello') ;;
+esac
+
 case $1 in
 \"probe\") report '{"probed":{"duration_ms":20000,"width":640,"height":360,"rate":{"frames":30,"seconds":1},"is_hdr":false,
     "sounds":[{"stream":1,"language":null,"title":null}],"captions":[{"stream":2,"language":"eng","title":null}]}}' ;;
 *encode*) track avc1.64001e ;;
 *sound*) track mp4a.40.2 ;;
 *pictures*) data posterpreviews && report '{"pictures":{"poster_bytes":6,"previews_bytes":8,"count":10}}' ;;
-*captions*) data WEBVTT && report '"captions"' ;;
+*captions*) data "$captions" && report '"captions"' ;;
 esac

@@ -263,12 +263,15 @@ impl Uploader {
         headers: &HeaderMap,
         body: Body,
     ) -> Result<u64, Problem> {
-        match headers.get(UPLOAD_CHECKSUM) {
+        let offset = match headers.get(UPLOAD_CHECKSUM) {
             Some(checksum) => {
-                append_checked(&self.objects, self.storage(), view, body, checksum).await
+                append_checked(&self.objects, self.storage(), view, body, checksum).await?
             }
-            None => append(&self.objects, self.storage(), view, body).await,
-        }
+            None => append(&self.objects, self.storage(), view, body).await?,
+        };
+        // A session that has ended meanwhile makes no file.
+        self.pass.authenticate_anew(headers).await?;
+        Ok(offset)
     }
 
     /// Makes a file of an upload that has come to its end.

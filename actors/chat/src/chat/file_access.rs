@@ -1,0 +1,131 @@
+//! Access rule for uploaded files, and the routes that depend on it.
+//!
+//! A file follows the posts and messages that show it. The rule is here because no lower crate sees both.
+
+use base::accounts::api::{Profile, UserId};
+use base::page::PageLimit;
+use entity::export::schemars::JsonSchema;
+use entity::{Caller, Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
+use files::media::api::{
+    FileAudience, FileId, FileUse, FileUses, FindFileError, LibraryId, PictureAddress, ReadUses,
+    SignPicture, SignPictureError,
+};
+use files::videos::api::{ReadVideo, UnknownVideoError, VideoView, WatchVideo, WatchedVideo};
+use social::posts::api::{PostId, PostRef, Visibility, look_up};
+
+use crate::chat::api::{ConversationId, PageMessages, Seq};
+
+/// Decides whether the caller may fetch a file now, in any size or form. Every way to its bytes asks this.
+///
+/// For a public file and a caller without an account, all answers come from the read cache.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]. The inner error is the refusal: a file that the caller may not fetch is unknown.
+pub fn file_audience(
+    owner: UserId,
+    file: FileId,
+    cx: &mut Operating<'_>,
+) -> Result<Result<FileAudience, FindFileError>, Stop> {
+    let (mut uses, profile) =
+        cx.ask_both_recent([(LibraryId(owner), ReadUses { file })], [(owner, Profile {})])?;
+    let is_avatar = profile.iter().flatten().any(|it| it.avatar == Some(file.0));
+    let uses = match uses.remove(0) {
+        Err(refusal) => return Ok(Err(refusal)),
+        Ok(_) if is_avatar => return Ok(Ok(FileAudience::Public)),
+        Ok(FileUses::Untracked) => return Ok(Ok(FileAudience::Untracked)),
+        Ok(FileUses::Unattached) => return Ok(Ok(FileAudience::Unlisted)),
+        Ok(FileUses::Attached(uses)) => uses,
+    };
+
+    let posts = uses.iter().filter_map(|it| match *it {
+        FileUse::Post(post) => Some(PostRef { author: owner, post: PostId(post) }),
+        FileUse::Message { .. } => None,
+    });
+    let posts = look_up(&posts.collect::<Vec<_>>(), cx)?;
+    if posts.values().any(|it| it.visibility == Visibility::Public) {
+        return Ok(Ok(FileAudience::Public));
+    }
+    let is_reader = match *cx.caller() {
+        Caller::Account(account) => {
+            account == owner.0 || !posts.is_empty() || reads_a_message(file, &uses, cx)?
+        }
+        Caller::Operator => true,
+        Caller::Anyone | Caller::Entity(_) | Caller::Itself => false,
+    };
+    Ok(is_reader.then_some(FileAudience::Readers).ok_or(FindFileError::Unknown))
+}
+
+/// Applies [`file_audience`] to a video.
+///
+/// # Errors
+///
+/// [`UnknownVideoError`] if the caller may not fetch it.
+pub fn video_audience(video: &VideoView, cx: &mut Operating<'_>) -> Result<FileAudience, Stop> {
+    Ok(file_audience(video.owner, video.video.0, cx)?.or(Err(UnknownVideoError::Unknown))?)
+}
+
+/// Whether the history of a conversation shows the caller one of these messages with the file.
+fn reads_a_message(file: FileId, uses: &[FileUse], cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    let limit = PageLimit::try_from(1).expect("a page may have one item");
+    let pages = uses.iter().filter_map(|it| {
+        let FileUse::Message { conversation, seq } = *it else { return None };
+        let page =
+            PageMessages { cursor: Some(Seq(seq + 1)), is_forward: false, thread: None, limit };
+        Some((ConversationId(conversation), page))
+    });
+    let mut messages = cx.ask_many(pages)?.into_iter().flatten().flat_map(|it| it.messages);
+    Ok(messages.any(|it| it.message.files.iter().any(|it| it.file == file)))
+}
+
+/// [`SignPicture`] behind the access rule.
+#[data]
+#[serde(transparent)]
+struct SignAllowedPicture(SignPicture);
+
+/// [`WatchVideo`] behind the access rule.
+#[data]
+#[serde(transparent)]
+struct WatchAllowedVideo(WatchVideo);
+
+/// The route that clients know as `SignPicture` of media.
+pub(super) fn picture_route() -> Route {
+    let path = "/v1/users/{user}/files/{file}/address";
+    let mut route = Route::operation::<SignAllowedPicture>(Method::Get, path);
+    (route.name, route.service, route.fields) = ("SignPicture", "media", SignPicture::json_schema);
+    route
+}
+
+/// The route that clients know as `WatchVideo` of videos.
+pub(super) fn video_route() -> Route {
+    let mut route = Route::operation::<WatchAllowedVideo>(Method::Get, "/v1/videos/{video}");
+    (route.name, route.service, route.fields) = ("WatchVideo", "videos", WatchVideo::json_schema);
+    route.anyone()
+}
+
+impl Operation for SignAllowedPicture {
+    type Reply = PictureAddress;
+
+    fn problems() -> Vec<ProblemClass> {
+        [SignPictureError::PROBLEMS, FindFileError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<PictureAddress, Stop> {
+        let audience = file_audience(self.0.user, self.0.file, cx)??;
+        self.0.sign(audience, cx)
+    }
+}
+
+impl Operation for WatchAllowedVideo {
+    type Reply = WatchedVideo;
+
+    fn problems() -> Vec<ProblemClass> {
+        UnknownVideoError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<WatchedVideo, Stop> {
+        let view = cx.ask(&self.0.video, &ReadVideo {})??;
+        let audience = video_audience(&view, cx)?;
+        WatchedVideo::for_caller(view, audience, cx)
+    }
+}

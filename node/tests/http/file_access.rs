@@ -1,0 +1,229 @@
+//! Files follow the posts and messages that show them, and take-downs, at every address.
+//!
+//! Covers: `chat`, `media`, `posts`, `streaming`, `uploads`, `videos`.
+
+use actors::accounts::api::UserId;
+use actors::media::api::{FileId, LibraryId, RestoreFile, TakeDownFile};
+use runtime::calls::call;
+use serde_json::{Value, json};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use crate::files::{Served, fetch, photo, processed};
+use crate::rig::{Answer, Rig, User, ask, rig};
+use crate::videos::{ended, until, with_worker};
+
+const PUBLIC: Option<&str> = Some("public, max-age=31536000, immutable");
+const PRIVATE: Option<&str> = Some("private, no-cache");
+
+async fn send(rig: &Rig, user: &User, line: &str, body: Value) -> Answer {
+    let request = ask(line).token(&user.token);
+    rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
+}
+
+async fn does(rig: &Rig, user: &User, line: &str, body: Value) -> Answer {
+    let answer = send(rig, user, line, body).await;
+    assert!(answer.status < 300, "{line}: {answer:?}");
+    answer
+}
+
+/// Fetches an address as a browser does: with the session cookie, if there is a user.
+async fn get(rig: &Rig, user: Option<&User>, address: &str) -> Served {
+    let cookie = user.map(|it| format!("Cookie: roost_session={}", it.token));
+    fetch(rig, &format!("GET {address}"), cookie.as_deref().as_slice()).await
+}
+
+/// Waits until each address has this status for a user.
+async fn becomes(rig: &Rig, user: Option<&User>, addresses: &[String], status: u16) {
+    for address in addresses {
+        let what = format!("{address} has status {status} for {user:?}");
+        until(&what, async || get(rig, user, address).await.status == status).await;
+    }
+}
+
+async fn picture(rig: &Rig, user: &User) -> String {
+    let file = processed(rig, user, "a.jpg", &photo(500, 300)).await;
+    file["file"].as_str().expect("an id").to_owned()
+}
+
+async fn video(rig: &Rig, user: &User) -> String {
+    ended(rig, user, "good").await["video"].as_str().expect("an id").to_owned()
+}
+
+/// The addresses of a picture and a video of `owner`, as `viewer` gets them. The first two are never signed.
+async fn addresses(rig: &Rig, owner: &User, viewer: &User, files: [&str; 2]) -> Vec<String> {
+    let [picture, video] = files;
+    let sign = format!("GET /v1/users/{}/files/{picture}/address?width=100", owner.id);
+    let signed = does(rig, viewer, &sign, Value::Null).await.field("address");
+    let watch = format!("GET /v1/videos/{video}");
+    let parts = does(rig, viewer, &watch, Value::Null).await.field("address");
+    let sizes = ["small", "original"].map(|it| format!("/media/{}/{picture}/{it}", owner.id));
+    let parts = ["master.m3u8", "manifest.mpd", "v0/0.m4s", "poster.jpg", "captions-0.vtt"]
+        .map(|it| format!("{parts}{it}"));
+    sizes.into_iter().chain([signed]).chain(parts).collect()
+}
+
+/// Publishes a post, and yields the request that deletes it.
+async fn publish(rig: &Rig, user: &User, visibility: &str, files: &[&str]) -> String {
+    let post = json!({ "body": "", "visibility": visibility, "attachments": [{ "files": files }] });
+    let published = does(rig, user, "POST /v1/me/feed", post).await;
+    format!("DELETE /v1/me/posts/{}", published.field("post"))
+}
+
+async fn three(rig: &Rig) -> [User; 3] {
+    [rig.register("ann").await, rig.register("ben").await, rig.register("cho").await]
+}
+
+#[tokio::test]
+async fn files_of_a_post_are_served_to_its_readers() {
+    let rig = Rig::start(&with_worker()).await;
+    let [ann, ben, cho] = three(&rig).await;
+    let files = [&*picture(&rig, &ann).await, &*video(&rig, &ann).await];
+    let plain = addresses(&rig, &ann, &ann, files).await;
+    // This fills the edge cache.
+    becomes(&rig, None, &plain, 200).await;
+    let preview = get(&rig, Some(&ann), &plain[0]).await;
+    assert_eq!(preview.header("cache-control"), Some("private, max-age=31536000, immutable"));
+
+    let follow = format!("/v1/me/following/{}", ann.id);
+    does(&rig, &ben, &format!("PUT {follow}"), Value::Null).await;
+    let for_followers = publish(&rig, &ann, "followers", &files).await;
+    becomes(&rig, None, &plain, 404).await;
+    becomes(&rig, Some(&cho), &plain, 404).await;
+    becomes(&rig, Some(&ben), &plain, 200).await;
+    for address in &plain {
+        assert_eq!(get(&rig, Some(&ben), address).await.header("cache-control"), PRIVATE);
+    }
+    let watch = format!("GET /v1/videos/{}", files[1]);
+    assert_eq!(send(&rig, &cho, &watch, Value::Null).await.code(), "video_unknown");
+    let sign = format!("GET /v1/users/{}/files/{}/address?width=100", ann.id, files[0]);
+    assert_eq!(send(&rig, &cho, &sign, Value::Null).await.code(), "file_unknown");
+
+    // Signed addresses need no token, and work for as long as their viewer is a reader.
+    let of_ben = addresses(&rig, &ann, &ben, files).await.split_off(2);
+    becomes(&rig, None, &of_ben, 200).await;
+    for address in &of_ben {
+        let forged = get(&rig, None, &address.replace(&ben.id, &ann.id)).await;
+        assert!([403, 404].contains(&forged.status), "{}", forged.head);
+    }
+    does(&rig, &ben, &format!("DELETE {follow}"), Value::Null).await;
+    becomes(&rig, None, &of_ben, 404).await;
+    becomes(&rig, Some(&ben), &plain, 404).await;
+
+    let for_all = publish(&rig, &ann, "public", &files).await;
+    does(&rig, &ann, &for_followers, Value::Null).await;
+    becomes(&rig, None, &plain, 200).await;
+    assert_eq!(get(&rig, Some(&cho), &plain[0]).await.header("cache-control"), PUBLIC);
+    does(&rig, &ann, &for_all, Value::Null).await;
+    becomes(&rig, None, &plain, 404).await;
+    becomes(&rig, Some(&ann), &plain, 200).await;
+
+    let profile = json!({ "avatar": files[0], "is_locked": false });
+    does(&rig, &ann, "PUT /v1/me/profile", profile).await;
+    becomes(&rig, None, &plain[..3], 200).await;
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn files_of_a_message_are_served_to_the_members() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    let new = json!({ "name": "Birds", "invited": [ben.id, cho.id] });
+    let group = does(&rig, &ann, "POST /v1/conversations", new).await.field("conversation");
+    let group = format!("/v1/conversations/{group}");
+    for member in [&ben, &cho] {
+        does(&rig, member, &format!("POST {group}/members"), Value::Null).await;
+    }
+    let file = picture(&rig, &ben).await;
+    let small = [format!("/media/{}/{file}/small", ben.id)];
+    for client_id in ["first", "second"] {
+        let message = json!({ "client_id": client_id, "body": "", "files": [file] });
+        does(&rig, &ben, &format!("POST {group}/messages"), message).await;
+    }
+    becomes(&rig, None, &small, 404).await;
+    let token = format!("Authorization: Bearer {}", cho.token);
+    let served = fetch(&rig, &format!("GET {}", small[0]), &[&token]).await;
+    assert_eq!((served.status, served.header("cache-control")), (200, PRIVATE));
+
+    does(&rig, &ann, &format!("DELETE {group}/members/{}", cho.id), Value::Null).await;
+    let known = format!("If-None-Match: {}", served.header("etag").expect("a tag"));
+    assert_eq!(fetch(&rig, &format!("GET {}", small[0]), &[&token, &known]).await.status, 404);
+    for (seq, status) in [(2, 200), (1, 404)] {
+        does(&rig, &ann, &format!("DELETE {group}/messages/{seq}"), Value::Null).await;
+        assert_eq!(get(&rig, Some(&ann), &small[0]).await.status, status, "{seq}");
+    }
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn a_file_that_is_taken_down_is_neither_served_nor_attached() {
+    let rig = Rig::start(&with_worker()).await;
+    let ann = rig.register("ann").await;
+    let files = [&*picture(&rig, &ann).await, &*video(&rig, &ann).await];
+    publish(&rig, &ann, "public", &files).await;
+    let mut all = addresses(&rig, &ann, &ann, files).await;
+    all.push(format!("/media/{}/{}/original", ann.id, files[1]));
+    becomes(&rig, Some(&ann), &all, 200).await;
+
+    let library = LibraryId(UserId(ann.id.parse().unwrap()));
+    let ids = files.map(|it| FileId(it.parse().unwrap()));
+    for file in ids {
+        call(&rig.client, &library, &TakeDownFile { file }).await.unwrap().unwrap();
+    }
+    becomes(&rig, None, &all, 404).await;
+    becomes(&rig, Some(&ann), &all, 404).await;
+    let group = does(&rig, &ann, "POST /v1/conversations", json!({ "name": "Birds" })).await;
+    let messages = format!("POST /v1/conversations/{}/messages", group.field("conversation"));
+    for file in files {
+        let post = json!({ "body": "", "attachments": [{ "files": [file] }] });
+        let message = json!({ "client_id": "a", "body": "", "files": [file] });
+        let profile = json!({ "avatar": file, "is_locked": false });
+        let refused = [
+            ("POST /v1/me/feed", post, "post_no_picture"),
+            (&messages, message, "message_file_not_ready"),
+            ("PUT /v1/me/profile", profile, "profile_avatar"),
+        ];
+        for (line, body, code) in refused {
+            assert_eq!(send(&rig, &ann, line, body).await.code(), code);
+        }
+    }
+
+    for file in ids {
+        call(&rig.client, &library, &RestoreFile { file }).await.unwrap().unwrap();
+    }
+    becomes(&rig, Some(&ann), &all, 200).await;
+    publish(&rig, &ann, "public", &files).await;
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn an_upload_does_not_outlast_its_session() {
+    let rig = rig().await;
+    let tus = "POST /files/tus HTTP/1.1\r\nUpload-Length: 4\r\nContent-Type: application/offset+octet-stream";
+    for (handle, start) in [("ann", "POST /files/upload HTTP/1.1"), ("ben", tus)] {
+        let user = rig.register(handle).await;
+        let mut stream = TcpStream::connect(rig.address).await.unwrap();
+        let head = format!(
+            "{start}\r\nHost: test\r\nConnection: close\r\nExpect: 100-continue\r\nContent-Length: 4\r\n\
+            Authorization: Bearer {}\r\n\r\n",
+            user.token
+        );
+        stream.write_all(head.as_bytes()).await.unwrap();
+        // The node asks for the body once it has let the request in.
+        let mut asked = [0; 25];
+        stream.read_exact(&mut asked).await.unwrap();
+        assert_eq!(&asked, b"HTTP/1.1 100 Continue\r\n\r\n");
+
+        let sessions = does(&rig, &user, "GET /v1/me/sessions", Value::Null).await.json();
+        let session = sessions["sessions"][0]["session"].as_str().expect("an id");
+        does(&rig, &user, &format!("DELETE /v1/me/sessions/{session}"), Value::Null).await;
+        let is_over =
+            async || send(&rig, &user, "GET /v1/me/files", Value::Null).await.status == 401;
+        until("the session ends", is_over).await;
+        stream.write_all(b"late").await.unwrap();
+        let mut answer = String::new();
+        stream.read_to_string(&mut answer).await.unwrap();
+        assert_eq!(Answer::parse(&answer).unwrap().code(), "token_invalid");
+    }
+    rig.stop().await;
+}
