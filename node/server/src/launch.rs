@@ -9,6 +9,9 @@ use std::sync::Arc;
 use std::thread::available_parallelism;
 use std::time::Duration;
 
+use actors::moderation::registration::{
+    RegisterClosed, RegisterForApproval, RegisterInvited, restrict,
+};
 use boot::assembly::{
     Founding, Line, Plan, Room, Running, Stamp, StampError, StartError, die, over_quic,
 };
@@ -31,6 +34,7 @@ use entity::service::registry;
 use entity::{Release, Service};
 use futures::future::join;
 use gateway::part::{OpenError, Part, PartType};
+use gateway::site::{Registration, Site};
 use gateway::{CommandBatcher, Gateway, Opened, Ports, Setup};
 use pool::Pool;
 use quic::identity::{Authority, IdentityError};
@@ -97,6 +101,16 @@ pub(crate) fn operators() -> Service {
     routes.chain(probe::routes()).fold(service, Service::route)
 }
 
+/// Has the route of registration run the operation for the mode of the site.
+fn restrict_registration(services: &mut [Service], mode: Registration) {
+    match mode {
+        Registration::Open => {}
+        Registration::Invitation => restrict::<RegisterInvited>(services),
+        Registration::Approval => restrict::<RegisterForApproval>(services),
+        Registration::Closed => restrict::<RegisterClosed>(services),
+    }
+}
+
 impl Serving {
     /// Founds or joins the cluster, and starts the services and the parts. `waits` gets what the node waits for. Blocks:
     /// call it outside of every runtime.
@@ -111,6 +125,7 @@ impl Serving {
         parts: &[PartType],
         waits: &dyn Fn(&str),
     ) -> Result<Self, LaunchError> {
+        restrict_registration(&mut services, Site::read(config)?.registration);
         services.push(operators());
         let mut registry = registry(&services);
         gateway::register(&mut registry);

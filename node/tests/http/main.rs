@@ -31,6 +31,7 @@ mod lists;
 #[path = "../shared/media_worker.rs"]
 mod media_worker;
 mod metrics;
+mod moderation;
 mod namespaces;
 mod notifications;
 mod objects;
@@ -47,6 +48,7 @@ mod polls;
 mod posts;
 mod previews;
 mod reset_by_mail;
+mod registration;
 mod rig;
 mod scanner;
 mod schedules;

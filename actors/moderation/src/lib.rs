@@ -1,0 +1,3 @@
+//! Moderation: reports, moderators, take-downs, suspensions, invitations and approval.
+
+pub mod moderation;

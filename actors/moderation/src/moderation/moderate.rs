@@ -1,0 +1,109 @@
+//! Operation that takes an action on a subject.
+
+use base::accounts::api::{ReadStanding, Standing, UserId};
+use base::waiting::poll;
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+
+use crate::moderation::access::{authorize, problems};
+use crate::moderation::api::{
+    ActionError, COMMENT_CHARS_MAX, DeskId, FileRef, ModerationAction, ReportSubject, TakeAction,
+};
+use crate::moderation::inspect::inspect;
+
+/// Dismisses reports, takes down or restores content, suspends or unsuspends an account, or approves or rejects a pending
+/// one. For moderators.
+///
+/// The action is logged, and has taken effect when the answer comes. A repeat changes nothing.
+#[data]
+pub struct Moderate {
+    /// The action.
+    pub action: ModerationAction,
+    /// Its subject. It need not have been reported.
+    pub subject: ReportSubject,
+    /// The reason, for the log: at most 500 characters.
+    #[serde(default)]
+    #[schemars(length(max = COMMENT_CHARS_MAX))]
+    pub note: String,
+}
+
+impl Operation for Moderate {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        problems(ActionError::PROBLEMS)
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        use ModerationAction::{Approve, Dismiss, Reject, Restore, Suspend, TakeDown, Unsuspend};
+        use Standing::{Active, Pending, Suspended};
+        authorize(cx)?;
+        match (self.action, self.subject) {
+            (Suspend, ReportSubject::Account(it)) => self.change(it, Active, Some(Suspended), cx),
+            (Unsuspend, ReportSubject::Account(it)) => self.change(it, Suspended, Some(Active), cx),
+            (Approve, ReportSubject::Account(it)) => self.change(it, Pending, Some(Active), cx),
+            (Reject, ReportSubject::Account(it)) => self.change(it, Pending, None, cx),
+            (TakeDown | Restore, ReportSubject::Account(_))
+            | (Suspend | Unsuspend | Approve | Reject, _) => Err(ActionError::Mismatch.into()),
+            (Dismiss | TakeDown | Restore, _) => self.decide(cx),
+        }
+    }
+}
+
+impl Moderate {
+    /// Moves an account from one standing to another. No standing means that it is deleted.
+    fn change(
+        &self,
+        user: UserId,
+        from: Standing,
+        to: Option<Standing>,
+        cx: &mut Operating<'_>,
+    ) -> Result<(), Stop> {
+        match cx.ask(&user, &ReadStanding {})?.ok() {
+            None => return Err(ActionError::SubjectUnknown.into()),
+            now if now == to => return Ok(()),
+            now if now == Some(from) => {}
+            Some(_) => return Err(ActionError::Standing.into()),
+        }
+        self.take(Some(user), Vec::new(), cx)?;
+        await_effect(cx, |cx| Ok(cx.ask(&user, &ReadStanding {})? != Ok(from)))
+    }
+
+    /// Dismisses, takes down or restores. The reports and files of a deleted subject can still be dealt with.
+    fn decide(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let is_take_down = self.action == ModerationAction::TakeDown;
+        let Some(content) = inspect(self.subject, cx)? else {
+            return if is_take_down {
+                Err(ActionError::SubjectUnknown.into())
+            } else {
+                self.take(None, Vec::new(), cx)
+            };
+        };
+        let owner = content.owner;
+        let files = content.files.iter().map(|it| FileRef { owner, file: it.file }).collect();
+        self.take(Some(owner), files, cx)?;
+        if self.action == ModerationAction::Dismiss {
+            return Ok(());
+        }
+        await_effect(cx, |cx| {
+            Ok(inspect(self.subject, cx)?.is_none_or(|it| it.is_taken_down == is_take_down))
+        })
+    }
+
+    fn take(
+        &self,
+        owner: Option<UserId>,
+        files: Vec<FileRef>,
+        cx: &mut Operating<'_>,
+    ) -> Result<(), Stop> {
+        let Self { action, subject, note } = self.clone();
+        Ok(cx.call(&DeskId::ONLY, &TakeAction { action, subject, owner, files, note })??)
+    }
+}
+
+/// Waits until the messages of the desk have been handled.
+fn await_effect(
+    cx: &mut Operating<'_>,
+    is_done: impl Fn(&mut Operating<'_>) -> Result<bool, Stop>,
+) -> Result<(), Stop> {
+    Ok(poll(cx, |cx| Ok(is_done(cx)?.then_some(())))?.ok_or(ActionError::Unfinished)?)
+}

@@ -1,0 +1,53 @@
+//! Service definition of moderation: entities, subscriptions and routes.
+
+use base::accounts::api::{AccountClosed, AccountOpened, Register, StandingChanged};
+use entity::{Method, Operation, Route, Service};
+
+use crate::moderation::account_list::AccountList;
+use crate::moderation::api::{
+    AccountListId, AddAccounts, DeskId, ForgetModerator, ListSiteInvitations, NoteStanding,
+    RemoveAccount, RevokeSiteInvitation,
+};
+use crate::moderation::desk::Desk;
+use crate::moderation::invite::CreateSiteInvitation;
+use crate::moderation::lists::{ListAllAccounts, ListCases, ListModerationLog};
+use crate::moderation::moderate::Moderate;
+use crate::moderation::report::SendReport;
+use crate::moderation::roles::{GrantModerator, ListModerators, ReadOwnRole, RevokeModerator};
+
+/// Entities, subscriptions and routes of moderation.
+pub fn service() -> Service {
+    let (role, invitations) = ("/v1/operator/moderators/{handle}", "/v1/moderation/invitations");
+    let mut create_account = Route::operation::<Register>(Method::Post, "/v1/operator/accounts");
+    create_account.name = "CreateAccount";
+    Service::new("moderation")
+        .entity::<Desk>()
+        .entity::<AccountList>()
+        .on(|it: &AccountOpened| vec![(AccountListId::ONLY, AddAccounts { users: vec![it.user] })])
+        .on(|it: &StandingChanged| {
+            vec![(AccountListId::ONLY, NoteStanding { user: it.user, standing: it.standing })]
+        })
+        .on(|it: &AccountClosed| vec![(AccountListId::ONLY, RemoveAccount { user: it.user })])
+        .on(|it: &AccountClosed| vec![(DeskId::ONLY, ForgetModerator { user: it.user })])
+        .route(Route::operation::<SendReport>(Method::Post, "/v1/reports"))
+        .route(Route::operation::<ReadOwnRole>(Method::Get, "/v1/me/role"))
+        .route(moderated::<ListCases>(Method::Get, "/v1/moderation/cases"))
+        .route(moderated::<Moderate>(Method::Post, "/v1/moderation/actions"))
+        .route(moderated::<ListAllAccounts>(Method::Get, "/v1/moderation/accounts"))
+        .route(moderated::<ListModerators>(Method::Get, "/v1/moderation/moderators"))
+        .route(moderated::<ListModerationLog>(Method::Get, "/v1/moderation/log"))
+        .route(moderated::<ListSiteInvitations>(Method::Get, invitations))
+        .route(moderated::<CreateSiteInvitation>(Method::Post, invitations).creates())
+        .route(moderated::<RevokeSiteInvitation>(
+            Method::Delete,
+            "/v1/moderation/invitations/{code}",
+        ))
+        .route(Route::operation::<GrantModerator>(Method::Put, role).operator())
+        .route(Route::operation::<RevokeModerator>(Method::Delete, role).operator())
+        .route(create_account.operator().creates())
+}
+
+/// A route for accounts and for the operator. The gateway passes every caller on: the operation authorizes it.
+fn moderated<O: Operation>(method: Method, path: &'static str) -> Route {
+    Route::operation::<O>(method, path).anyone()
+}

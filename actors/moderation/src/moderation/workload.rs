@@ -1,0 +1,202 @@
+//! Simulation workload: the operator suspends accounts and takes files down while users report them and redeem an
+//! invitation. In the end accounts and files are as the log says, and no limit was exceeded.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base::accounts::api::{Open, PasswordHash, ReadStanding, Standing, UserId};
+use base::page::PageLimit;
+use entity::Id;
+use entity::setting::Settings;
+use files::media::api::{AddFile, FileId, InspectFile, LibraryId};
+use workload::{Call, Chance, Done, Fate, PendingOperations, View, Workload, Wrong, holds};
+
+use crate::moderation::api::{
+    AccountListId, AddInvitation, AddReport, CaseState, DeskId, FileRef, InvitationCode,
+    ListSiteInvitations, LoggedChange, ModerationAction, PageAccounts, PageCases,
+    PageModerationLog, RedeemInvitation, ReportReason, ReportSubject, SiteInvitation, TakeAction,
+};
+
+/// Ids of the accounts: no other workload has these.
+const USERS_FROM: u128 = 52_000_000;
+
+/// Few accounts, so that actions meet.
+const USERS: u128 = 4;
+
+/// Uses of the invitation.
+const USES: u32 = 3;
+
+/// Most actions of a run. The log fits into one page.
+const ACTIONS_MAX: usize = 80;
+
+/// The workload of moderation.
+pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    let clients = chance.within(2..=5).try_into().expect("a few");
+    Box::new(Moderating { clients, ..Moderating::default() })
+}
+
+#[derive(Debug, Default)]
+struct Moderating {
+    clients: usize,
+    pending: PendingOperations<Step>,
+    /// Accounts that are known to be open.
+    open: BTreeSet<UserId>,
+    /// What became of each suspension and unsuspension, by its note.
+    actions: BTreeMap<String, Fate>,
+    /// Actions of all kinds that were begun.
+    begun: usize,
+    code: Option<InvitationCode>,
+    redemptions: Vec<Fate>,
+}
+
+#[derive(Clone, Debug)]
+enum Step {
+    AwaitAccount(UserId),
+    ChangeStanding(String),
+    Invite,
+    Redeem,
+    /// An action that may change nothing, or a report that may be refused.
+    Other,
+}
+
+fn users() -> impl Iterator<Item = UserId> {
+    (0..USERS).map(|it| UserId(Id(USERS_FROM + it)))
+}
+
+/// Each account has one file.
+fn file_of(owner: UserId) -> FileRef {
+    FileRef { owner, file: FileId(owner.0) }
+}
+
+impl Moderating {
+    fn choose(&mut self, chance: &mut Chance) -> Option<(Step, Call)> {
+        use ModerationAction::{Dismiss, Restore, Suspend, TakeDown, Unsuspend};
+        if let Some(user) = users().find(|it| !self.open.contains(it)) {
+            return Some((Step::AwaitAccount(user), Call::query(&user, &ReadStanding {})));
+        }
+        if self.begun == ACTIONS_MAX {
+            return None;
+        }
+        self.begun += 1;
+        let mut any_user = || users().nth(chance.index(self.open.len())).expect("all are open");
+        let (user, reporter) = (any_user(), any_user());
+        let (account, file) = (ReportSubject::Account(user), ReportSubject::File(file_of(user)));
+        let note = format!("action {}", self.begun);
+        let act = |action, subject| {
+            let (owner, files, note) = (Some(user), vec![file_of(user)], note.clone());
+            Call::command(&DeskId::ONLY, &TakeAction { action, subject, owner, files, note })
+        };
+        Some(match (chance.below(9), self.code) {
+            (0, _) => (Step::ChangeStanding(note.clone()), act(Suspend, account)),
+            (1, _) => (Step::ChangeStanding(note.clone()), act(Unsuspend, account)),
+            (2, _) => (Step::Other, act(TakeDown, file)),
+            (3, _) => (Step::Other, act(Restore, file)),
+            (4, _) => (Step::Other, act(Dismiss, file)),
+            (5, Some(code)) => {
+                (Step::Redeem, Call::command(&DeskId::ONLY, &RedeemInvitation { code }))
+            }
+            (5, None) => {
+                let add = AddInvitation { bits: 7, uses_max: USES, hours: 1_000 };
+                (Step::Invite, Call::command(&DeskId::ONLY, &add))
+            }
+            _ => {
+                let (files, reason, comment) = (Vec::new(), ReportReason::Spam, String::new());
+                let add = AddReport { reporter, subject: file, files, reason, comment };
+                (Step::Other, Call::command(&DeskId::ONLY, &add))
+            }
+        })
+    }
+
+    fn check_log(&self, view: &mut View<'_>) -> Result<(), Wrong> {
+        let page = PageModerationLog { cursor: None, limit: PageLimit::MAX };
+        let log = view.ask(&DeskId::ONLY, &page)?.entries;
+        for (note, fate) in &self.actions {
+            let count = log.iter().filter(|it| it.note == *note).count() as u64;
+            holds(fate.allows(count), || format!("{note} is {fate:?}, and logged {count} times"))?;
+        }
+        let last = |wanted: ReportSubject| {
+            log.iter().find_map(|it| {
+                let LoggedChange::Moderated { action, subject } = it.change else { return None };
+                (subject == wanted && action != ModerationAction::Dismiss).then_some(action)
+            })
+        };
+        for &user in &self.open {
+            let logged = match last(ReportSubject::Account(user)) {
+                Some(ModerationAction::Suspend) => Standing::Suspended,
+                Some(_) | None => Standing::Active,
+            };
+            let standing = view.ask(&user, &ReadStanding {})?;
+            holds(standing == logged, || format!("{user} is {standing:?}, logged as {logged:?}"))?;
+            let (cursor, limit) = (Some(user.next()), PageLimit::default());
+            let page = PageAccounts { standing: Some(standing), cursor, limit };
+            let listed = view.ask(&AccountListId::ONLY, &page)?.accounts;
+            holds(listed.iter().any(|it| it.user == user), || format!("{user} is not listed"))?;
+
+            let file = file_of(user);
+            let logged = last(ReportSubject::File(file)) == Some(ModerationAction::TakeDown);
+            let found = view.ask(&LibraryId(user), &InspectFile { file: file.file })?;
+            holds(found.is_taken_down == logged, || format!("{found:?} is not as logged"))?;
+        }
+        Ok(())
+    }
+
+    fn check_limits(&self, view: &mut View<'_>) -> Result<(), Wrong> {
+        let (state, limit) = (CaseState::Open, PageLimit::MAX);
+        let cases = view.ask(&DeskId::ONLY, &PageCases { state, cursor: None, limit })?.cases;
+        let reports =
+            cases.iter().flat_map(|it| it.reports.iter().map(|of| (it.subject, of.reporter)));
+        let is_distinct = reports.clone().collect::<BTreeSet<_>>().len() == reports.count();
+        holds(is_distinct, || format!("a report is open twice: {cases:?}"))?;
+
+        let listed = view.ask(&DeskId::ONLY, &ListSiteInvitations { cursor: None, limit })?;
+        let uses = listed.invitations.iter().map(|it| it.uses).sum::<u32>();
+        let count = |fate| self.redemptions.iter().filter(|it| **it == fate).count();
+        let possible = count(Fate::Done)..=count(Fate::Done) + count(Fate::Unknown);
+        let is_counted = uses <= USES && possible.contains(&(uses as usize));
+        Ok(holds(is_counted, || format!("{uses} uses of the invitation, expected {possible:?}"))?)
+    }
+}
+
+impl Workload for Moderating {
+    fn clients(&self) -> usize {
+        self.clients
+    }
+
+    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+        let set_up = |(number, user): (usize, UserId)| {
+            let handle = format!("moderated_{number}").parse().expect("it is a handle");
+            let open = Open { handle, password_hash: PasswordHash("hash".into()) };
+            let (name, content_type) = ("a.txt".to_owned(), "text/plain".to_owned());
+            let add = AddFile { file: file_of(user).file, name, content_type, bytes: 1 };
+            [Call::command(&user, &open), Call::command(&LibraryId(user), &add)]
+        };
+        users().enumerate().flat_map(set_up).collect()
+    }
+
+    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        let (step, call) = self.choose(chance)?;
+        self.pending.begin(client, step);
+        Some(call)
+    }
+
+    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        let fate = Fate::of(done);
+        match self.pending.end(client) {
+            Step::AwaitAccount(user) => self.open.extend((fate == Fate::Done).then_some(user)),
+            Step::ChangeStanding(note) => {
+                holds(fate != Fate::Refused, || format!("{note} is refused"))?;
+                self.actions.insert(note, fate);
+            }
+            Step::Invite => {
+                self.code = self.code.or(done.reply::<SiteInvitation>().map(|it| it.code));
+            }
+            Step::Redeem => self.redemptions.push(fate),
+            Step::Other => {}
+        }
+        Ok(())
+    }
+
+    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        self.check_log(view)?;
+        self.check_limits(view)
+    }
+}

@@ -1,0 +1,65 @@
+//! The part that runs the backfill on the shards that its node leads.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use cluster::slots::{META, ShardId};
+use config::{Config, SettingError};
+use entity::Release;
+use gateway::part::{Mount, OpenError, Part};
+use moderation::moderation::api::{AccountListId, IsBackfilled, NoteBackfilled};
+use runtime::calls::{ask, call};
+use runtime::client::Client;
+use tokio::time::sleep;
+
+use crate::scan::{ScanError, list_accounts};
+
+/// Poll interval for the shards that this node leads. It reads memory only.
+const PERIOD: Duration = Duration::from_secs(5);
+
+/// Lists the accounts of earlier releases for moderators.
+#[derive(Debug)]
+pub struct Backfill;
+
+impl Part for Backfill {
+    fn read(_: &Config) -> Result<Self, SettingError> {
+        Ok(Self)
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let client = node.gateway.client.clone();
+        node.gateway.client.supervisor().keep("accounts.backfill", move || watch(client.clone()));
+        Ok(())
+    }
+}
+
+async fn watch(client: Client) {
+    let mut done = BTreeSet::from([META]);
+    loop {
+        sleep(PERIOD).await;
+        // Until then, nodes of an earlier release may open accounts without an entry in the list.
+        if client.router().roster().release() < Release::NEWEST {
+            continue;
+        }
+        for (shard, hosted) in client.router().all_hosted() {
+            if hosted.inbox.is_none() || done.contains(&shard) {
+                continue;
+            }
+            match backfill(&client, shard).await {
+                Ok(()) => done.extend([shard]),
+                Err(error) => {
+                    tracing::info!(shard = shard.0, %error, "account backfill will be retried")
+                }
+            }
+        }
+    }
+}
+
+async fn backfill(client: &Client, shard: ShardId) -> Result<(), ScanError> {
+    let Ok(is_done) = ask(client, &AccountListId::ONLY, &IsBackfilled { shard: shard.0 }).await?;
+    if !is_done {
+        list_accounts(client, shard).await?;
+        let Ok(()) = call(client, &AccountListId::ONLY, &NoteBackfilled { shard: shard.0 }).await?;
+    }
+    Ok(())
+}
