@@ -43,9 +43,15 @@ pub(crate) struct Account {
 }
 
 impl Account {
-    pub(crate) async fn register(api: &Api, handle: &str) -> Result<Self, ApiError> {
+    pub(crate) async fn register(
+        api: &Api,
+        operator_token: &str,
+        handle: &str,
+    ) -> Result<Self, ApiError> {
         let body = json!({ "handle": handle, "password": PASSWORD });
-        let account = api.send(&call(Method::POST, "/v1/accounts", None, Some(body))).await?;
+        let account = api
+            .send(&call(Method::POST, "/v1/operator/accounts", Some(operator_token), Some(body)))
+            .await?;
         Ok(Self { api: api.clone(), token: text(&account, "token"), user: text(&account, "user") })
     }
 

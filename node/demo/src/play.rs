@@ -26,9 +26,11 @@ struct Cast<'a>(BTreeMap<&'a str, Account>);
 pub async fn play(
     script: &Script,
     address: &str,
+    operator_token: &str,
     set_lag: impl AsyncFn(Duration),
 ) -> Result<(), DemoError> {
-    let Some(cast) = Cast::register(&Api::new(address)?, &script.people).await? else {
+    let Some(cast) = Cast::register(&Api::new(address)?, operator_token, &script.people).await?
+    else {
         return Ok(());
     };
     // All uploads are processed before the clocks move, which would end the leases of their jobs.
@@ -52,15 +54,19 @@ pub async fn play(
 
 impl<'a> Cast<'a> {
     /// Returns `None` if the first handle is taken: the demo is from an earlier start.
-    async fn register(api: &Api, people: &'a [Person]) -> Result<Option<Self>, ApiError> {
+    async fn register(
+        api: &Api,
+        operator_token: &str,
+        people: &'a [Person],
+    ) -> Result<Option<Self>, ApiError> {
         let (first, others) = people.split_first().expect("the script has accounts");
-        let first = match Account::register(api, &first.handle).await {
+        let first = match Account::register(api, operator_token, &first.handle).await {
             Err(ApiError::Refused { status: 409, .. }) => return Ok(None),
             first => first?,
         };
         let mut accounts = vec![first];
         for person in others {
-            accounts.push(Account::register(api, &person.handle).await?);
+            accounts.push(Account::register(api, operator_token, &person.handle).await?);
         }
         Ok(Some(Self(people.iter().map(|it| it.handle.as_str()).zip(accounts).collect())))
     }

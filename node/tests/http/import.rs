@@ -26,6 +26,7 @@ fn import(rig: &Rig, folder: &Path, follows: &Path, posts: &Path) -> Import {
         posts_max: usize::MAX,
         people_max: usize::MAX,
         verify: false,
+        operator_token: None,
         form: Form::default(),
     }
 }

@@ -91,7 +91,7 @@ impl Dev {
             running.spawn(keep(spec, lag.add_node(), events.clone(), stopped.clone()));
         }
         drop(events);
-        let on_ready = async |address: &str| self.write_demo(address, &config, &lag).await;
+        let on_ready = async |address: &str| self.write_demo(address, &config, &secret, &lag).await;
         let ended = tokio::select! {
             ended = self.watch(&mut happens, &secret, &tls, on_ready) => ended,
             () = stopping => Ok(()),
@@ -198,6 +198,7 @@ impl Dev {
         &self,
         address: &str,
         config: &Config,
+        secret: &Secret,
         lag: &Lag,
     ) -> Result<(), CommandError> {
         if !self.demo {
@@ -208,7 +209,9 @@ impl Dev {
             writeln!(io::stdout(), "The demo leaves out its video: {why}.")?;
             script.remove_videos();
         }
-        let played = demo::play(&script, address, async |age| lag.reduce_to(age).await).await;
+        let token = OperatorToken::of(secret);
+        let played =
+            demo::play(&script, address, token.text(), async |age| lag.reduce_to(age).await).await;
         lag.reduce_to(Duration::ZERO).await;
         let said = match played {
             Ok(()) => {

@@ -47,6 +47,9 @@ pub struct Import {
     /// Verifies every feed after the import.
     #[arg(long)]
     pub verify: bool,
+    /// Creates the accounts as the operator (see `roost token`), whatever the site's registration mode and rate limit are.
+    #[arg(long, value_name = "TOKEN")]
+    pub operator_token: Option<String>,
     /// How the table of posts is written.
     #[command(flatten)]
     pub form: Form,
@@ -95,6 +98,7 @@ impl Import {
             return Err(ImportError::NoPeople { path: self.follows.clone() });
         }
         let plan = Plan { graph, posts, seed: self.seed };
-        Phases::open(plan, &self.to, &self.state, usize::from(self.concurrency))
+        let phases = Phases::open(plan, &self.to, &self.state, usize::from(self.concurrency))?;
+        Ok(phases.with_operator_token(self.operator_token.clone()))
     }
 }

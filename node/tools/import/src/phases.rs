@@ -31,6 +31,7 @@ pub struct Phases {
     api: Api,
     state: State,
     concurrency: usize,
+    operator_token: Option<String>,
 }
 
 /// What an import has made so far.
@@ -77,7 +78,13 @@ impl Phases {
     ) -> Result<Self, ImportError> {
         let api = Api::any(to)?;
         let state = State::open(state, &plan, &to.join(","))?;
-        Ok(Self { plan: Arc::new(plan), api, state, concurrency })
+        Ok(Self { plan: Arc::new(plan), api, state, concurrency, operator_token: None })
+    }
+
+    /// Has the operator create the accounts, if there is a token.
+    #[must_use]
+    pub fn with_operator_token(self, operator_token: Option<String>) -> Self {
+        Self { operator_token, ..self }
     }
 
     /// Does all that is left to do.
@@ -126,7 +133,7 @@ impl Phases {
         }
         let count = left.len();
         let mut progress = Progress::new(phase.name(), all, all - count);
-        let requests = Arc::new(Requests::new(&self.plan, &self.state));
+        let requests = Arc::new(Requests::new(self));
         let api = self.api.clone();
         let work = move |item| {
             let (requests, api) = (Arc::clone(&requests), api.clone());
@@ -155,12 +162,13 @@ struct Requests {
     plan: Arc<Plan>,
     accounts: BTreeMap<usize, Account>,
     secret: [u8; 32],
+    operator_token: Option<String>,
 }
 
 impl Requests {
-    fn new(plan: &Arc<Plan>, state: &State) -> Self {
+    fn new(Phases { plan, state, operator_token, .. }: &Phases) -> Self {
         let (accounts, secret) = (state.accounts.clone(), state.header.secret);
-        Self { plan: Arc::clone(plan), accounts, secret }
+        Self { plan: Arc::clone(plan), accounts, secret, operator_token: operator_token.clone() }
     }
 
     fn call(&self, phase: Phase, item: usize) -> Call {
@@ -168,7 +176,9 @@ impl Requests {
             Phase::Accounts => {
                 let handle = handle(self.plan.graph.people[item]);
                 let body = json!({ "handle": handle, "password": self.password(item) });
-                (Method::POST, "/v1/accounts".to_owned(), Some(body))
+                let is_operator = self.operator_token.is_some();
+                let path = if is_operator { "/v1/operator/accounts" } else { "/v1/accounts" };
+                (Method::POST, path.to_owned(), Some(body))
             }
             Phase::Follows => {
                 let followed = &self.accounts[&self.plan.graph.follows[item].1];
@@ -180,7 +190,7 @@ impl Requests {
             }
         };
         let token = match phase {
-            Phase::Accounts => None,
+            Phase::Accounts => self.operator_token.clone(),
             Phase::Follows | Phase::Posts => {
                 Some(self.accounts[&self.plan.person(phase, item)].token.clone())
             }

@@ -19,7 +19,7 @@ use serde_json::json;
 use tokio::time::{Instant, timeout};
 
 use super::spawned::Spawned;
-use super::target::{ServedError, Target, register};
+use super::target::{Cluster, ServedError, Target, register};
 use super::tus;
 use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
@@ -110,7 +110,7 @@ impl Files {
     pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
         let cluster = self.target.open(progress).await?;
         let url = cluster.map.urls.values().next().expect("a cluster has nodes");
-        let token = open(url).await?;
+        let token = open(url, &cluster).await?;
         let mut services = vec![service("roost", url, &token, &token)?];
         if let (Some(url), Some(key), Some(secret)) =
             (&self.rival, &self.rival_key, &self.rival_secret)
@@ -285,9 +285,9 @@ async fn measure_upload(
 }
 
 /// Registers an account with a bucket. Returns its token, which is its access key.
-async fn open(url: &str) -> Result<String, ServedError> {
+async fn open(url: &str, cluster: &Cluster) -> Result<String, ServedError> {
     let api = Api::new(url)?;
-    let token = register(&api).await?;
+    let token = register(&api, cluster).await?;
     let (path, key) = (format!("/v1/me/buckets/{BUCKET}"), world::id().to_string());
     let (bucket, by) = (Some(json!({})), Some(token.clone()));
     api.send(&Call { method: Method::PUT, path, token: by, key, body: bucket }).await?;

@@ -104,12 +104,13 @@ impl Target {
     }
 }
 
-/// Registers an account, and yields its token.
-pub(super) async fn register(api: &Api) -> Result<String, ServedError> {
+/// Registers an account as the operator, and yields its token.
+pub(super) async fn register(api: &Api, cluster: &Cluster) -> Result<String, ServedError> {
     let name = world::id().to_string();
     let body = Some(json!({ "handle": format!("b{}", &name[10..]), "password": name }));
-    let (method, path, key) = (Method::POST, "/v1/accounts".to_owned(), name);
-    let account = api.send(&Call { method, path, token: None, key, body }).await?;
+    let (method, path, key) = (Method::POST, "/v1/operator/accounts".to_owned(), name);
+    let token = Some(cluster.token.clone());
+    let account = api.send(&Call { method, path, token, key, body }).await?;
     let token = account["token"].as_str().map(str::to_owned);
     token.ok_or_else(|| ServedError::Other("the new account has no token".to_owned()))
 }

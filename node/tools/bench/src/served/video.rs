@@ -108,7 +108,7 @@ impl Uploader {
         let url = cluster.map.urls.values().next().expect("a cluster has nodes").clone();
         let api = Api::new(&url)?;
         let token = folder.join("token");
-        std::fs::write(&token, register(&api).await?)?;
+        std::fs::write(&token, register(&api, cluster).await?)?;
         Ok(Self { api, url, token })
     }
 
