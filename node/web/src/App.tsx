@@ -5,6 +5,7 @@ import { hasEnded } from './account';
 import { place, type Routes, routeIn } from './address';
 import { Rail, Side, Top } from './frame';
 import { later } from './later';
+import { Reporting } from './moderation/report';
 import { Bookmarks } from './pages/Bookmarks';
 import { Enter } from './pages/Enter';
 import { Everyone, Home } from './pages/Home';
@@ -59,6 +60,10 @@ const Chat = later(async () => (await import('./chat/Chat')).Chat, <Ghosts />);
 const moderation = () => import('./moderation/pages');
 const About = later(async () => (await moderation()).About, <Ghosts />);
 const Join = later(async () => (await moderation()).Join, <Ghosts />);
+const Queue = later(async () => (await moderation()).Queue, <Ghosts />);
+const Accounts = later(async () => (await moderation()).Accounts, <Ghosts />);
+const Invitations = later(async () => (await moderation()).Invitations, <Ghosts />);
+const Log = later(async () => (await moderation()).Log, <Ghosts />);
 
 const FOR_ALL: Routes<ComponentChildren> = {
   '/login': () => <Enter />,
@@ -97,6 +102,10 @@ const FOR_ACCOUNTS: Routes<ComponentChildren> = {
   '/settings/muted': () => <Muted />,
   '/settings/files': () => <Files />,
   '/settings/data': () => <MyData />,
+  '/moderation': () => <Queue />,
+  '/moderation/accounts': () => <Accounts />,
+  '/moderation/invitations': () => <Invitations />,
+  '/moderation/log': () => <Log />,
   '/links': () => <Links />,
   '/sessions': () => <Sessions />,
   '/bookmarks': () => <Bookmarks />,
@@ -150,6 +159,7 @@ export const App = () => {
       </main>
       <Side />
       <Sent />
+      <Reporting />
     </div>
   );
 };

@@ -38,10 +38,14 @@ export async function logIn(credentials: Credentials & { code?: string }) {
   await enter(await call('post', '/v1/sessions', { body: { ...credentials, label: deviceName() } }));
 }
 
-export async function join(credentials: Credentials) {
-  await enter(await call('post', '/v1/accounts', { body: { ...credentials, label: deviceName() } }));
+/** Registers an account, and says whether it is logged in. One that waits for approval gets no token. */
+export async function join(fields: Credentials & { invitation?: string; reason?: string }) {
+  const registered = await call('post', '/v1/accounts', { body: { ...fields, label: deviceName() } });
+  if (!registered.token) return false;
+  await enter(registered);
   // What operators announce to everyone. The account is there without it, too.
   void call('put', '/v1/me/notifications/topics/{topic}', { path: { topic: 'all' } });
+  return true;
 }
 
 /** Ends this session, for the server too. */

@@ -14,6 +14,7 @@ const GUEST = {
   welcome: '/',
   login: '/login',
   join: '/join',
+  about: '/about',
   reset: '/reset-code',
   'profile-guest': '/u/ben',
   'log-in-first': '/people',

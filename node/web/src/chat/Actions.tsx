@@ -2,6 +2,7 @@ import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { go } from '../address';
 import { call } from '../api/client';
+import { report } from '../moderation/report';
 import { Dialog } from '../parts/Dialog';
 import { Icon, type IconName } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
@@ -84,6 +85,7 @@ export const Actions = ({ conversation, history, message, onClose }: Props) => {
             {canPin(conversation) && <PinLine id={history.id} seq={message.seq} finish={finish} />}
             {isWriter && isOwn && line('edit', said.editMessage, show('editMessage'))}
             {(isOwn || hasRole(conversation, 'admin')) && line('delete', said.deleteMessage, show('deleteMessage'))}
+            {!isOwn && line('report', common.value.report, () => finish(async () => report({ message: path })))}
           </div>
         )}
         {step.value === 'editMessage' && (

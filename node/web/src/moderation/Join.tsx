@@ -1,6 +1,8 @@
+import { useSignal } from '@preact/signals';
 import { join } from '../account';
 import { resumeReading } from '../address';
 import { Perched } from '../parts/Bird';
+import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
@@ -10,22 +12,40 @@ import { Rules } from './About';
 import { useSite } from './site';
 import { texts } from './texts';
 
-/** The registration form, with the rules of the site. */
+/** The registration form for the mode of the site, with its rules. The link of an invitation has the code after `#`. */
 export const Join = () => {
   const { value, error: notLoaded, load } = useSite();
   const { isBusy, error, run } = useWork();
+  const isPending = useSignal(false);
   const site = value.value;
   const said = { ...common.value, ...texts.value };
   useTitle(said.join);
   if (!site) return notLoaded.value ? <Problem error={notLoaded.value} onRetry={load} /> : <Ghosts />;
+  const mode = site.registration;
+  if (mode === 'closed' || isPending.value) {
+    return (
+      <Empty title={isPending.value ? said.applied : said.modes.closed} isPage>
+        {isPending.value && <p role="status">{said.appliedMore}</p>}
+        <a class="button" href="/login">
+          {said.logIn}
+        </a>
+      </Empty>
+    );
+  }
 
   const send = (event: SubmitEvent) => {
     event.preventDefault();
     const fields = new FormData(event.currentTarget as HTMLFormElement);
-    const handle = String(fields.get('handle')).trim().replace(/^@/, '');
+    const text = (name: string) => String(fields.get(name) ?? '').trim();
+    const body = {
+      handle: text('handle').replace(/^@/, ''),
+      password: String(fields.get('password')),
+      ...(text('invitation') && { invitation: text('invitation') }),
+      ...(text('reason') && { reason: text('reason') }),
+    };
     void run(async () => {
-      await join({ handle, password: String(fields.get('password')) });
-      resumeReading();
+      if (await join(body)) resumeReading();
+      else isPending.value = true;
     });
   };
   return (
@@ -33,6 +53,7 @@ export const Join = () => {
       <header>
         <Perched />
         <h1>{said.joinTitle}</h1>
+        {mode !== 'open' && <p>{said.modes[mode]}</p>}
       </header>
       <label class="field">
         {said.handle}
@@ -52,6 +73,27 @@ export const Join = () => {
         <input name="password" type="password" autocomplete="new-password" minLength={8} maxLength={128} required />
         <small>{said.passwordHint}</small>
       </label>
+      {mode !== 'open' && (
+        <label class="field">
+          {said.invitationCode}
+          <input
+            name="invitation"
+            autocomplete="off"
+            autocapitalize="none"
+            spellcheck={false}
+            defaultValue={location.hash.slice(1)}
+            required={mode === 'invitation'}
+          />
+          {mode === 'approval' && <small>{said.invitationOptional}</small>}
+        </label>
+      )}
+      {mode === 'approval' && (
+        <label class="field">
+          {said.application}
+          <textarea name="reason" dir="auto" maxLength={500} />
+          <small>{said.applicationHint}</small>
+        </label>
+      )}
       {site.rules.length > 0 && (
         <section>
           <Rules rules={site.rules} />
@@ -63,7 +105,7 @@ export const Join = () => {
       )}
       <Problem error={error.value} />
       <button type="submit" class="button fruit" disabled={isBusy}>
-        {said.join}
+        {mode === 'approval' ? said.apply : said.join}
       </button>
       <p class="other">
         {said.hasAccount} <a href="/login">{said.logIn}</a>

@@ -1,12 +1,24 @@
+import { call } from '../api/client';
+import { useLoaded } from '../pages/useLoaded';
 import { Icon } from '../parts/Icon';
+import { me } from '../state';
 import { texts } from '../texts';
 
 /** The links of the settings to the pages about the site. */
-export const SiteLinks = () => (
-  <section>
-    <a class="line" href="/about">
-      <Icon name="details" />
-      {texts.value.aboutSite}
-    </a>
-  </section>
-);
+export const SiteLinks = () => {
+  const role = useLoaded('role', async () => (me.value ? call('get', '/v1/me/role') : null)).value.value;
+  return (
+    <section>
+      <a class="line" href="/about">
+        <Icon name="details" />
+        {texts.value.aboutSite}
+      </a>
+      {role?.is_moderator && (
+        <a class="line" href="/moderation">
+          <Icon name="role" />
+          {texts.value.moderation}
+        </a>
+      )}
+    </section>
+  );
+};

@@ -2,4 +2,9 @@
 import '../style/moderation.css';
 
 export { About } from './About';
+export { Accounts } from './Accounts';
+export { Invitations } from './Invitations';
 export { Join } from './Join';
+export { Log } from './Log';
+export { Queue } from './Queue';
+export { ReportDialog } from './ReportDialog';

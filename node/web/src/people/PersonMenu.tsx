@@ -1,8 +1,10 @@
 import { useSignal } from '@preact/signals';
+import { report } from '../moderation/report';
 import { Menu, type MenuItem } from '../parts/Menu';
 import { Sure } from '../parts/Sure';
 import { Toast } from '../parts/Toast';
 import { useAttempts } from '../parts/work';
+import { texts as common } from '../texts';
 import { AddToList } from './lists/AddToList';
 import { block, mute, readRelation, relationOf, removeFollower } from './relation';
 import { texts } from './texts';
@@ -47,6 +49,7 @@ export const PersonMenu = ({ user, handle, onChange }: Props) => {
     relation?.is_blocked
       ? { icon: 'block', text: said.unblock, onChoose: () => attempt(() => finish(block(user, false))) }
       : { icon: 'block', text: said.block, isDanger: true, onChoose: ask('block') },
+    { icon: 'report', text: common.value.report, isDanger: true, onChoose: () => report({ account: user }) },
   );
   return (
     <>

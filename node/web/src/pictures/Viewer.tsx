@@ -1,6 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { later } from '../later';
+import { ReportButton } from '../moderation/report';
 import { Icon, type IconName } from '../parts/Icon';
 import { texts } from '../texts';
 import { type Picture as Attached, addressOf, isVideo } from './address';
@@ -83,6 +84,7 @@ export const Viewer = ({ owner, pictures, first, onClose }: Props) => {
             <span class="unseen">{said.openOriginal}</span>
           </a>
         )}
+        <ReportButton owner={owner} subject={{ file: { owner, file: picture.file } }} />
         <Tool icon="close" name={said.close} onClick={onClose} />
       </div>
       <figure>

@@ -2,6 +2,7 @@ import { useEffect } from 'preact/hooks';
 import { go } from '../address';
 import type { Post } from '../api/client';
 import { connection } from '../api/live';
+import { ReportButton } from '../moderation/report';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
@@ -61,6 +62,7 @@ export const Actions = ({ post, onComment }: Props) => {
         )}
         {button('like', like, found?.is_liked, found?.likes)}
         {button('bookmark', bookmark, found?.is_bookmarked)}
+        <ReportButton owner={post.author} subject={{ post: { author: post.author, post: post.post } }} />
       </div>
       <Problem error={error.value} />
     </>
