@@ -2,6 +2,7 @@
 //!
 //! `./dev check` runs a module when the service or crate of its name has changed, or one that its line `Covers:` names.
 
+mod access;
 mod accounts;
 mod app;
 mod bad_input;

@@ -26,7 +26,7 @@ use crate::accounts::{Account, Holder};
 /// Entities, events, routes of accounts.
 pub fn service() -> Service {
     // Over a socket, its name is the one that it was released under.
-    let mut profile = Route::query::<ReadProfile>("/v1/users/{user}", Of::Path("user"));
+    let mut profile = Route::query::<ReadProfile>("/v1/users/{user}", Of::Path("user")).anyone();
     profile.name = "Profile";
     let (reserved, list) = ("/v1/operator/reserved-handles/{handle}", Of::Only("0"));
     with_second_factor(Service::new("accounts"))
@@ -54,7 +54,7 @@ pub fn service() -> Service {
         ))
         .route(profile)
         .route(Route::operation::<Users>(Method::Get, "/v1/users"))
-        .route(Route::query::<FindOwner>("/v1/handles/{handle}", Of::Path("handle")))
+        .route(Route::query::<FindOwner>("/v1/handles/{handle}", Of::Path("handle")).anyone())
         .route(
             Route::operation::<MakeResetCode>(
                 Method::Post,

@@ -1,6 +1,6 @@
 //! Service definition of posts: entities, events, routes, channels, and settings.
 
-use base::accounts::api::AccountClosed;
+use base::accounts::api::{AccountClosed, Standing, StandingChanged};
 use entity::route::Of;
 use entity::{Method, Route, Service};
 
@@ -8,7 +8,7 @@ use crate::follows::api::{UserFollowed, UserUnfollowed};
 use crate::posts::api::{
     AddFollower, AddShare, AuthorId, Delete, Pin, PostCommented, PostDeleted, PostEdited,
     PostMentioned, PostPublished, PostRef, PostRestored, PostTakenDown, PublicFeed,
-    PullAboveFollowers, RemoveAll, RemoveFollower, RemoveShare, Unpin,
+    PullAboveFollowers, RemoveAll, RemoveFollower, RemoveShare, SetSuspended, Unpin,
 };
 use crate::posts::edit_own_post::EditOwnPost;
 use crate::posts::new_post::NewPost;
@@ -45,6 +45,12 @@ pub fn service() -> Service {
         .on(|it: &PostUnshared| vec![(AuthorId(it.actor), RemoveShare { post: it.post })])
         .on(commented)
         .on(mentioned)
+        .on(|it: &StandingChanged| {
+            vec![(
+                AuthorId(it.user),
+                SetSuspended { is_suspended: it.standing == Standing::Suspended },
+            )]
+        })
         .on(|it: &AccountClosed| vec![(AuthorId(it.user), RemoveAll { is_last: false })])
         .route(named("Publish", Route::operation::<NewPost>(Method::Post, "/v1/me/feed").creates()))
         .route(Route::command::<Delete>(Method::Delete, "/v1/me/posts/{post}", Of::Caller))

@@ -4,6 +4,6 @@ mod access;
 mod features;
 mod members;
 mod messages;
-mod person;
+pub(crate) mod person;
 mod presence;
 mod strangers;

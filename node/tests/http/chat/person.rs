@@ -8,35 +8,35 @@ use crate::rig::{Answer, Rig, ask};
 use crate::socket::Socket;
 
 /// A request without a body.
-pub(super) const NONE: Value = Value::Null;
+pub(crate) const NONE: Value = Value::Null;
 
-pub(super) struct Person<'a> {
+pub(crate) struct Person<'a> {
     rig: &'a Rig,
-    pub(super) id: String,
-    pub(super) token: String,
+    pub(crate) id: String,
+    pub(crate) token: String,
 }
 
 /// A connection that follows one channel.
-pub(super) struct Device(Socket);
+pub(crate) struct Device(Socket);
 
 /// Ann, Ben and Cho.
-pub(super) async fn three(rig: &Rig) -> [Person<'_>; 3] {
+pub(crate) async fn three(rig: &Rig) -> [Person<'_>; 3] {
     [Person::new(rig, "ann").await, Person::new(rig, "ben").await, Person::new(rig, "cho").await]
 }
 
 /// A channel of a conversation, by its path.
-pub(super) fn channel(name: &str, path: &str) -> String {
+pub(crate) fn channel(name: &str, path: &str) -> String {
     path.replace("/v1/conversations/", &format!("{name}:"))
 }
 
 /// What each item of a list has at a JSON pointer.
-pub(super) fn column(list: &Value, pointer: &str) -> Value {
+pub(crate) fn column(list: &Value, pointer: &str) -> Value {
     let items = list.as_array().expect("a list").iter();
     items.map(|it| it.pointer(pointer).cloned().unwrap_or_default()).collect()
 }
 
 impl<'a> Person<'a> {
-    pub(super) async fn new(rig: &'a Rig, handle: &str) -> Self {
+    pub(crate) async fn new(rig: &'a Rig, handle: &str) -> Self {
         let user = rig.register(handle).await;
         Self { rig, id: user.id, token: user.token }
     }
@@ -46,22 +46,33 @@ impl<'a> Person<'a> {
         self.rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
     }
 
-    pub(super) async fn does(&self, line: &str, body: Value) -> Value {
+    pub(crate) async fn does(&self, line: &str, body: Value) -> Value {
         let answer = self.send(line, body).await;
         assert!(answer.status < 300, "{line}: {answer:?}");
         answer.json()
     }
 
-    pub(super) async fn cannot(&self, line: &str, body: Value, code: &str) {
+    pub(crate) async fn cannot(&self, line: &str, body: Value, code: &str) {
         assert_eq!(self.send(line, body).await.code(), code, "{line}");
     }
 
-    pub(super) async fn get(&self, path: &str) -> Value {
+    /// Asks until the request is refused with a code.
+    pub(crate) async fn is_refused_soon(&self, line: &str, code: &str) {
+        for _ in 0..POLLS_MAX {
+            if self.send(line, NONE).await.status >= 300 {
+                break;
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        self.cannot(line, NONE, code).await;
+    }
+
+    pub(crate) async fn get(&self, path: &str) -> Value {
         self.does(&format!("GET {path}"), NONE).await
     }
 
     /// Asks until the answer has a value at a JSON pointer.
-    pub(super) async fn finds(&self, path: &str, pointer: &str, expected: Value) -> Value {
+    pub(crate) async fn finds(&self, path: &str, pointer: &str, expected: Value) -> Value {
         for _ in 0..POLLS_MAX {
             let found = self.get(path).await;
             if found.pointer(pointer) == Some(&expected) {
@@ -73,13 +84,13 @@ impl<'a> Person<'a> {
     }
 
     /// Begins a conversation, and yields its path.
-    pub(super) async fn starts(&self, line: &str, body: Value) -> String {
+    pub(crate) async fn starts(&self, line: &str, body: Value) -> String {
         let started = self.does(line, body).await;
         format!("/v1/conversations/{}", started["conversation"].as_str().expect("an id"))
     }
 
     /// Creates a conversation that others join.
-    pub(super) async fn gathers(&self, kind: &str, others: &[&Self]) -> String {
+    pub(crate) async fn gathers(&self, kind: &str, others: &[&Self]) -> String {
         let invited: Vec<_> = others.iter().map(|it| &it.id).collect();
         let new = json!({ "kind": kind, "name": "차 ☕ شاي", "invited": invited });
         let path = self.starts("POST /v1/conversations", new).await;
@@ -90,25 +101,25 @@ impl<'a> Person<'a> {
     }
 
     /// Sends a text that is its own client id, and yields its number.
-    pub(super) async fn says(&self, path: &str, body: &str) -> Value {
+    pub(crate) async fn says(&self, path: &str, body: &str) -> Value {
         let message = json!({ "client_id": body, "body": body });
         self.does(&format!("POST {path}/messages"), message).await["seq"].take()
     }
 
-    pub(super) async fn cannot_say(&self, path: &str, code: &str) {
+    pub(crate) async fn cannot_say(&self, path: &str, code: &str) {
         let message = json!({ "client_id": "refused", "body": "Hello?" });
         self.cannot(&format!("POST {path}/messages"), message, code).await;
     }
 
     /// How far a member has read, as this user sees it.
-    pub(super) async fn read_position(&self, path: &str, member: &Self) -> Value {
+    pub(crate) async fn read_position(&self, path: &str, member: &Self) -> Value {
         let roster = self.get(&format!("{path}/members")).await;
         let mut members = roster["members"].as_array().expect("a list").iter();
         members.find(|it| it["profile"]["user"] == member.id).expect("a member")["read"].clone()
     }
 
     /// None if it is not allowed.
-    pub(super) async fn follows(&self, channel: &str) -> Option<Device> {
+    pub(crate) async fn follows(&self, channel: &str) -> Option<Device> {
         let mut socket = Socket::connected(self.rig, &self.token).await;
         socket.say(&json!({ "id": 2, "subscribe": { "channel": channel } })).await;
         let reply = socket.hear().await;
@@ -122,20 +133,20 @@ impl<'a> Person<'a> {
     }
 
     /// What the history of a channel has, as text.
-    pub(super) async fn recalls(&self, channel: &str) -> String {
+    pub(crate) async fn recalls(&self, channel: &str) -> String {
         let mut socket = Socket::connected(self.rig, &self.token).await;
         socket.say(&json!({ "id": 2, "history": { "channel": channel, "limit": 100 } })).await;
         socket.hear().await.to_string()
     }
 
-    pub(super) async fn device(&self) -> Device {
+    pub(crate) async fn device(&self) -> Device {
         self.follows(&format!("chat:{}", self.id)).await.expect("it is the user's own")
     }
 }
 
 impl Device {
     /// The next publication that has a value at a JSON pointer.
-    pub(super) async fn gets(&mut self, pointer: &str, expected: Value) -> Value {
+    pub(crate) async fn gets(&mut self, pointer: &str, expected: Value) -> Value {
         loop {
             let data = self.0.hear().await["push"]["pub"]["data"].take();
             if data.pointer(pointer) == Some(&expected) {
@@ -145,7 +156,7 @@ impl Device {
     }
 
     /// Waits for the end of the subscription, and yields what came until then.
-    pub(super) async fn is_unsubscribed(&mut self) -> String {
+    pub(crate) async fn is_unsubscribed(&mut self) -> String {
         let mut heard = String::new();
         loop {
             let push = self.0.hear().await["push"].take();

@@ -1,0 +1,206 @@
+//! Who sees posts, threads and polls, at each way out. The privacy simulation tries the same in all orders.
+//!
+//! Covers: feeds, polls, posts, reactions
+
+use serde_json::{Value, json};
+
+use crate::chat::person::{NONE, Person, column, three};
+use crate::rig::{Rig, ask, rig};
+use crate::socket::Socket;
+
+/// A post: how it is referred to, and its path.
+struct Post {
+    of: Value,
+    id: String,
+    path: String,
+}
+
+async fn publish(author: &Person<'_>, post: Value) -> Post {
+    let id =
+        author.does("POST /v1/me/feed", post).await["post"].as_str().expect("an id").to_owned();
+    let of = json!({ "author": author.id, "post": id });
+    Post { of, path: format!("/v1/users/{}/posts/{id}", author.id), id }
+}
+
+async fn follow(reader: &Person<'_>, author: &Person<'_>, followers: u32) {
+    reader.does(&format!("PUT /v1/me/following/{}", author.id), NONE).await;
+    await_followers(author, followers).await;
+}
+
+async fn await_followers(author: &Person<'_>, followers: u32) {
+    author.finds(&format!("/v1/users/{}/counts", author.id), "/followers", json!(followers)).await;
+}
+
+/// Blocks, and waits until the other side knows.
+async fn block(user: &Person<'_>, other: &Person<'_>) {
+    user.does(&format!("PUT /v1/me/blocks/{}", other.id), NONE).await;
+    other.is_refused_soon(&format!("GET /v1/users/{}/counts", user.id), "user_blocked").await;
+}
+
+async fn history(rig: &Rig, reader: &Person<'_>, channel: &str) -> String {
+    let mut socket = Socket::connected(rig, &reader.token).await;
+    socket.say(&json!({ "id": 2, "history": { "channel": channel, "limit": 99 } })).await;
+    let reply = socket.hear().await;
+    assert!(reply["history"].is_object(), "{reply}");
+    reply.to_string()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_removed_follower_gets_no_edit_and_no_poll() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    follow(&ben, &ann, 1).await;
+    follow(&cho, &ann, 2).await;
+    let feed = format!("feed:{}", ben.id);
+    let mut live = ben.follows(&feed).await.expect("it is his own");
+    let open = json!({ "question": "Move?", "choices": ["yes", "no"], "lasting_seconds": 600 });
+    let poll = ann.does("POST /v1/polls", open).await["poll"].take();
+    let attachments = json!([{ "poll": poll }]);
+    let post = json!({ "body": "old flat", "visibility": "followers", "attachments": attachments });
+    let post = publish(&ann, post).await;
+    live.gets("/post/body", json!("old flat")).await;
+
+    ann.does(&format!("DELETE /v1/me/followers/{}", ben.id), NONE).await;
+    await_followers(&ann, 1).await;
+    ann.does(&format!("PUT /v1/me/posts/{}", post.id), json!({ "body": "new flat" })).await;
+    cho.finds("/v1/me/feed", "/items/0/body", json!("new flat")).await;
+
+    assert!(history(&rig, &cho, &format!("feed:{}", cho.id)).await.contains("new flat"));
+    assert!(!history(&rig, &ben, &feed).await.contains("flat"));
+    let id = poll.as_str().expect("an id");
+    ben.is_refused_soon(&format!("GET /v1/polls/{id}"), "poll_unknown").await;
+    ben.cannot(&format!("POST /v1/polls/{id}/votes"), json!({ "choice": 0 }), "poll_unknown").await;
+    assert!(ben.follows(&format!("poll:{id}")).await.is_none());
+    cho.does(&format!("POST /v1/polls/{id}/votes"), json!({ "choice": 0 })).await;
+    for reader in [&ben, &cho] {
+        let shown = json!({ "body": "Look", "attachments": attachments });
+        reader.cannot("POST /v1/me/feed", shown, "poll_unknown").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_block_holds_on_channels_and_for_earlier_comments() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    let (garden, other) = (
+        publish(&ann, json!({ "body": "Garden" })).await,
+        publish(&cho, json!({ "body": "Tea" })).await,
+    );
+    let comment = publish(&ben, json!({ "body": "Nice", "reply_to": garden.of })).await;
+    ann.finds(&format!("{}/comments", garden.path), "/items/0/post", json!(comment.id)).await;
+    let (posts, thread) = (format!("posts:{}", ann.id), format!("post:{}", other.id));
+    let mut of_ann = ben.follows(&posts).await.expect("there is no block yet");
+    let mut of_ben = ben.follows(&thread).await.expect("it is public");
+    let mut of_cho = cho.follows(&thread).await.expect("it is public");
+
+    block(&ann, &ben).await;
+    of_ann.is_unsubscribed().await;
+    assert!(ben.follows(&posts).await.is_none());
+    assert!(ben.follows(&format!("post:{}", garden.id)).await.is_none());
+    ben.cannot(
+        &format!("PUT /v1/me/posts/{}", comment.id),
+        json!({ "body": "Ugly" }),
+        "user_blocked",
+    )
+    .await;
+
+    let answer = publish(&ann, json!({ "body": "Kingfisher", "reply_to": other.of })).await;
+    of_cho.gets("/commented/body", json!("Kingfisher")).await;
+    of_ben.gets("/comment_deleted/post", json!(answer.id)).await;
+    assert!(!history(&rig, &ben, &thread).await.contains("Kingfisher"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_private_thread_reaches_the_answered_and_no_stranger() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    follow(&ben, &ann, 1).await;
+    let question = publish(&ann, json!({ "body": "A ladder?", "visibility": "followers" })).await;
+    let thread = format!("post:{}", question.id);
+    let mut live = ann.follows(&thread).await.expect("it is her own");
+    let answer = publish(&ben, json!({ "body": "Take mine", "reply_to": question.of })).await;
+    assert_eq!(
+        live.gets("/commented/body", json!("Take mine")).await["commented"]["visibility"],
+        "followers"
+    );
+    ben.does(&format!("PUT /v1/me/posts/{}", answer.id), json!({ "body": "Take ours" })).await;
+    ann.finds(&format!("{}/comments", question.path), "/items/0/card/body", json!("Take ours"))
+        .await;
+
+    assert!(cho.follows(&thread).await.is_none());
+    for is_deleted in [false, true] {
+        if is_deleted {
+            ann.does(&format!("DELETE /v1/me/posts/{}", question.id), NONE).await;
+        }
+        for (post, part) in [(&question, "comments"), (&answer, "ancestors")] {
+            for path in [post.path.clone(), format!("/v1/users/{}/posts/{}", cho.id, post.id)] {
+                cho.cannot(&format!("GET {path}/{part}"), NONE, "post_unknown").await;
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn readers_are_accounts_and_newcomers_read_nothing_from_before() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    let post = publish(&ann, json!({ "body": "@ben first", "visibility": "mentioned" })).await;
+    ben.does("PUT /v1/me/handle", json!({ "handle": "benjamin" })).await;
+    for body in ["@ben @cho second", "@ben @cho third"] {
+        ann.does(&format!("PUT /v1/me/posts/{}", post.id), json!({ "body": body })).await;
+    }
+
+    let history = format!("{}/history", post.path);
+    let all = json!(["@ben first", "@ben @cho second"]);
+    for (reader, expected) in [(&ann, &all), (&ben, &all), (&cho, &json!(["@ben @cho second"]))] {
+        assert_eq!(&column(&reader.get(&history).await["revisions"], "/body"), expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_author_removes_comments_at_any_depth() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    let post = publish(&ann, json!({ "body": "Hello" })).await;
+    let rude = publish(&ben, json!({ "body": "Rude", "reply_to": post.of })).await;
+    let deeper = publish(&cho, json!({ "body": "Worse", "reply_to": rude.of })).await;
+    let comments = format!("{}/comments", post.path);
+    cho.finds(&format!("{}/comments", rude.path), "/items/0/post", json!(deeper.id)).await;
+    cho.finds(&comments, "/items/0/post", json!(rude.id)).await;
+
+    cho.cannot(&format!("DELETE {comments}/{}", rude.id), NONE, "post_not_own").await;
+    cho.cannot(&format!("DELETE {}/comments/{}", deeper.path, rude.id), NONE, "comment_unknown")
+        .await;
+    ann.does(&format!("DELETE {comments}/{}", rude.id), NONE).await;
+    cho.finds(&comments, "/items/0/card", NONE).await;
+    cho.finds(&format!("{}/ancestors", deeper.path), "/items/1/card", NONE).await;
+    ann.does(&format!("DELETE {comments}/{}", deeper.id), NONE).await;
+    cho.finds(&comments, "/items", json!([])).await;
+    assert_eq!(ben.get(&rude.path).await["body"], "Rude");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn public_posts_need_no_account() {
+    let rig = rig().await;
+    let ann = Person::new(&rig, "ann").await;
+    let public = publish(&ann, json!({ "body": "For all" })).await;
+    let private = publish(&ann, json!({ "body": "For few", "visibility": "followers" })).await;
+
+    for part in ["", "/history", "/comments", "/ancestors", "/reactions"] {
+        assert_eq!(
+            rig.send(ask(&format!("GET {}{part}", public.path))).await.status,
+            200,
+            "{part}"
+        );
+        assert_eq!(
+            rig.send(ask(&format!("GET {}{part}", private.path))).await.code(),
+            "post_unknown",
+            "{part}"
+        );
+    }
+    let listed = rig.send(ask(&format!("GET /v1/users/{}/posts", ann.id))).await.json();
+    assert_eq!(column(&listed["posts"], "/body"), json!(["For all"]));
+    for path in [format!("/v1/users/{}", ann.id), "/v1/handles/ann".to_owned()] {
+        assert_eq!(rig.send(ask(&format!("GET {path}"))).await.status, 200, "{path}");
+    }
+}
