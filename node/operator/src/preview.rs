@@ -11,8 +11,9 @@ use axum::response::Response;
 use axum::routing::MethodFilter;
 use base::accounts::api::{FindOwner, HandleName, ReadProfile, UserProfile};
 use entity::route::Access;
-use entity::{Operating, Operation, Problem, Stop};
-use files::videos::api::{VideoId, WatchVideo};
+use entity::{Operating, Problem, Stop};
+use files::media::api::FileAudience;
+use files::videos::api::{ReadVideo, VideoId, WatchedVideo};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::door::Credentials;
 use gateway::part::Mount;
@@ -154,12 +155,10 @@ fn first_picture(
     let path = if first.duration_ms.is_none() {
         Some(format!("/media/{}/{}/large", of.author, first.file.0))
     } else {
-        match (WatchVideo { video: VideoId(first.file) }).run(cx) {
-            Ok(video) => video.address.map(|it| format!("{it}poster.jpg")),
-            // The post outlives its video.
-            Err(Stop::Refused(_)) => None,
-            Err(Stop::Suspended) => return Err(Stop::Suspended),
-        }
+        // The post may outlive its video. Access to the poster is checked when it is fetched.
+        let Ok(video) = cx.ask(&VideoId(first.file), &ReadVideo {})? else { return Ok(None) };
+        let video = WatchedVideo::for_caller(video, FileAudience::Public, cx)?;
+        video.address.map(|it| format!("{it}poster.jpg"))
     };
     Ok(path.map(|path| Picture::Attached { path, description: first.description.clone() }))
 }
