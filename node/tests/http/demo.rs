@@ -114,5 +114,12 @@ async fn the_demo_has_a_video_where_media_worker_is() {
     let video = files.find(|it| it["duration_ms"] == 3_000).expect("a video of three seconds");
     let path = format!("/v1/videos/{}", video["file"].as_str().expect("an id"));
     assert_eq!(demo.read(&path, &[]).await["is_playable"], true);
+
+    // A shared link shows the poster.
+    let mut posts = feed["items"].as_array().expect("a list").iter();
+    let post = posts.find(|it| it["handle"] == "sol").expect("the latest post of sol");
+    let page = ask(&format!("GET /u/sol/{}", post["post"].as_str().expect("an id")));
+    let page = page.send(demo.address).await;
+    assert!(page.text().contains("/poster.jpg\">"), "{page:?}");
     demo.stop();
 }
