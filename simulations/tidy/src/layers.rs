@@ -34,7 +34,7 @@ const LAYERS: [(&str, &[&str]); 31] = [
     ("node/operator", &[RUNTIME, "base boot client files gateway pool social web"]),
     ("node/workers/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool"]),
     // Protocols do not use each other, but for the cache and for responses with the bytes of a file.
-    ("node/protocols/streaming", &[RUNTIME, "chat files gateway node/libs/* proxy uploads"]),
+    ("node/protocols/streaming", &[RUNTIME, "files gateway moderation node/libs/* proxy uploads"]),
     ("node/protocols/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool proxy"]),
     // FFmpeg stays in this process.
     ("node/media-worker", &["transcode"]),

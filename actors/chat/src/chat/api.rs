@@ -11,7 +11,6 @@ pub use crate::chat::directory::{
     SetChannelListing,
 };
 pub use crate::chat::events::{MessageDeleted, MessageMissed, MessageWritten, UserInvited};
-pub use crate::chat::file_access::{file_audience, video_audience};
 pub use crate::chat::limits::*;
 pub use crate::chat::notices::RewordInvitations;
 pub use crate::chat::pending::{AdmitFollowers, EndPending, RevokeInvitations};

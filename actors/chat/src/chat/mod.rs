@@ -10,7 +10,7 @@
 //! - `inbox`: one user's conversations, and the changes that the user's devices follow
 //! - `waiting`: invitations and requests in an inbox; `directory`: the list of public channels
 //! - [`start`], [`write`](mod@write), [`read`]: operations; [`view`]: what they answer; `everyone`: mentions
-//! - `file_access`: access rule for uploaded files; `file_uses`: reports the files of messages
+//! - `file_uses`: reports the files of messages
 //! - [`channel`]: live channels
 //! - [`service`]: service definition
 //! - `workload`: simulation workload, with its access `oracle`
@@ -24,7 +24,6 @@ mod directory;
 mod events;
 mod everyone;
 mod fan_out;
-mod file_access;
 mod file_uses;
 mod history;
 mod inbox;

@@ -16,7 +16,6 @@ use crate::chat::api::{
 use crate::chat::channel::{ActivityChannel, ConversationChannel, InboxChannel};
 use crate::chat::conversation::Conversation;
 use crate::chat::directory::ChannelDirectory;
-use crate::chat::file_access::{picture_route, video_route};
 use crate::chat::inbox::ChatInbox;
 use crate::chat::read::{ChatHistory, ConversationMembers, MyConversations, ReadConversation};
 use crate::chat::reminders::{invited, missed};
@@ -89,8 +88,6 @@ pub fn service() -> Service {
         .route(Route::operation::<PublicChannels>(Get, "/v1/channels"))
         .route(Route::query::<ReadChannelListing>(LISTING, of))
         .route(Route::command::<SetChannelListing>(Put, LISTING, of))
-        .route(picture_route())
-        .route(video_route())
         .channel::<InboxChannel>()
         .channel::<ConversationChannel>()
         .channel::<ActivityChannel>()

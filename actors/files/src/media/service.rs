@@ -1,7 +1,7 @@
 //! Service definition of uploaded files: entity, events, subscription, and routes.
 //!
-//! Uploads and downloads are no routes but an adapter of the gateway, because their bodies are streams. Chat registers the
-//! route of `SignPicture`, together with the access rule.
+//! Uploads and downloads are no routes but an adapter of the gateway, because their bodies are streams. Moderation registers
+//! the route of `SignPicture`, together with the access rule.
 
 use base::accounts::api::AccountClosed;
 use entity::route::Of;

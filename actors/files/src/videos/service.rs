@@ -15,8 +15,8 @@ use crate::videos::watcher::Watcher;
 
 /// Entities, events, subscriptions, routes, channel, setting of videos.
 ///
-/// Operators may do what owners may, so the entity checks who retries, cancels and lists tasks, and not the route. Chat
-/// registers the route of `WatchVideo`, together with the access rule.
+/// Operators may do what owners may, so the entity checks who retries, cancels and lists tasks, and not the route.
+/// Moderation registers the route of `WatchVideo`, together with the access rule.
 pub fn service() -> Service {
     let video = Of::Path("video");
     let position = "/v1/videos/{video}/position";

@@ -5,7 +5,7 @@ use base::page::PageLimit;
 use entity::{Id, contract, data};
 use files::media::api::FileId;
 
-pub use crate::moderation::access::reviewable_file_audience;
+pub use crate::moderation::file_access::{file_audience, video_audience};
 pub use crate::moderation::refusals::{
     ActionError, ModeratorError, NotAdmittedError, ReportError, SiteInvitationError,
 };

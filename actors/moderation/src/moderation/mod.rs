@@ -6,7 +6,7 @@
 //!
 //! - [`api`]: contract of moderation, with its `values` and all `refusals`
 //! - `desk`, with `cases`, `actions` and `invitations`; `account_list`: the entities
-//! - `access`: the rule for who may moderate
+//! - `access`: the rule for who may moderate; `file_access`: the rule for who may fetch a file
 //! - [`inspect`]: reads subjects and accounts from their services
 //! - [`report`], [`moderate`], [`lists`], [`roles`], [`invite`], [`registration`]: operations
 //! - [`service`]: service definition
@@ -18,6 +18,7 @@ mod actions;
 pub mod api;
 mod cases;
 mod desk;
+mod file_access;
 pub mod inspect;
 mod invitations;
 pub mod invite;

@@ -1,12 +1,12 @@
 //! Operation that reports a subject to the moderators.
 
 use base::accounts::api::{Profile, UserId};
-use chat::chat::api::{FindMessage, file_audience};
+use chat::chat::api::FindMessage;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use social::posts::api::look_up;
 
 use crate::moderation::api::{
-    AddReport, COMMENT_CHARS_MAX, DeskId, ReportError, ReportReason, ReportSubject,
+    AddReport, COMMENT_CHARS_MAX, DeskId, ReportError, ReportReason, ReportSubject, file_audience,
 };
 use crate::moderation::inspect::inspect;
 

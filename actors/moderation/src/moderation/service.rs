@@ -9,6 +9,7 @@ use crate::moderation::api::{
     RemoveAccount, RevokeSiteInvitation,
 };
 use crate::moderation::desk::Desk;
+use crate::moderation::file_access::{picture_route, video_route};
 use crate::moderation::invite::CreateSiteInvitation;
 use crate::moderation::lists::{ListAllAccounts, ListCases, ListModerationLog};
 use crate::moderation::moderate::Moderate;
@@ -44,6 +45,8 @@ pub fn service() -> Service {
         ))
         .route(Route::operation::<GrantModerator>(Method::Put, role).operator())
         .route(Route::operation::<RevokeModerator>(Method::Delete, role).operator())
+        .route(picture_route())
+        .route(video_route())
         .route(create_account.operator().creates())
 }
 

@@ -20,7 +20,7 @@ use gateway::authentication::NOTHING;
 use gateway::door::Pass;
 use gateway::problem::{INTERNAL, NOT_FOUND, SIGNATURE_INVALID, respond};
 use gateway::signer::Signer;
-use moderation::moderation::api::reviewable_file_audience;
+use moderation::moderation::api::file_audience;
 use sizes::Output;
 use tokio::time::Instant;
 
@@ -60,7 +60,7 @@ pub(crate) async fn serve(
     let key = uri.query().and_then(|it| it.strip_prefix("viewer="));
     let mut pass = enter(&request, key.and_then(|it| viewer_key(&request, it, uri.path()))).await?;
     let find = read(uri.path(), headers, &request.gateway.driver.signer)?;
-    let rule = |cx: &mut Operating<'_>| reviewable_file_audience(find.owner, find.file, cx);
+    let rule = |cx: &mut Operating<'_>| Ok(file_audience(find.owner, find.file, cx)??);
     let audience = authorize(&mut pass, headers, rule).await?;
     if find.size == AnySize::Named(Size::Original) && *pass.caller() == Caller::Anyone {
         // Its owner may get more than others.

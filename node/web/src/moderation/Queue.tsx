@@ -2,7 +2,9 @@ import { useSignal } from '@preact/signals';
 import { call } from '../api/client';
 import { Choice } from '../parts/Choice';
 import { addressOf } from '../pictures/address';
+import { Pictures } from '../pictures/Pictures';
 import { ago } from '../texts';
+import { useVideo } from '../videos/known';
 import { ActionButton, accountOf, Handle, learnAccounts, Rows, Tabs, useList } from './parts';
 import { texts } from './texts';
 import { type Case, type Content, kindOf } from './types';
@@ -88,15 +90,31 @@ const Shown = ({ content: { owner, texts: all, files, is_taken_down } }: { conte
         </p>
       ))}
       {!is_taken_down &&
-        files.map(({ file, is_picture }) => (
-          <a key={file} href={addressOf(owner, file, is_picture ? 'large' : 'original')} target="_blank">
-            {is_picture ? (
+        files.map(({ file, is_picture }) =>
+          is_picture ? (
+            <a key={file} href={addressOf(owner, file, 'large')} target="_blank">
               <img src={addressOf(owner, file, 'small')} alt={texts.value.openFile} />
-            ) : (
-              texts.value.openFile
-            )}
-          </a>
-        ))}
+            </a>
+          ) : (
+            <OtherFile key={file} owner={owner} file={file} />
+          ),
+        )}
     </blockquote>
+  );
+};
+
+/** A video is played, since only its owner gets the original. Other files are downloaded. */
+const OtherFile = ({ owner, file }: { owner: string; file: string }) => {
+  const { video } = useVideo(file);
+  if (!video) return null;
+  if (video !== 'gone' && video.source) {
+    const { width, height, duration_ms } = video.source;
+    const shown = { file, width, height, duration_ms, blurhash: '', is_animated: false, description: null };
+    return <Pictures owner={owner} pictures={[shown]} />;
+  }
+  return (
+    <a href={addressOf(owner, file, 'original')} target="_blank">
+      {texts.value.openFile}
+    </a>
   );
 };

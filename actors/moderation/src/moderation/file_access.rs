@@ -1,9 +1,11 @@
 //! Access rule for uploaded files, and the routes that depend on it.
 //!
-//! A file follows the posts and messages that show it. The rule is here because no lower crate sees both.
+//! A file follows the posts and messages that show it. The rule is here because no lower crate sees these and
+//! the moderators.
 
 use base::accounts::api::{Profile, UserId};
 use base::page::PageLimit;
+use chat::chat::api::{ConversationId, PageMessages, Seq};
 use entity::export::schemars::JsonSchema;
 use entity::{Caller, Method, Operating, Operation, ProblemClass, Refusal, Route, Stop, data};
 use files::media::api::{
@@ -13,7 +15,8 @@ use files::media::api::{
 use files::videos::api::{ReadVideo, UnknownVideoError, VideoView, WatchVideo, WatchedVideo};
 use social::posts::api::{PostId, PostRef, Visibility, look_up};
 
-use crate::chat::api::{ConversationId, PageMessages, Seq};
+use crate::moderation::access::may_moderate;
+use crate::moderation::api::{DeskId, IsFileReported};
 
 /// Decides whether the caller may fetch a file now, in any size or form. Every way to its bytes asks this.
 ///
@@ -48,7 +51,10 @@ pub fn file_audience(
     }
     let is_reader = match *cx.caller() {
         Caller::Account(account) => {
-            account == owner.0 || !posts.is_empty() || reads_a_message(file, &uses, cx)?
+            account == owner.0
+                || !posts.is_empty()
+                || reads_a_message(file, &uses, cx)?
+                || reviews(UserId(account), file, cx)?
         }
         Caller::Operator => true,
         Caller::Anyone | Caller::Entity(_) | Caller::Itself => false,
@@ -76,6 +82,11 @@ fn reads_a_message(file: FileId, uses: &[FileUse], cx: &mut Operating<'_>) -> Re
     });
     let mut messages = cx.ask_many(pages)?.into_iter().flatten().flat_map(|it| it.messages);
     Ok(messages.any(|it| it.message.files.iter().any(|it| it.file == file)))
+}
+
+/// Whether a user is a moderator, and the file belongs to an open case.
+fn reviews(user: UserId, file: FileId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    Ok(may_moderate(user, cx)? && cx.ask(&DeskId::ONLY, &IsFileReported { file })??)
 }
 
 /// [`SignPicture`] behind the access rule.
