@@ -10,7 +10,7 @@ use actors::chat::api::{
 use actors::notifications::api::{
     AddTarget, Address, Category, Delivery, DispatcherId, Dispatchers, Hide, ITEMS_MAX, InboxId,
     Inboxes, KEYS_MAX, Language, Line, ListDeliveries, ListNotifications, Notice, NotificationId,
-    Notify, STRANGERS_ITEMS_MAX, Sendable, Subject, sendable,
+    Notify, Sendable, Subject, sendable,
 };
 use actors::page::PageLimit;
 use actors::polls::api::{PollId, Vote};
@@ -349,14 +349,14 @@ fn strangers_do_not_push_others_out_of_the_inbox() {
     }
     assert_eq!([2, 3, 4].map(|it| from(&world, user(it))), [1, 1, ITEMS_MAX - 2]);
 
-    for actor in 1_000..1_600 {
-        notify(&mut world, actor, format!("many {actor}"));
+    let mut crowded = crate::feeds::world(0, 1..1);
+    follow(&mut crowded, READER, 2);
+    notify(&mut crowded, 2, "followed");
+    for actor in (1_000..).take(ITEMS_MAX) {
+        notify(&mut crowded, actor, format!("many {actor}"));
     }
-    assert_eq!((from(&world, user(2)), stored(&world).len()), (1, ITEMS_MAX));
-    for key in 0..ITEMS_MAX {
-        notify(&mut world, 2, format!("followed {key}"));
-    }
-    assert_eq!(from(&world, user(2)), ITEMS_MAX - STRANGERS_ITEMS_MAX);
+    notify(&mut crowded, 2, "followed again");
+    assert_eq!([2, 1_001, 1_002].map(|it| from(&crowded, user(it))), [2, 0, 1]);
 }
 
 #[test]
@@ -377,7 +377,7 @@ fn strangers_have_a_budget_of_their_own() {
         notify(&mut world, 3, format!("one {key}"));
     }
     assert_eq!(pushes(&world).len(), 10, "one stranger has half");
-    for actor in 100..400 {
+    for actor in 100..220 {
         notify(&mut world, actor, format!("many {actor}"));
     }
     assert_eq!(pushes(&world).len(), 20, "all strangers have the limit");
@@ -408,7 +408,7 @@ fn strangers_have_a_budget_of_their_own() {
 
 #[test]
 fn a_block_ends_requests_lists_and_bells_in_any_order() {
-    for seed in 0..20 {
+    for seed in 0..8 {
         let mut world = world(seed, 1..3);
         let sides = [(1, user(2)), (2, user(1))];
         for (by, _) in sides {

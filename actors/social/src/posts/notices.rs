@@ -9,6 +9,7 @@ use crate::posts::api::{PostCommented, PostId, PostMentioned, PostRef};
 use crate::posts::author::{Author, Followers};
 use crate::posts::edit::notify_mentioned;
 use crate::posts::post::Post;
+use crate::reactions::api::RestoreNotice;
 
 pub(super) fn commented(it: &PostCommented) -> Vec<(InboxId, Notify)> {
     if it.excerpt.is_empty() {
@@ -62,9 +63,8 @@ pub(super) fn reword_notices(
 pub(super) fn restore_notices(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
     let of = PostRef { author: cx.key().0, post };
     notify_mentioned(of, row.mentioned(), row, cx);
-    if let Some(answered) = row.reply_to().filter(|it| is_reader(it.author, row, cx)) {
-        let notice = Notice { excerpt: row.excerpt(), ..Notice::of_comment(of, answered) };
-        cx.send(&InboxId(answered.author), &Notify { notice });
+    if row.reply_to().is_some_and(|it| is_reader(it.author, row, cx)) {
+        cx.send(&post, &RestoreNotice { excerpt: row.excerpt() });
     }
 }
 

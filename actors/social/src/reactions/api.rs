@@ -13,7 +13,7 @@ pub use crate::reactions::refusals::{
 };
 pub use crate::reactions::thread::{
     Authorship, FindAuthor, FindReacted, NoteTakenDown, Reacted, ReadPlace, RemoveFromThread,
-    Restrict, ThreadItem, ThreadPlace,
+    RestoreNotice, Restrict, ThreadItem, ThreadPlace,
 };
 
 contract! {
@@ -34,6 +34,7 @@ contract! {
             8: Restrict -> (),
             9: RemoveFromThread -> (),
             10: NoteTakenDown -> (),
+            11: RestoreNotice -> (),
         }
         queries {
             1: CountReactions -> PostCounts,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use base::accounts::api::UserId;
 use entity::{Answer, Context, Handle, Kind, Never, Operating, Query, Stop, Table, data};
 
-use crate::notifications::api::{InboxId, Notice};
+use crate::notifications::api::{InboxId, Notice, Notify};
 use crate::posts::api::{PostCard, PostId, PostRef, PostView, Reader, UnknownPostError, cards};
 use crate::reactions::api::ReactorId;
 use crate::reactions::comments::CommentsBelow;
@@ -21,6 +21,13 @@ pub struct Restrict {
 /// Takes the comment out of its thread for good, because the author of a post above it wants that.
 #[data]
 pub struct RemoveFromThread {}
+
+/// Lists the notification of a restored comment again, unless the comment was removed from its thread.
+#[data]
+pub struct RestoreNotice {
+    /// The beginning of its text: at most 200 characters.
+    pub excerpt: String,
+}
 
 /// Notes that a moderator has taken the post down, or restored it.
 #[data]
@@ -116,6 +123,23 @@ impl Handle<Restrict> for ReactedPost {
 impl Handle<RemoveFromThread> for ReactedPost {
     fn handle(&mut self, _: RemoveFromThread, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         self.limit(Limits { is_removed: true, ..limits(cx) }, cx);
+        if let Some(place) = self.place {
+            let comment = PostRef { author: place.author, post: cx.key() };
+            let notice = Notice::of_comment(comment, place.reply_to);
+            cx.send(&InboxId(place.reply_to.author), &notice.withdrawn());
+        }
+        Ok(())
+    }
+}
+
+impl Handle<RestoreNotice> for ReactedPost {
+    fn handle(&mut self, restore: RestoreNotice, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if let Some(place) = self.place.filter(|_| !limits(cx).is_removed) {
+            let comment = PostRef { author: place.author, post: cx.key() };
+            let notice =
+                Notice { excerpt: restore.excerpt, ..Notice::of_comment(comment, place.reply_to) };
+            cx.send(&InboxId(place.reply_to.author), &Notify { notice });
+        }
         Ok(())
     }
 }
@@ -161,12 +185,6 @@ impl ReactedPost {
 
     fn limit(&mut self, limits: Limits, cx: &mut Context<'_, Self>) {
         cx.put::<Limited>(&(), &limits);
-        // Also after a moderator has restored it, which lists its notification again.
-        if let Some(place) = self.place.filter(|_| limits.is_removed) {
-            let comment = PostRef { author: place.author, post: cx.key() };
-            let notice = Notice::of_comment(comment, place.reply_to);
-            cx.send(&InboxId(place.reply_to.author), &notice.withdrawn());
-        }
         self.report_to_parent(cx);
     }
 }
