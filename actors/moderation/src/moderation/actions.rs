@@ -8,8 +8,8 @@ use files::media::api::{FileId, LibraryId, RestoreFile, TakeDownFile};
 use social::posts::api::{AuthorId, RestorePost, TakeDownPost};
 
 use crate::moderation::api::{
-    ActionError, COMMENT_CHARS_MAX, CaseState, FileRef, LoggedChange, ModerationAction,
-    NoteSubjectGone, ReportSubject, TakeAction,
+    ActionError, COMMENT_CHARS_MAX, CaseState, FileRef, LoggedAction, LoggedChange,
+    ModerationAction, NoteSubjectGone, ReportSubject, TakeAction,
 };
 use crate::moderation::cases::{Cases, close_case};
 use crate::moderation::desk::{Actor, Cx, Desk, is_moderator};
@@ -74,7 +74,7 @@ impl Handle<TakeAction> for Desk {
             (Restore, _) => restore(subject, cx),
         };
         if is_change {
-            actor.log(LoggedChange::Moderated { action, subject }, owner, note, cx);
+            actor.log(LoggedChange::Moderated(LoggedAction { action, subject }), owner, note, cx);
         }
         Ok(())
     }

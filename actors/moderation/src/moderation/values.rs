@@ -157,12 +157,7 @@ pub enum ModerationAction {
 #[derive(Copy)]
 pub enum LoggedChange {
     /// An action on a subject.
-    Moderated {
-        /// The action.
-        action: ModerationAction,
-        /// Its subject.
-        subject: ReportSubject,
-    },
+    Moderated(LoggedAction),
     /// An account became a moderator.
     RoleGranted,
     /// An account is no longer a moderator.
@@ -171,6 +166,16 @@ pub enum LoggedChange {
     InvitationCreated(InvitationCode),
     /// An invitation was revoked.
     InvitationRevoked(InvitationCode),
+}
+
+/// An action with its subject.
+#[data]
+#[derive(Copy)]
+pub struct LoggedAction {
+    /// The action.
+    pub action: ModerationAction,
+    /// Its subject.
+    pub subject: ReportSubject,
 }
 
 /// An entry of the moderation log.

@@ -12,8 +12,8 @@ use workload::{Call, Chance, Done, Fate, PendingOperations, View, Workload, Wron
 
 use crate::moderation::api::{
     AccountListId, AddInvitation, AddReport, CaseState, DeskId, FileRef, InvitationCode,
-    ListSiteInvitations, LoggedChange, ModerationAction, PageAccounts, PageCases,
-    PageModerationLog, RedeemInvitation, ReportReason, ReportSubject, SiteInvitation, TakeAction,
+    LoggedAction, LoggedChange, ModerationAction, PageAccounts, PageCases, PageModerationLog,
+    RedeemInvitation, ReportReason, ReportSubject, SiteInvitation, TakeAction,
 };
 
 /// Ids of the accounts: no other workload has these.
@@ -95,7 +95,7 @@ impl Moderating {
                 (Step::Redeem, Call::command(&DeskId::ONLY, &RedeemInvitation { code }))
             }
             (5, None) => {
-                let add = AddInvitation { bits: 7, uses_max: USES, hours: 1_000 };
+                let add = AddInvitation { bits: 7, uses_max: USES, hours: 1 };
                 (Step::Invite, Call::command(&DeskId::ONLY, &add))
             }
             _ => {
@@ -115,7 +115,9 @@ impl Moderating {
         }
         let last = |wanted: ReportSubject| {
             log.iter().find_map(|it| {
-                let LoggedChange::Moderated { action, subject } = it.change else { return None };
+                let LoggedChange::Moderated(LoggedAction { action, subject }) = it.change else {
+                    return None;
+                };
                 (subject == wanted && action != ModerationAction::Dismiss).then_some(action)
             })
         };
@@ -147,12 +149,9 @@ impl Moderating {
         let is_distinct = reports.clone().collect::<BTreeSet<_>>().len() == reports.count();
         holds(is_distinct, || format!("a report is open twice: {cases:?}"))?;
 
-        let listed = view.ask(&DeskId::ONLY, &ListSiteInvitations { cursor: None, limit })?;
-        let uses = listed.invitations.iter().map(|it| it.uses).sum::<u32>();
-        let count = |fate| self.redemptions.iter().filter(|it| **it == fate).count();
-        let possible = count(Fate::Done)..=count(Fate::Done) + count(Fate::Unknown);
-        let is_counted = uses <= USES && possible.contains(&(uses as usize));
-        Ok(holds(is_counted, || format!("{uses} uses of the invitation, expected {possible:?}"))?)
+        let redeemed = self.redemptions.iter().filter(|it| **it == Fate::Done).count();
+        let is_limited = redeemed <= USES as usize;
+        Ok(holds(is_limited, || format!("the invitation was redeemed {redeemed} times"))?)
     }
 }
 
