@@ -52,7 +52,7 @@ await step('a user shows everyone that they are online', async () => {
 });
 const link = await step('a channel is joined by its link', async () => {
   await wren.goto(`${base}/chat/new`);
-  await wren.getByLabel('Channel').check();
+  await wren.getByRole('radio', { name: 'Channel' }).check();
   await wren.fill('[name=name]', 'Birds');
   await press(wren, 'Create');
   await see(wren, '.chat-head', '1 member');
