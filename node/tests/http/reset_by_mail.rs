@@ -1,6 +1,6 @@
 //! The mail address of an account and the reset of its password, with a real mail server.
 //!
-//! Covers: `accounts`, `notifications`, `senders`.
+//! Covers: `accounts`, `notifications`, `senders`, `web`.
 
 use std::process::Stdio;
 
@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use crate::accounts::{answered, log_in, send};
 use crate::objects::create_key;
 use crate::posts::{becomes, done, get, refused};
-use crate::rig::{Answer, Rig, User, quick, rig};
+use crate::rig::{Answer, Rig, User, browse, quick, rig};
 use crate::second_factor::App;
 use crate::standing::problem;
 
@@ -143,6 +143,22 @@ async fn links_end_with_their_address() {
     assert_eq!(site.redeem(&token, "battery staple").await.code(), "reset_link_invalid");
     site.request("home@example.org").await;
     site.token("bob", "home@example.org").await;
+}
+
+#[tokio::test]
+async fn a_browser_opens_a_link_and_sets_up_a_second_factor() {
+    let Some(mut site) = Site::start().await else { return };
+    site.register("ann", "ann@example.org").await;
+    site.request("ann").await;
+    let token = site.token("ann", "ann@example.org").await;
+    let Some(told) = browse("security.mjs", &[&site.rig.url(), &token]).await else { return };
+    let expected = json!({
+        "address": "ann@example.org",
+        "recoveryCodes": 10,
+        "refused": "This code is wrong or was used already.",
+        "errors": [],
+    });
+    assert_eq!(told, expected);
 }
 
 #[tokio::test]

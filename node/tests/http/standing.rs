@@ -98,9 +98,9 @@ async fn a_reset_deletes_access_keys() {
     let rig = rig().await;
     let ann = rig.register("ann").await;
     create_key(&rig, &ann.token, json!({})).await;
-    let made = send(&rig, "POST /v1/operator/accounts/ann/reset-code", &rig.operator, &json!({}));
-    let reset =
-        json!({ "handle": "ann", "code": made.await.field("code"), "password": "new horse" });
+    let line = "POST /v1/operator/accounts/ann/reset-code";
+    let made = send(&rig, line, &rig.operator, &json!({})).await;
+    let reset = json!({ "handle": "ann", "code": made.field("code"), "password": "new horse" });
     assert_eq!(send(&rig, "POST /v1/password-resets", "", &reset).await.status, 204);
     let ann = User { token: log_in(&rig, "ann", "new horse").await.field("token"), ..ann };
     becomes(&rig, &ann, "/v1/me/access-keys", ("/access_keys", json!([]))).await;

@@ -14,6 +14,7 @@ use crate::notifications::api::{
     COMMENT, Delivery, FindNotifications, FoundLine, FoundNotifications, InboxId, Line, ListedLine,
     NotificationId, excerpt,
 };
+use crate::notifications::mail_address::PASSWORD_RESET;
 use crate::posts::api::{PostId, PostRef, look_up};
 use crate::reactions::api::{CommentOrder, ListComments};
 
@@ -50,8 +51,12 @@ pub enum Sendable {
 ///
 /// [`Stop`]
 pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable, Stop> {
-    // Lines without an actor have no text of a user, and codes are in no inbox.
-    let is_of_user = |it: &&Line| !it.actors.is_empty() && !probe::mutant!(DeliveryUnchecked);
+    // Lines without an actor have no text of a user, and codes and reset links are in no inbox.
+    let is_of_user = |it: &&Line| {
+        !it.actors.is_empty()
+            && it.category.as_str() != PASSWORD_RESET
+            && !probe::mutant!(DeliveryUnchecked)
+    };
     let asked = delivery.lines.iter().filter(is_of_user).map(|it| it.notification).collect();
     let Some(known) = current(asked, cx)? else { return Ok(Sendable::Unreachable) };
     let (of_users, others): (Vec<_>, Vec<_>) = delivery.lines.iter().partition(is_of_user);
