@@ -80,7 +80,7 @@ impl Handle<Rewrite> for Conversation {
 
         self.notify_all(&ChatChange::Changed(seq), None, cx);
         self.report_counts(before.mentioned().chain(message.mentioned()), cx);
-        follow_edit(&message, cx);
+        follow_edit(self, &message, cx);
         cx.publish(&MessageWritten { conversation: cx.key(), seq, author, body: message.body });
         Ok(())
     }

@@ -43,13 +43,15 @@ impl Conversation {
 }
 
 /// Changes the notifications of an edited message. A user whom it no longer mentions loses that of the mention.
-pub(super) fn follow_edit(message: &ChatMessage, cx: &mut Cx<'_>) {
+pub(super) fn follow_edit(conversation: &Conversation, message: &ChatMessage, cx: &mut Cx<'_>) {
     let (Some(NotifiedUsers(users)), Some(author)) =
         (cx.get::<Notified>(&message.seq), message.author)
     else {
         return;
     };
-    let users: BTreeSet<UserId> = users.into_iter().collect();
+    // Members who left before release 3 still have their notifications.
+    let users: BTreeSet<UserId> =
+        users.into_iter().filter(|it| conversation.reader(*it, cx).is_some()).collect();
     let (mentioned, others): (Vec<UserId>, Vec<UserId>) =
         users.iter().partition(|user| message.mentioned().any(|it| it == **user));
     let [of_message, of_mention] = [MESSAGE, MENTION].map(|category| Notice {

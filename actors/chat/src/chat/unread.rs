@@ -11,8 +11,8 @@ use entity::Handle;
 
 use crate::chat::access::Access;
 use crate::chat::api::{
-    ChatActivity, ChatChange, ChatMessage, MarkConversationRead, MessageError, NoMemberError,
-    NoteTyping, ReadReceipt, Seq, TYPING_PAUSE, UNREAD_MENTIONS_MAX, UnreadCounts,
+    ChatActivity, ChatChange, ChatMessage, ChatRole, MarkConversationRead, MessageError,
+    NoMemberError, NoteTyping, ReadReceipt, Seq, TYPING_PAUSE, UNREAD_MENTIONS_MAX, UnreadCounts,
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::reminders::mark_notifications;
@@ -29,7 +29,8 @@ impl Handle<MarkConversationRead> for Conversation {
             return Err(MessageError::Unknown { seq: seq.0 });
         }
         if seq > member.read {
-            self.version += 1;
+            // The sender of a request would see by the version that it was read.
+            self.version += u64::from(member.role >= ChatRole::Member);
             read(user, &mut member, seq, cx);
             self.notify(user, ChatChange::Counts, cx);
             if self.shares_activity(&member) {

@@ -36,12 +36,14 @@ async fn a_request_is_read_unseen_until_an_answer_accepts_it() {
         json!([true, "member", 2])
     );
     assert_eq!(ben.get(&format!("{MINE}?is_request=false")).await["conversations"], json!([]));
-    assert_eq!(ann.get(&chat).await["is_request"], false);
+    let before = ann.get(&chat).await;
+    assert_eq!(before["is_request"], false);
 
     let activity = channel("activity", &chat);
     assert!(ben.follows(&activity).await.is_some());
     ben.does(&format!("PUT {chat}/read"), json!({ "seq": 1 })).await;
     ben.does(&format!("POST {chat}/typing"), NONE).await;
+    assert_eq!(ann.get(&chat).await, before);
     assert!(!ann.recalls(&activity).await.contains(&ben.id));
     assert_eq!(ann.read_position(&chat, &ben).await, NONE);
 
