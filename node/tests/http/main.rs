@@ -3,6 +3,7 @@
 //! `./dev check` runs a module when the service or crate of its name has changed, or one that its line `Covers:` names.
 
 mod access;
+mod access_rules;
 mod accounts;
 mod app;
 mod bad_input;

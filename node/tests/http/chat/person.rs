@@ -41,7 +41,7 @@ impl<'a> Person<'a> {
         Self { rig, id: user.id, token: user.token }
     }
 
-    async fn send(&self, line: &str, body: Value) -> Answer {
+    pub(crate) async fn send(&self, line: &str, body: Value) -> Answer {
         let request = ask(line).token(&self.token);
         self.rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
     }

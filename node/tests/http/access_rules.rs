@@ -1,0 +1,118 @@
+//! Every route names its access rule here, and those that lead to things of another user refuse a stranger.
+//!
+//! Covers: chat, follows, polls, posts, reactions
+
+use serde_json::{Value, json};
+
+use crate::chat::person::{NONE, three};
+use crate::rig::{ask, rig};
+
+/// Who gets an answer from a route.
+#[derive(Clone, Copy, Debug)]
+enum Rule {
+    /// Everyone, or every account: it shows nothing private, or the request carries its own secret.
+    Open,
+    /// The caller, from entities that have the caller's key. What they name of others passes the rule of its kind.
+    Own,
+    /// Operators or moderators, as the modules `operator` and `moderation` test.
+    Staff,
+    /// The audience of the file, as the module `files` tests.
+    File,
+    /// The readers of the post or poll, or the members of the conversation. It is tried here.
+    Readers,
+    /// All but those on the other side of a block. It is tried here.
+    Unblocked,
+}
+
+/// The first row that fits a path counts. `*` stands for any rest.
+const RULES: &[(Rule, &[&str])] = &[
+    (Rule::Open, &["/", "/console", "/docs", "/livez", "/openapi.json", "/readyz", "/v1/site"]),
+    (Rule::Open, &["/v1/accounts", "/v1/password-resets", "/v1/reset-links*", "/v1/sessions"]),
+    // The routes of the test rig.
+    (Rule::Open, &["/v1/test/*"]),
+    (Rule::Open, &["/l/{code}", "/v1/ids*", "/v1/links/{code}/qr", "/v1/notifications/*"]),
+    (Rule::Open, &["/v1/channels", "/v1/handles/{handle}", "/v1/users", "/v1/users/{user}"]),
+    (Rule::Own, &["/files/upload", "/v1/conversations", "/v1/me", "/v1/me/*", "/v1/polls"]),
+    (Rule::Own, &["/v1/presence", "/v1/reports", "/v1/users/{user}/relationship"]),
+    (Rule::Own, &["/v1/public/posts", "/v1/tags/{tag}/posts", "/v1/trends/*"]),
+    (Rule::Staff, &["/metrics", "/v1/moderation/*", "/v1/operator/*"]),
+    (Rule::File, &["/media/*", "/v1/users/{user}/files/*", "/v1/videos/*"]),
+    (Rule::Readers, &["/v1/conversations/*", "/v1/polls/*", "/v1/users/{user}/posts/*"]),
+    (Rule::Unblocked, &["/v1/users/{user}/*"]),
+];
+
+/// Routes that take back what the caller has done, which stays possible without access.
+const UNDOING: [&str; 1] = ["Unreact"];
+
+fn rule(path: &str) -> Option<Rule> {
+    let fits =
+        |it: &&str| it.strip_suffix('*').map_or(*it == path, |start| path.starts_with(start));
+    RULES.iter().find(|(_, paths)| paths.iter().any(fits)).map(|(rule, _)| *rule)
+}
+
+/// A request line and a body for an operation, with a value for each field that it needs.
+fn request(method: &str, path: &str, operation: &Value, values: &Value) -> (String, Value) {
+    let value =
+        |name: &str| values.get(name).unwrap_or_else(|| panic!("{path} needs a value for {name}"));
+    let mut line = format!("{} {path}", method.to_uppercase());
+    for parameter in operation["parameters"].as_array().into_iter().flatten() {
+        let Some(name) = parameter["name"].as_str().filter(|_| parameter["required"] == true)
+        else {
+            continue;
+        };
+        let text = value(name).as_str().map_or_else(|| value(name).to_string(), str::to_owned);
+        line = if parameter["in"] == "path" {
+            line.replace(&format!("{{{name}}}"), &text)
+        } else {
+            text.bytes().fold(format!("{line}?{name}="), |line, it| format!("{line}%{it:02X}"))
+        };
+    }
+    let required =
+        operation["requestBody"]["content"]["application/json"]["schema"]["required"].as_array();
+    let field = |name: &Value| name.as_str().map(|it| (it.to_owned(), value(it).clone()));
+    (line, required.map_or(NONE, |it| it.iter().filter_map(field).collect()))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_route_has_a_rule_and_keeps_it() {
+    let rig = rig().await;
+    let [ann, stranger, blocked] = three(&rig).await;
+    let open = json!({ "question": "Tea?", "choices": ["yes", "no"], "lasting_seconds": 600 });
+    let poll = ann.does("POST /v1/polls", open).await["poll"].take();
+    let post =
+        json!({ "body": "Hush", "visibility": "followers", "attachments": [{ "poll": poll }] });
+    let post = ann.does("POST /v1/me/feed", post).await["post"].take();
+    let group = ann.gathers("group", &[]).await;
+    let seq = ann.says(&group, "Hush").await;
+    ann.does(&format!("PUT /v1/me/blocks/{}", blocked.id), NONE).await;
+    blocked.is_refused_soon(&format!("GET /v1/users/{}/counts", ann.id), "user_blocked").await;
+    let id = poll.as_str().expect("an id");
+    stranger.is_refused_soon(&format!("GET /v1/polls/{id}"), "poll_unknown").await;
+    let values = json!({
+        "body": "Hello", "choice": 0, "client_id": "1", "comment": post, "conversation": group.rsplit('/').next(),
+        "emoji": "👍", "is_listed": true, "is_muted": true, "poll": poll, "post": post, "reaction": "like",
+        "role": "admin", "seq": seq, "user": ann.id,
+    });
+
+    let (document, mut tried) = (rig.send(ask("GET /openapi.json")).await.json(), 0);
+    for (path, operations) in document["paths"].as_object().expect("paths") {
+        let caller = match rule(path).unwrap_or_else(|| panic!("{path} names no access rule")) {
+            Rule::Open | Rule::Own | Rule::Staff | Rule::File => continue,
+            Rule::Readers => &stranger,
+            Rule::Unblocked => &blocked,
+        };
+        let operations = operations.as_object().expect("operations by method").iter();
+        for (method, operation) in
+            operations.filter(|(_, it)| UNDOING.iter().all(|name| it["operationId"] != *name))
+        {
+            let (line, body) = request(method, path, operation, &values);
+            let answer = caller.send(&line, body).await;
+            assert!(
+                [403, 404].contains(&answer.status) && answer.code() != "not_found",
+                "{line}: {answer:?}"
+            );
+            tried += 1;
+        }
+    }
+    assert!(tried >= 40, "{tried}");
+}
