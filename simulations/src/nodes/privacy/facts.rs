@@ -29,6 +29,8 @@ pub(super) struct Facts {
     /// Both ways.
     pub(super) blocks: BTreeSet<(User, User)>,
     pub(super) posts: Vec<Post>,
+    /// The owner and the question of each poll.
+    pub(super) polls: BTreeSet<(User, Text)>,
     /// Who is banned from the conversation.
     pub(super) banned: BTreeSet<User>,
     /// The messages of the conversation: author, and the text unless it is deleted.
@@ -54,8 +56,12 @@ impl Facts {
     pub(super) fn allows(&self, reader: User, secret: Secret) -> bool {
         match secret {
             Secret::Text(text) => {
+                // What users have written stays in their export.
+                let is_own = self.polls.contains(&(reader, text))
+                    || self.messages.contains(&(reader, Some(text)));
                 let is_message = self.messages.iter().any(|(_, it)| *it == Some(text));
-                is_message && !self.banned.contains(&reader)
+                is_own
+                    || is_message && !self.banned.contains(&reader)
                     || self.posts.iter().any(|it| self.shows(it, text, reader))
             }
             Secret::Thread(post) => self.posts.get(post).is_some_and(|it| {
@@ -78,7 +84,7 @@ impl Facts {
     /// Whether a text is one of a post, and the user may read it there: it and all later ones are for the user.
     fn shows(&self, post: &Post, text: Text, reader: User) -> bool {
         if post.poll == Some(text) {
-            return post.author == reader || self.reads(post, reader);
+            return self.reads(post, reader);
         }
         let edit = post.texts.iter().position(|(it, _)| *it == text).filter(|_| !post.is_gone);
         edit.is_some_and(|edit| (edit..post.texts.len()).all(|it| self.is_for(post, it, reader)))

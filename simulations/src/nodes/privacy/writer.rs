@@ -154,9 +154,10 @@ impl<'a> Writer<'a> {
         }
         let (question, mut poll) = ((self.chance.below(3) == 0).then(|| self.text()), None);
         if let Some(question) = question {
+            self.facts.polls.insert((author, question));
             let open = json!({ "question": text(question), "choices": ["a", "b"], "lasting_seconds": 3_600 });
             poll = Some(field(
-                &self.ask(author, ("POST", "/v1/polls".into(), Some(open))).await?,
+                &self.change(author, ("POST", "/v1/polls".into(), Some(open))).await?,
                 "poll",
             ));
             post["attachments"] = json!([{ "poll": poll }]);
