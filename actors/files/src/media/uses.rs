@@ -119,7 +119,7 @@ pub(super) fn track(file: FileId, cx: &mut Cx<'_>) {
 }
 
 fn is_tracking(release: Release) -> bool {
-    release >= TRACKED_SINCE.min(Release::NEWEST)
+    release >= TRACKED_SINCE
 }
 
 impl Handle<AttachFiles> for Library {
