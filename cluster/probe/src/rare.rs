@@ -74,7 +74,7 @@ named! {
         /// A leader stood still.
         LeaderPaused,
         /// A client was answered that the outcome of its command is unknown.
-        UnknownTold,
+        UnknownReported,
         /// A life of a shard ended while commands were under way.
         LifeEndedUnderLoad,
         /// A shard was lost while it was being taken over.
@@ -116,7 +116,7 @@ named! {
         /// A wake-up was handled.
         WokenUp,
         /// A command was refused because the disk was nearly full.
-        StorageFullTold,
+        StorageFullReported,
         /// A reader went on where it was after something had been missed.
         ReaderResumed,
         /// A reader did not keep up and was left behind.
@@ -126,15 +126,15 @@ named! {
         /// A session of a follower was broken.
         SessionLost,
         /// Readers were notified that a shard has long been silent.
-        SilenceTold,
+        SilenceReported,
         /// A shard on its way to a node that was lost was sent somewhere else.
         MoveLost,
         /// A change of members went on without one that was not ready.
         MembersChangedInPart,
         /// A client was sent away by a node that no other one answered.
-        AloneTold,
+        AloneReported,
         /// An answer came from the cache.
-        KeptAnswerTold,
+        CachedAnswerServed,
         /// A caller waited for an answer that another one had asked for.
         AnswerAwaited,
         /// A cached answer was not used, because its shard was silent.
@@ -142,7 +142,7 @@ named! {
         /// A client reconnected and missed nothing.
         SocketRecovered,
         /// A client reconnected and was notified of a gap.
-        SocketGapTold,
+        SocketGapReported,
         /// A connection was ended because its client did not read.
         SlowSocketCut,
         /// A connection was ended because its node did not hear of what it follows.

@@ -50,7 +50,7 @@ impl Executor {
         match self.admission {
             Admission::None if is_command => Err(Failure::Overloaded),
             Admission::Freeing if !known.frees_space => {
-                probe::sometimes!(StorageFullTold);
+                probe::sometimes!(StorageFullReported);
                 Err(Failure::StorageFull)
             }
             Admission::All | Admission::None | Admission::Freeing => Ok(()),

@@ -248,7 +248,7 @@ impl Executor {
         probe::sometimes!(LifeEndedUnderLoad, self.flight.count() > 0);
         for (sequence, waiting) in self.answers.drain() {
             let without_effect = !waiting.effect || sequence.is_some_and(|it| it >= lost);
-            probe::sometimes!(UnknownTold, !without_effect);
+            probe::sometimes!(UnknownReported, !without_effect);
             let failure = if without_effect { Failure::Moved } else { Failure::Unknown };
             self.answer(waiting.ticket, Answer::Failure(failure));
         }

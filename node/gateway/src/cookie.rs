@@ -8,7 +8,7 @@ use std::sync::Arc;
 use axum::extract::{Extension, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use base::accounts::api::SESSION_LASTING;
+use base::accounts::api::SESSION_TTL;
 use entity::Problem;
 use entity::route::Access;
 
@@ -55,7 +55,7 @@ async fn try_keep(
     let token = bearer_text(headers)?;
     let token = token.ok_or_else(|| UNAUTHENTICATED.because("Send the token of an account."))?;
     gateway.authenticate(headers, Access::Account, arrival).await?;
-    Ok(set(token, SESSION_LASTING.as_secs(), headers))
+    Ok(set(token, SESSION_TTL.as_secs(), headers))
 }
 
 /// Forgets the token.

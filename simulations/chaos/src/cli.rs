@@ -154,7 +154,7 @@ impl Run {
         let folder = self.folder.canonicalize().map_err(named())?;
         let duration = Duration::from_secs(60 * self.minutes);
         let seed = self.seed.unwrap_or_else(|| std::process::id().into());
-        Ok(Plan { roost, folder, faults, lasting: duration, seed })
+        Ok(Plan { roost, folder, faults, duration, seed })
     }
 }
 

@@ -25,7 +25,7 @@ pub struct Plan {
     /// The faults to inject, each once.
     pub faults: Vec<&'static Fault>,
     /// How long any of it is repeated after that.
-    pub lasting: Duration,
+    pub duration: Duration,
     /// What all choices follow from. What the machine does with them does not.
     pub seed: u64,
 }
@@ -47,7 +47,7 @@ pub fn run(
     for round in 0.. {
         let fault = match plan.faults.get(round) {
             Some(fault) => *fault,
-            None if began.elapsed() < plan.lasting => *chance.pick(&plan.faults),
+            None if began.elapsed() < plan.duration => *chance.pick(&plan.faults),
             None => break,
         };
         let came = if let Err(why) = (fault.possible)() {

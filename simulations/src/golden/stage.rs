@@ -20,7 +20,7 @@ use super::script::{Act, Asked, Binding, Speaker, Way};
 const BEGINNING: Time = Time(1_767_225_600_000_000);
 
 /// What every line of a script takes.
-const LINE_LASTING: Duration = Duration::from_millis(1);
+const LINE_DURATION: Duration = Duration::from_millis(1);
 
 /// Who sends the commands of a script.
 const SENDER: u64 = 1;
@@ -71,7 +71,7 @@ impl Stage {
     ///
     /// What is wrong with the act.
     pub fn perform(&mut self, act: &Act) -> Result<Option<String>, String> {
-        self.now = self.now + LINE_LASTING;
+        self.now = self.now + LINE_DURATION;
         match act {
             Act::User(name) => {
                 self.users += 1;

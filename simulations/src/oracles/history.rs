@@ -23,12 +23,12 @@ pub struct Operation<S: Specification> {
     pub begun: u64,
     /// The time of the answer, and the answer. `None`: it is unknown whether it took effect, or
     /// will.
-    pub told: Option<(u64, Told<S::Reply>)>,
+    pub told: Option<(u64, Observed<S::Reply>)>,
 }
 
 /// An answer to an operation.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Told<R> {
+pub enum Observed<R> {
     /// It was done.
     Reply(R),
     /// It was refused, and changed nothing.
@@ -54,7 +54,7 @@ impl<S: Specification> History<S> {
     }
 
     /// Records an answer. An operation without one stays in doubt, and never ends.
-    pub fn end(&mut self, place: Place, told: Told<S::Reply>) {
+    pub fn end(&mut self, place: Place, told: Observed<S::Reply>) {
         self.moment += 1;
         self.operations[place.0].told = Some((self.moment, told));
     }
@@ -84,8 +84,8 @@ impl<S: Specification> fmt::Display for Operation<S> {
         let Self { client, asked, begun, told } = self;
         write!(f, "client {client} from {begun} ")?;
         match told {
-            Some((at, Told::Reply(reply))) => write!(f, "to {at}: {asked:?} came to {reply:?}"),
-            Some((at, Told::Refusal)) => write!(f, "to {at}: {asked:?} was refused"),
+            Some((at, Observed::Reply(reply))) => write!(f, "to {at}: {asked:?} came to {reply:?}"),
+            Some((at, Observed::Refusal)) => write!(f, "to {at}: {asked:?} was refused"),
             None => write!(f, "on: {asked:?} was never answered"),
         }
     }

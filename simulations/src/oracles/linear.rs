@@ -129,7 +129,7 @@ impl<S: Specification> fmt::Display for Window<S> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::oracles::history::Told;
+    use crate::oracles::history::Observed;
     use crate::oracles::register::{Asked, Register, Said};
 
     /// Clients that each do one thing after the other.
@@ -139,7 +139,7 @@ mod tests {
     impl Script {
         fn does(mut self, asked: Asked, said: Said) -> Self {
             let place = self.0.begin(1, asked);
-            self.0.end(place, Told::Reply(said));
+            self.0.end(place, Observed::Reply(said));
             self
         }
 
@@ -193,7 +193,7 @@ mod tests {
             (0..=CONCURRENT_MAX).map(|it| history.begin(it, Asked::Read)).collect();
         assert!(check(&0, &history).is_ok(), "nobody was told");
         for place in places {
-            history.end(place, Told::Reply(Said::Value(0)));
+            history.end(place, Observed::Reply(Said::Value(0)));
         }
         assert!(matches!(check(&0, &history), Err(Fault::TooLarge)));
     }

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use super::history::{Operation, Told};
+use super::history::{Observed, Operation};
 use super::places::Places;
 use super::specification::Specification;
 
@@ -112,11 +112,13 @@ impl<'a, S: Specification> Search<'a, S> {
         let Operation { asked, told, .. } = &self.operations[place];
         let mut state = before.clone();
         match (S::apply(&mut state, asked), told) {
-            (Some(reply), Some((_, Told::Reply(told)))) if reply == *told => Some((state, false)),
+            (Some(reply), Some((_, Observed::Reply(told)))) if reply == *told => {
+                Some((state, false))
+            }
             (Some(_), None) => Some((state, false)),
-            (None, Some((_, Told::Refusal)) | None) => Some((before.clone(), true)),
-            (Some(_), Some((_, Told::Reply(_) | Told::Refusal)))
-            | (None, Some((_, Told::Reply(_)))) => None,
+            (None, Some((_, Observed::Refusal)) | None) => Some((before.clone(), true)),
+            (Some(_), Some((_, Observed::Reply(_) | Observed::Refusal)))
+            | (None, Some((_, Observed::Reply(_)))) => None,
         }
     }
 }

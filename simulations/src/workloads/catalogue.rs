@@ -13,7 +13,7 @@ use workload::{Load, Workload};
 use super::bank::{Bank, Vault};
 use super::counter::{Counter, Counting};
 use super::crew::Crew;
-use super::letters::{Listener, Telling, Writer};
+use super::letters::{Correspondence, Listener, Writer};
 use super::register::{Register, Registers};
 use super::wakes::{Alarm, Waking};
 use crate::chance::{Chance, Odds};
@@ -115,7 +115,7 @@ fn workload(name: &str, chance: &mut Chance, shape: &Shape) -> Box<dyn Workload>
     match name {
         "bank" => Box::new(Bank::new(chance)),
         "counter" => Box::new(Counting::new(chance)),
-        "letters" => Box::new(Telling::new(chance, shape.shards)),
+        "letters" => Box::new(Correspondence::new(chance, shape.shards)),
         "register" => Box::new(Registers::new(chance)),
         "wakes" => Box::new(Waking::new(chance)),
         _ => {

@@ -129,7 +129,7 @@ impl Answer<Recall> for Listener {
 
 /// Sends messages to listeners, some of which refuse them.
 #[derive(Debug)]
-pub struct Telling {
+pub struct Correspondence {
     clients: usize,
     shards: u32,
     listeners: u64,
@@ -139,7 +139,7 @@ pub struct Telling {
     told: BTreeMap<u64, (u64, u64, Fate)>,
 }
 
-impl Telling {
+impl Correspondence {
     /// Some clients and some listeners, in a cluster of `shards` shards.
     pub fn new(chance: &mut Chance, shards: u32) -> Self {
         Self {
@@ -175,7 +175,7 @@ impl Telling {
     }
 }
 
-impl Workload for Telling {
+impl Workload for Correspondence {
     fn clients(&self) -> usize {
         self.clients
     }

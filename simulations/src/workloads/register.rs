@@ -6,7 +6,7 @@ use entity::{Answer, Context, Entity, Handle, Never, contract, data, refusals};
 use workload::{Call, Done, PendingOperations, Under, View, Workload, Wrong};
 
 use crate::chance::{Chance, Odds};
-use crate::oracles::history::{History, Place, Told};
+use crate::oracles::history::{History, Observed, Place};
 use crate::oracles::linear::{self, OPERATIONS_MAX};
 use crate::oracles::register::{Asked, Register as Model, Said};
 
@@ -179,10 +179,10 @@ impl Workload for Registers {
         let Operation { register, asked, place } = self.pending.end(client);
         let known = self.known.entry(register).or_default();
         if let Some((said, value)) = said(asked, done) {
-            known.history.end(place, Told::Reply(said));
+            known.history.end(place, Observed::Reply(said));
             known.value = value;
         } else if matches!(done, Done::Refusal(_)) {
-            known.history.end(place, Told::Refusal);
+            known.history.end(place, Observed::Refusal);
         }
         Ok(())
     }
@@ -191,7 +191,7 @@ impl Workload for Registers {
         for (register, Known { history, .. }) in &mut self.known {
             let place = history.begin(self.clients, Asked::Read);
             let value = view.ask(register, &Look {}).under(register)?;
-            history.end(place, Told::Reply(Said::Value(value)));
+            history.end(place, Observed::Reply(Said::Value(value)));
             let checked = linear::check(&0, history);
             checked.map_err(|fault| format!("register {register}: {fault}")).under(register)?;
         }

@@ -3,7 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use simulations::chance::{Chance, Odds};
-use simulations::oracles::history::{History, Told};
+use simulations::oracles::history::{History, Observed};
 use simulations::oracles::linear::{self, CONCURRENT_MAX, Fault, OPERATIONS_MAX};
 use simulations::oracles::register::{Asked, Register, Said};
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
@@ -124,9 +124,9 @@ fn history(events: &[Event]) -> History<Register> {
             }
             Event::End(thread, told) => {
                 let told = match told {
-                    Return::Value(value) => Told::Reply(Said::Value(value)),
-                    Return::Done => Told::Reply(Said::Done),
-                    Return::Refused => Told::Refusal,
+                    Return::Value(value) => Observed::Reply(Said::Value(value)),
+                    Return::Done => Observed::Reply(Said::Done),
+                    Return::Refused => Observed::Refusal,
                 };
                 history.end(places[thread].unwrap(), told);
             }

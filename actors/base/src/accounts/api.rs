@@ -171,7 +171,7 @@ pub struct SessionId(pub Id);
 impl SessionId {
     /// When the session ends by itself.
     pub fn expires_at(self) -> Time {
-        self.0.time() + SESSION_LASTING
+        self.0.time() + SESSION_TTL
     }
 }
 
@@ -179,7 +179,7 @@ entity::key! { UserId(Id) SessionId(Id) }
 
 /// How long a reservation keeps others away. The two messages of the saga take milliseconds; what
 /// takes longer is a shard without a leader, and a handle must not be blocked by that for long.
-pub const RESERVATION_LASTING: Duration = Duration::from_mins(1);
+pub const RESERVATION_TTL: Duration = Duration::from_mins(1);
 
 /// How long a handle that was given up is kept for the account that had it: so long links and mentions of it lead
 /// to no one else. The changes of a handle are limited over the same time.
@@ -189,7 +189,7 @@ pub const HANDLE_KEPT: Duration = Duration::from_hours(30 * 24);
 pub const HANDLE_CHANGES_MAX: usize = 3;
 
 /// How long a reset code is valid.
-pub const RESET_LASTING: Duration = Duration::from_hours(1);
+pub const RESET_TTL: Duration = Duration::from_hours(1);
 
 /// Most attempts with a reset code. Then it is void.
 pub const RESET_ATTEMPTS_MAX: u32 = 5;
@@ -199,7 +199,7 @@ pub const RESET_ATTEMPTS_MAX: u32 = 5;
 pub const CLOSED_SETTLES_AFTER: Duration = Duration::from_mins(5);
 
 /// How long a session lasts, from its start.
-pub const SESSION_LASTING: Duration = Duration::from_hours(30 * 24);
+pub const SESSION_TTL: Duration = Duration::from_hours(30 * 24);
 
 /// Most sessions of one account. Bounds what an account stores, and what a list shows.
 pub const SESSIONS_MAX: usize = 32;
@@ -307,7 +307,7 @@ pub struct ChangePassword {
     pub to: PasswordHash,
 }
 
-/// Makes a code valid for [`RESET_LASTING`]; an earlier one is void. Yields when it expires.
+/// Makes a code valid for [`RESET_TTL`]; an earlier one is void. Yields when it expires.
 #[data]
 pub struct OpenReset {
     /// What the code is checked against.
@@ -438,7 +438,7 @@ pub struct SessionView {
     pub expires_at: Time,
 }
 
-/// Reserves the handle for [`RESERVATION_LASTING`] and tells the account [`HandleReserved`]. A repeat
+/// Reserves the handle for [`RESERVATION_TTL`] and tells the account [`HandleReserved`]. A repeat
 /// by the same account begins that time anew.
 #[data]
 pub struct Reserve {

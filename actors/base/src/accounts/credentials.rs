@@ -4,7 +4,7 @@ use entity::{Context, Handle, Never, Table, Time, data};
 
 use crate::accounts::api::{
     AccountClosed, ChangePassword, Close, CredentialsError, Digest, HANDLE_KEPT, OpenReset,
-    PASSWORD_HASH_BYTES_MAX, PasswordHash, ProfileError, RESET_ATTEMPTS_MAX, RESET_LASTING,
+    PASSWORD_HASH_BYTES_MAX, PasswordHash, ProfileError, RESET_ATTEMPTS_MAX, RESET_TTL,
     ReleaseHandle, ReplacePasswordHash, Reset, ResetOutcome, SESSIONS_MAX, UserId,
 };
 use crate::accounts::handle_change::{HandleChanges, changes};
@@ -114,7 +114,7 @@ impl Handle<OpenReset> for Account {
     ) -> Result<Time, ProfileError> {
         self.password_hash().ok_or(ProfileError::Unknown)?;
 
-        let expires_at = cx.now() + RESET_LASTING;
+        let expires_at = cx.now() + RESET_TTL;
         let row = ResetCodeRow { digest: open.digest, expires_at, failures: 0 };
         cx.put::<ResetCodes>(&(), &row);
         Ok(expires_at)

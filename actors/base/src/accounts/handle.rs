@@ -4,7 +4,7 @@ use entity::{Answer, Context, Entity, Handle, Never, Time, data};
 
 use crate::accounts::api::{
     Confirm, FindOwner, FindOwnerError, HandleOwned, HandleOwner, HandleReserved, Handles, Lapse,
-    RESERVATION_LASTING, ReleaseHandle, Reserve, TakenError, UserId,
+    RESERVATION_TTL, ReleaseHandle, Reserve, TakenError, UserId,
 };
 
 /// Who holds a handle.
@@ -38,7 +38,7 @@ impl Handle<Reserve> for Holder {
         let Reserve { account } = reserve;
         self.check(account, cx.now())?;
 
-        let until = cx.now() + RESERVATION_LASTING;
+        let until = cx.now() + RESERVATION_TTL;
         // An owner who asks again keeps what it owns.
         if !matches!(self, Self::Owned { .. }) {
             *self = Self::Reserved { account, until };

@@ -39,7 +39,7 @@ pub struct PresenceId(pub UserId);
 entity::key! { PresenceId(UserId) }
 
 /// How long a heartbeat counts. Browsers run the timers of hidden pages only once a minute.
-pub const HEARTBEAT_LASTING: Duration = Duration::from_secs(90);
+pub const HEARTBEAT_TTL: Duration = Duration::from_secs(90);
 
 /// How long a device that signs off or is put away counts as before: a reloaded page changes nothing.
 pub const GRACE: Duration = Duration::from_secs(10);

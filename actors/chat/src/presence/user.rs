@@ -5,7 +5,7 @@ use entity::registry::Items;
 use entity::{Answer, Context, Entity, Handle, Never, Stream, Time, data};
 
 use crate::presence::api::{
-    DEVICE_CHARS_MAX, DEVICES_MAX, ErasePresence, ExpireDevices, GRACE, HEARTBEAT_LASTING,
+    DEVICE_CHARS_MAX, DEVICES_MAX, ErasePresence, ExpireDevices, GRACE, HEARTBEAT_TTL,
     HeartbeatError, MyPresence, OwnPresence, PresenceAudience, PresenceStatus, Presences,
     SendHeartbeat, SetPresenceAudience, SignOffDevice, UserPresence,
 };
@@ -56,7 +56,7 @@ impl Handle<SendHeartbeat> for Presence {
             return Err(HeartbeatError::Device);
         }
 
-        let (now, until) = (cx.now(), cx.now() + HEARTBEAT_LASTING);
+        let (now, until) = (cx.now(), cx.now() + HEARTBEAT_TTL);
         let before = self.devices.extract_if(.., |it| it.name == name).next();
         let graced = before.map_or(now, |it| it.online_until.min(now + GRACE));
         if self.devices.len() >= DEVICES_MAX {

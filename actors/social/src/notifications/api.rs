@@ -249,7 +249,7 @@ pub const ANNOUNCEMENTS_KEPT: u64 = 20;
 pub const TEMPLATES_MAX: usize = 500;
 
 /// How long the code that confirms an address is good for.
-pub const CODE_LASTING: Duration = Duration::from_hours(1);
+pub const CODE_TTL: Duration = Duration::from_hours(1);
 
 /// Tells the user of something. What has a key that was told before is not told again.
 #[data]

@@ -30,7 +30,7 @@ pub(super) const MAILS_PER_HOUR: u32 = 5;
 pub(super) const TEXTS_PER_HOUR: u32 = 3;
 
 /// How long a delivery is worth sending: providers that are down may take it a day later.
-pub(super) const DELIVERY_LASTING: Duration = Duration::from_hours(24);
+pub(super) const DELIVERY_TTL: Duration = Duration::from_hours(24);
 
 /// Most notifications that wait in a lane with their texts; strangers fill half. Others are only counted.
 const HELD_MAX: usize = 200;
@@ -362,7 +362,7 @@ impl Parcel {
             language: preferences.language.clone(),
             urgency: self.urgency,
             collapse,
-            expires_at: cx.now() + DELIVERY_LASTING,
+            expires_at: cx.now() + DELIVERY_TTL,
             unsubscribe: target.unsubscribe(user),
         }
     }

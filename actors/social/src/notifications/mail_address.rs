@@ -6,7 +6,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use base::accounts::api::{Digest, RESET_LASTING, Secret, UserId};
+use base::accounts::api::{Digest, RESET_TTL, Secret, UserId};
 use base::text::{read_hex, text, write_hex};
 use entity::digest::sha256;
 use entity::id::ID_TEXT_CHARS;
@@ -226,7 +226,7 @@ impl Handle<SendResetLink> for Dispatcher {
 
         // Accounts with one address get the same seed, and so may a later request with the same `Idempotency-Key`.
         let secret = Secret(sha256(&[&send.seed.0[..], &cx.id().0.to_be_bytes()].concat()));
-        let expires_at = cx.now() + RESET_LASTING;
+        let expires_at = cx.now() + RESET_TTL;
         row.links.push(ResetLink { digest: secret.digest(), expires_at });
         cx.put::<MailAddresses>(&(), &row);
 

@@ -7,7 +7,7 @@ use entity::digest::sha256;
 use entity::{Answer, Handle, Id, Never, Table, Time, data};
 
 use crate::notifications::api::{
-    AddTarget, Address, CODE_LASTING, Channel, Claim, CodeOutcome, Delivery, GiveUp, ListTargets,
+    AddTarget, Address, CODE_TTL, Channel, Claim, CodeOutcome, Delivery, GiveUp, ListTargets,
     MailTarget, Notice, ReadMailTarget, RemoveTarget, StopMail, TARGETS_MAX, TargetError, TargetId,
     TargetList, TargetMoved, TargetView, TryCode, UnknownTargetError, UnsubscribeError,
 };
@@ -190,7 +190,7 @@ impl Dispatcher {
         let line = Item::new(notice, 0, cx.now()).line();
         let delivery =
             Parcel::urgent(DeliveryLane::Mail, line).delivery(target, &preferences(cx), cx);
-        let delivery = Delivery { expires_at: cx.now() + CODE_LASTING, ..delivery };
+        let delivery = Delivery { expires_at: cx.now() + CODE_TTL, ..delivery };
         self.enqueue(&delivery, DeliveryLane::Mail, cx);
     }
 }
@@ -205,7 +205,7 @@ impl SentCodes {
             return Err(TargetError::Codes);
         }
         self.count += 1;
-        Ok(SentCode { until: now + CODE_LASTING, tries: 0 })
+        Ok(SentCode { until: now + CODE_TTL, tries: 0 })
     }
 }
 

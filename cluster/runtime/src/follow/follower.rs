@@ -154,7 +154,7 @@ impl Follower {
         self.0.cache.with(|cache| match cache.get(shard, &question, session) {
             Some(found) if !probe::buggify!(KeptForgotten) => match found {
                 Found::Here(outcome) => {
-                    probe::sometimes!(KeptAnswerTold);
+                    probe::sometimes!(CachedAnswerServed);
                     Kept::Answer(Answer::Outcome(outcome))
                 }
                 Found::Coming(answer) => {

@@ -179,7 +179,7 @@ impl FollowedShard {
             return;
         }
         self.is_silent = true;
-        probe::sometimes!(SilenceTold, !self.streams.is_empty());
+        probe::sometimes!(SilenceReported, !self.streams.is_empty());
         for followed in self.streams.values_mut() {
             // A reader that does not keep up sees the end.
             followed.readers.retain(|it| it.try_send(Event::Silence).is_ok());

@@ -29,7 +29,7 @@ pub const RECOVERED_AFTER: Duration = Duration::from_secs(10);
 #[derive(Default)]
 pub(super) struct Failures(VecDeque<Moment>);
 
-/// Failures of the children of a supervisor. Clones are the same.
+/// Failures of the children of a supervisor. Clones share state.
 #[derive(Clone, Default)]
 pub(super) struct Record {
     /// Of the whole tree, by the first word of a name.

@@ -58,7 +58,7 @@ impl Child {
 /// One for one: a child that fails begins anew, the others go on.
 struct Supervision;
 
-/// A running supervisor. Clones are the same.
+/// A running supervisor. Clones share state.
 #[derive(Clone)]
 pub struct Supervisor {
     actor: ActorRef<Order>,
@@ -67,7 +67,7 @@ pub struct Supervisor {
     groups: Arc<Shared<BTreeMap<&'static str, Arc<Group>>>>,
 }
 
-/// What a supervisor is told.
+/// Messages to a supervisor.
 enum Order {
     Start(Child),
     Restart(String),

@@ -87,7 +87,7 @@ async fn verify(realtime: Arc<Realtime>, token: String) -> Verified {
 /// Then they had better connect to another one.
 pub(super) fn is_of_use(realtime: &Realtime) -> Result<(), Disconnect> {
     if realtime.gateway.client.node().is_alone() {
-        probe::sometimes!(AloneTold);
+        probe::sometimes!(AloneReported);
         return Err(SILENT);
     }
     Ok(())

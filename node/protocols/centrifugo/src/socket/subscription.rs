@@ -175,7 +175,7 @@ pub(super) async fn begin(
         return Err(UNRECOVERABLE);
     }
     probe::sometimes!(SocketRecovered, place.is_recovered);
-    probe::sometimes!(SocketGapTold, place.was_recovering && !place.is_recovered);
+    probe::sometimes!(SocketGapReported, place.was_recovering && !place.is_recovered);
     Ok(Begun { membership, place: Some(place) })
 }
 
