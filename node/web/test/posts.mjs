@@ -49,6 +49,8 @@ await one.click('[aria-label="Content warning"]');
 await one.fill('[name=warning]', 'About food');
 await one.click('[aria-label=Poll]');
 await one.fill('[aria-label="Choice 1"]', 'soup');
+await one.fill('[aria-label="Choice 2"]', 'Soup');
+await one.waitForSelector('.composer:has([aria-invalid=true]) [type=submit]:disabled');
 await one.fill('[aria-label="Choice 2"]', 'salad');
 await send(one);
 const asked = await see(two, 'About food');

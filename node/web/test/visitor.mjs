@@ -22,6 +22,7 @@ async function submit(page, fields) {
 const [wren, lark] = [await open(), await open()];
 await enter(wren, base, 'join', 'wren', 'correct horse');
 const { user: author } = await request(wren, 'GET', '/me');
+await request(wren, 'PUT', '/me/profile', { display_name: 'Jenny Wren' });
 const publish = async (body, more) => (await request(wren, 'POST', '/me/feed', { body, ...more })).post;
 const post = await publish('a draft');
 await request(wren, 'PUT', `/me/posts/${post}`, { body: 'the cranes are back #birds' });
@@ -34,6 +35,7 @@ const address = `${base}/u/wren/${post}`;
 await lark.goto(`${base}/u/wren/${closed}`);
 const unavailable = await lark.innerText('main h1');
 await lark.goto(address);
+await see(lark, '.whole header', 'Jenny Wren');
 await see(lark, '.replies .post', 'at dawn');
 await lark.click('.times button');
 await see(lark, '.history li', 'a draft');

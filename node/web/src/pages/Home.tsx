@@ -15,6 +15,8 @@ import { texts } from '../texts';
 import { useTitle } from '../title';
 
 const PERCHED_MAX = 24;
+/** The feed learns of a follow a moment later, and its channel does not bring earlier posts. */
+const REFRESH_AFTER_MS = [0, 1_000, 5_000];
 
 /** What those one follows have written, and a place to write. */
 export const Home = () => {
@@ -40,7 +42,9 @@ const FirstFollows = ({ list }: { list: PostList }) => {
   wasEmpty.current ||= list.items.value.length === 0 && !list.isLoading.value && list.isWhole;
   const count = following.value?.length;
   useEffect(() => {
-    if (wasEmpty.current && count) void list.refresh(true);
+    if (!wasEmpty.current || !count) return;
+    const timers = REFRESH_AFTER_MS.map((it) => setTimeout(() => list.refresh(true), it));
+    return () => timers.forEach(clearTimeout);
   }, [count]);
   return wasEmpty.current ? <Suggested /> : null;
 };

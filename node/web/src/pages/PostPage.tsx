@@ -17,7 +17,7 @@ import { engagementOf } from '../posts/engagement';
 import { HistoryButton } from '../posts/History';
 import { removed } from '../posts/lists';
 import { OwnActions } from '../posts/OwnActions';
-import { ReadBy } from '../posts/PostCard';
+import { OwnPostAbove, ReadBy } from '../posts/PostCard';
 import { Text } from '../posts/Text';
 import {
   branchOf,
@@ -69,6 +69,13 @@ const Whole = ({ thread, id }: { thread: Thread; id: string }) => {
     () => [thread.author, ...thread.above.map((it) => it.author), ...commenters(comments)],
     [thread, comments],
   );
+  const own = useMemo(
+    () =>
+      [{ author: thread.author, post: id, card: thread.post }, ...thread.above].find(
+        (it) => it.card && it.author === me.value?.user,
+      ),
+    [thread],
+  );
   const element = useRef<HTMLDivElement>(null);
   useEffect(() => {
     post.value = thread.post;
@@ -107,12 +114,14 @@ const Whole = ({ thread, id }: { thread: Thread; id: string }) => {
           </a>
         )}
         {!shown && comments.items.value.length > 0 && <h1 class="gap">{postUnavailable}</h1>}
-        <Comments
-          list={comments}
-          branch={branch}
-          people={people}
-          empty={shown ? <Empty title={noComments} /> : <Unavailable handle={thread.handle} />}
-        />
+        <OwnPostAbove.Provider value={own}>
+          <Comments
+            list={comments}
+            branch={branch}
+            people={people}
+            empty={shown ? <Empty title={noComments} /> : <Unavailable handle={thread.handle} />}
+          />
+        </OwnPostAbove.Provider>
       </div>
     </>
   );

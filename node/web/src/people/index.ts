@@ -1,6 +1,7 @@
 // What users are called, who are known by their ids.
 import { type Signal, signal } from '@preact/signals';
 import { call, isPassing, type Post } from '../api/client';
+import { me } from '../state';
 import type { Person as Listed } from './types';
 
 export type Person = Pick<Listed, 'user' | 'handle'> & {
@@ -68,14 +69,22 @@ async function askAll() {
   for (let at = 0; at < users.length; at += ASKED_MAX) {
     const ids = users.slice(at, at + ASKED_MAX);
     try {
-      const told = await call('get', '/v1/users', { query: { ids: ids.join() } });
-      learnPeople(
-        told.users.map((it) => ({ ...it, display_name: it.display_name ?? null, avatar: it.avatar ?? null })),
-      );
+      const told = me.value ? (await call('get', '/v1/users', { query: { ids: ids.join() } })).users : await each(ids);
+      learnPeople(told.map((it) => ({ ...it, display_name: it.display_name ?? null, avatar: it.avatar ?? null })));
     } catch (error) {
       if (!isPassing(error)) continue;
       for (const it of ids) asked.delete(it);
       setTimeout(() => ids.forEach(personOf), AGAIN_AFTER);
     }
   }
+}
+
+/** Visitors may read profiles only one by one. Users who are gone are left out. */
+async function each(users: readonly string[]) {
+  const read = (user: string) =>
+    call('get', '/v1/users/{user}', { path: { user } }).catch((error: unknown) => {
+      if (isPassing(error)) throw error;
+      return [];
+    });
+  return (await Promise.all(users.map(read))).flat();
 }

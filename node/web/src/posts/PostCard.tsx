@@ -1,4 +1,6 @@
 import { useSignal } from '@preact/signals';
+import { createContext } from 'preact';
+import { useContext } from 'preact/hooks';
 import { call, type Post } from '../api/client';
 import { Face } from '../parts/Face';
 import { Icon } from '../parts/Icon';
@@ -86,23 +88,27 @@ const Answered = ({ of }: { of: NonNullable<Post['reply_to']> }) => {
   );
 };
 
+/** A post of the reader's own above the comments that are shown: its author may remove them. */
+export const OwnPostAbove = createContext<Post['reply_to']>(null);
+
 /** Deletes a post of one's own, or removes a comment from below one. On other posts there is nothing. */
 export const DeleteButton = ({ post }: { post: Post }) => {
   const isAsking = useSignal(false);
   const user = me.value?.user;
-  const answered = post.author !== user && post.reply_to?.author === user ? post.reply_to : null;
-  if (post.author !== user && !answered) return null;
+  const above = [post.reply_to, useContext(OwnPostAbove)].find((it) => it && it.author === user);
+  const below = post.author === user ? null : above;
+  if (post.author !== user && !below) return null;
   const said = texts.value;
-  const [title, text, action] = answered
+  const [title, text, action] = below
     ? [said.removeComment, said.removeCommentSure, said.removeComment]
     : [said.deletePost, said.deletePostSure, said.delete];
   const close = () => {
     isAsking.value = false;
   };
   const remove = async () => {
-    if (answered) {
-      const path = { user: answered.author, post: answered.post, comment: post.post };
-      await call('delete', '/v1/users/{user}/posts/{post}/comments/{comment}' as never, ...([{ path }] as never as []));
+    if (below) {
+      const path = { user: below.author, post: below.post, comment: post.post };
+      await call('delete', '/v1/users/{user}/posts/{post}/comments/{comment}', { path });
     } else {
       await call('delete', '/v1/me/posts/{post}', { path: { post: post.post } });
     }
