@@ -37,7 +37,8 @@ pub async fn play(
     let posts = script.scenes.iter().flat_map(|it| &it.posts);
     let files = try_join_all(posts.map(|it| cast.upload(it)));
     let profiles = try_join_all(script.people.iter().map(|it| cast.describe(it)));
-    let follows = try_join_all(cast.0.values().map(|it| cast.follow_all(it)));
+    let follows =
+        try_join_all(script.follows().map(|(follower, user)| cast.follow(follower, user)));
     let mut files = try_join3(files, profiles, follows).await?.0.into_iter();
 
     for scene in &script.scenes {
@@ -64,10 +65,8 @@ impl<'a> Cast<'a> {
             Err(ApiError::Refused { status: 409, .. }) => return Ok(None),
             first => first?,
         };
-        let mut accounts = vec![first];
-        for person in others {
-            accounts.push(Account::register(api, operator_token, &person.handle).await?);
-        }
+        let others = others.iter().map(|it| Account::register(api, operator_token, &it.handle));
+        let accounts = std::iter::once(first).chain(try_join_all(others).await?);
         Ok(Some(Self(people.iter().map(|it| it.handle.as_str()).zip(accounts).collect())))
     }
 
@@ -89,10 +88,9 @@ impl<'a> Cast<'a> {
         Ok(())
     }
 
-    async fn follow_all(&self, account: &Account) -> Result<(), DemoError> {
-        for other in self.0.values().filter(|it| it.user != account.user) {
-            account.put(&format!("/v1/me/following/{}", other.user), json!({})).await?;
-        }
+    async fn follow(&self, follower: &str, user: &str) -> Result<(), DemoError> {
+        let path = format!("/v1/me/following/{}", self.account(user).user);
+        self.account(follower).put(&path, json!({})).await?;
         Ok(())
     }
 

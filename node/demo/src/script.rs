@@ -9,7 +9,7 @@ use crate::drawing::Landscape;
 /// Accounts that the greeting names: a few are enough.
 const NAMED_COUNT: usize = 4;
 
-/// Accounts of the demo, which all follow each other, and what they do.
+/// Accounts of the demo, and what they do.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Script {
@@ -83,6 +83,14 @@ impl Script {
     pub fn handles(&self) -> String {
         let named = self.people.iter().take(NAMED_COUNT);
         named.map(|it| it.handle.as_str()).collect::<Vec<_>>().join(", ")
+    }
+
+    /// Handles of followers and followed. The named accounts follow all others, and all others follow them.
+    pub(crate) fn follows(&self) -> impl Iterator<Item = (&str, &str)> {
+        let handles = || self.people.iter().map(|it| it.handle.as_str()).enumerate();
+        let pairs = handles().flat_map(move |one| handles().map(move |other| (one, other)));
+        let pairs = pairs.filter(|(one, other)| one != other && one.0.min(other.0) < NAMED_COUNT);
+        pairs.map(|(one, other)| (one.1, other.1))
     }
 }
 

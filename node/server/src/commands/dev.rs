@@ -204,6 +204,7 @@ impl Dev {
         if !self.demo {
             return Ok(());
         }
+        writeln!(io::stdout(), "Writing the demo takes some seconds.")?;
         let mut script = Script::built_in();
         if let Err(why) = Video::read(config)?.check_worker().await {
             writeln!(io::stdout(), "The demo leaves out its video: {why}.")?;
