@@ -1,6 +1,6 @@
 //! Files follow the posts and messages that show them, and take-downs, at every address.
 //!
-//! Covers: `chat`, `media`, `posts`, `streaming`, `uploads`, `videos`.
+//! Covers: `chat`, `media`, `moderation`, `posts`, `streaming`, `uploads`, `videos`.
 
 use actors::accounts::api::UserId;
 use actors::media::api::{FileId, LibraryId, RestoreFile, TakeDownFile};
@@ -193,6 +193,30 @@ async fn a_file_that_is_taken_down_is_neither_served_nor_attached() {
     }
     becomes(&rig, Some(&ann), &all, 200).await;
     publish(&rig, &ann, "public", &files).await;
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn moderators_watch_a_private_video_once_it_is_reported() {
+    let rig = Rig::start(&with_worker()).await;
+    let [ann, ben, cho] = three(&rig).await;
+    let granted = rig.send(ask("PUT /v1/operator/moderators/cho").token(&rig.operator)).await;
+    assert_eq!(granted.status, 204, "{granted:?}");
+    let files = [&*picture(&rig, &ann).await, &*video(&rig, &ann).await];
+    let plain = addresses(&rig, &ann, &ann, files).await.split_off(3);
+    does(&rig, &ben, &format!("PUT /v1/me/following/{}", ann.id), Value::Null).await;
+    publish(&rig, &ann, "followers", &files).await;
+    becomes(&rig, Some(&cho), &plain, 404).await;
+    becomes(&rig, Some(&ben), &plain, 200).await;
+
+    let subject = json!({ "file": { "owner": ann.id, "file": files[1] } });
+    does(&rig, &ben, "POST /v1/reports", json!({ "subject": subject, "reason": "spam" })).await;
+    becomes(&rig, Some(&cho), &plain, 200).await;
+    does(&rig, &cho, &format!("GET /v1/videos/{}", files[1]), Value::Null).await;
+    assert_eq!(
+        get(&rig, Some(&cho), &format!("/media/{}/{}/original", ann.id, files[1])).await.status,
+        403
+    );
     rig.stop().await;
 }
 
