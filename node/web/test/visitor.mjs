@@ -22,7 +22,7 @@ async function submit(page, fields) {
 const [wren, lark] = [await open(), await open()];
 await enter(wren, base, 'join', 'wren', 'correct horse');
 const { user: author } = await request(wren, 'GET', '/me');
-await request(wren, 'PUT', '/me/profile', { display_name: 'Jenny Wren' });
+await request(wren, 'PUT', '/me/profile', { display_name: 'Jenny Wren', is_locked: false });
 const publish = async (body, more) => (await request(wren, 'POST', '/me/feed', { body, ...more })).post;
 const post = await publish('a draft');
 await request(wren, 'PUT', `/me/posts/${post}`, { body: 'the cranes are back #birds' });
