@@ -51,12 +51,11 @@ pub enum Sendable {
 ///
 /// [`Stop`]
 pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable, Stop> {
+    if probe::mutant!(DeliveryUnchecked) {
+        return Ok(Sendable::Current(Box::new(delivery.clone()), Handles::new()));
+    }
     // Lines without an actor have no text of a user, and codes and reset links are in no inbox.
-    let is_of_user = |it: &&Line| {
-        !it.actors.is_empty()
-            && it.category.as_str() != PASSWORD_RESET
-            && !probe::mutant!(DeliveryUnchecked)
-    };
+    let is_of_user = |it: &&Line| !it.actors.is_empty() && it.category.as_str() != PASSWORD_RESET;
     let asked = delivery.lines.iter().filter(is_of_user).map(|it| it.notification).collect();
     let Some(known) = current(asked, cx)? else { return Ok(Sendable::Unreachable) };
     let (of_users, others): (Vec<_>, Vec<_>) = delivery.lines.iter().partition(is_of_user);

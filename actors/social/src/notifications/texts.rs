@@ -103,6 +103,13 @@ fn english(category: &str, has_actor: bool) -> Texts<'static> {
             "{name} and {second} invited you to a chat",
             "{name} and {others} others invited you to a chat",
         ),
+        _ => english_of_site(category, has_actor),
+    }
+}
+
+/// What the site itself reports, and categories without texts.
+fn english_of_site(category: &str, has_actor: bool) -> Texts<'static> {
+    match category {
         "poll_ended" if has_actor => same("A poll by {name} that you voted in has ended", ""),
         "poll_ended" => same("Your poll has ended", ""),
         "announcement" => same("Announcement", "{excerpt}"),
@@ -178,6 +185,13 @@ fn korean(category: &str, has_actor: bool) -> Texts<'static> {
             "{name}님과 {second}님이 채팅에 초대했습니다",
             "{name}님 외 {others}명이 채팅에 초대했습니다",
         ),
+        _ => korean_of_site(category, has_actor),
+    }
+}
+
+/// What the site itself reports, and categories without texts.
+fn korean_of_site(category: &str, has_actor: bool) -> Texts<'static> {
+    match category {
         "poll_ended" if has_actor => same("참여한 {name}님의 투표가 끝났습니다", ""),
         "poll_ended" => same("내 투표가 끝났습니다", ""),
         "announcement" => same("공지", "{excerpt}"),
