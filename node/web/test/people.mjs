@@ -95,6 +95,7 @@ await wren.keyboard.press('Enter');
 await wren.waitForSelector('[role=menuitem]:focus');
 await wren.keyboard.press('End');
 await wren.keyboard.press('ArrowUp');
+await wren.keyboard.press('ArrowUp');
 await wren.keyboard.press('Enter');
 await wren.waitForSelector('dialog');
 await wren.keyboard.press('Tab');
