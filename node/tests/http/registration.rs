@@ -6,7 +6,7 @@ use futures::future::join_all;
 use serde_json::{Value, json};
 
 use crate::moderation::{action, done, lists, refused, send};
-use crate::rig::{Rig, ask, quick};
+use crate::rig::{Rig, ask, browse, quick};
 use crate::socket::Socket;
 
 const REGISTER: &str = "POST /v1/accounts";
@@ -124,4 +124,22 @@ async fn registrations_through_a_local_proxy_are_limited() {
             rig.register(local).await;
         }
     }
+}
+
+#[tokio::test]
+async fn users_join_and_report_in_a_browser_and_a_moderator_decides() {
+    let config = quick().with("site", "registration", "approval").with("site", "name", "Magpies");
+    let rig = Rig::start(&config.with("site", "rules", vec!["Be kind."])).await;
+    done(&rig, &rig.operator, REGISTER, &account("mia")).await;
+    done(&rig, &rig.operator, "PUT /v1/operator/moderators/mia", &Value::Null).await;
+    let Some(told) = browse("moderation.mjs", &[&rig.url()]).await else { return };
+    let expected = json!({
+        "name": "Magpies",
+        "applied": "Your request was sent",
+        "refused": "This page is for moderators.",
+        "reported": "Cheap watches, only today.",
+        "log": ["Post: restored", "Post: taken down", "Account: approved", "Invitation created", "Moderator added"],
+        "errors": [],
+    });
+    assert_eq!(told, expected);
 }
