@@ -50,7 +50,7 @@ await step('a picture is posted', async () => {
   await seePicture(lark, '.post');
 });
 await step('the other user follows and comments', async () => {
-  await press(lark, `Follow ${WREN}`);
+  await press(lark.locator('main'), `Follow ${WREN}`);
   await lark.click('.post .when');
   await lark.fill('[name=comment]', 'what a colour');
   await lark.click('.composer [type=submit]');
