@@ -20,6 +20,7 @@ pub use crate::chat::refusals::{
     ConversationError, InboxFullError, ListingError, MessageError, NoMemberError, PinMessageError,
 };
 pub use crate::chat::start::CreateConversation;
+pub use crate::chat::suspension::{NoteChatSuspension, WithdrawOffers};
 pub use crate::chat::take_down::{
     InspectMessage, InspectedMessage, RestoreMessage, TakeDownMessage,
 };
@@ -70,6 +71,8 @@ contract! {
             28: UnpinMessage -> () | PinMessageError,
             29: SetChannelListing -> () | ListingError,
             30: RewordInvitations -> (),
+            #[frees_space]
+            31: WithdrawOffers -> (),
         }
         queries {
             1: Summarize -> Summary | NoMemberError,
@@ -94,6 +97,7 @@ contract! {
             5: NoteSender -> (),
             6: NoteFollowedSender -> (),
             7: NoteChatBlock -> (),
+            8: NoteChatSuspension -> (),
         }
         queries {
             1: ListedConversations -> ConversationIds,

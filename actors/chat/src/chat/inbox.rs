@@ -9,7 +9,8 @@ use entity::{Answer, Context, Entity, Handle, Id, Never, Stream, Table, data};
 use crate::chat::api::{
     CHANGES_MAX, CONVERSATIONS_MAX, ChatInboxes, ChatRole, CheckRoom, ConversationId,
     ConversationIds, DeliverChange, DeliveredChanges, EraseInbox, EraseUser, InboxFullError,
-    IsMember, ListedConversations, NoteRole, NoteWritten, PageWritten, ReadDeliveries, WrittenPage,
+    IsMember, ListedConversations, NoteRole, NoteWritten, PageWritten, ReadDeliveries,
+    WithdrawOffers, WrittenPage,
 };
 use crate::chat::waiting::{Blocks, Waiting, displaceable};
 
@@ -114,6 +115,7 @@ impl Handle<EraseInbox> for ChatInbox {
             (cx.scan_all::<Known>(ERASED_MAX), cx.scan_all::<Written>(ERASED_MAX));
         for (conversation, ()) in &known {
             cx.remove::<Known>(conversation);
+            cx.send(conversation, &WithdrawOffers { user: cx.key().0 });
             cx.send(conversation, &EraseUser { user: cx.key().0 });
         }
         for (id, _) in &written {

@@ -34,6 +34,9 @@ pub const FILES_MAX: usize = 4;
 /// Most different reactions to one message. Any number of members may give each.
 pub const REACTIONS_MAX: usize = 20;
 
+/// A member who has given a message this many reactions can only join those of others, and so does not use up all.
+pub const NEW_REACTIONS_MAX: usize = 5;
+
 /// Longest reaction, in characters: the longest joined emoji have 10.
 pub const EMOJI_CHARS_MAX: usize = 16;
 

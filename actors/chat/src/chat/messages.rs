@@ -7,8 +7,8 @@ use entity::Handle;
 use crate::chat::access::{Access, caller};
 use crate::chat::api::{
     AddReaction, Append, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChatChange, ChatInboxId, ChatMessage,
-    DeleteMessage, EmojiCount, MessageDeleted, MessageError, MessageWritten, NoteWritten,
-    REACTIONS_MAX, ReactionChange, RemoveChatReaction, Rewrite, SentMessage, Seq,
+    DeleteMessage, EmojiCount, MessageDeleted, MessageError, MessageWritten, NEW_REACTIONS_MAX,
+    NoteWritten, REACTIONS_MAX, ReactionChange, RemoveChatReaction, Rewrite, SentMessage, Seq,
 };
 use crate::chat::conversation::{Conversation, Cx};
 use crate::chat::file_uses;
@@ -109,7 +109,7 @@ impl Handle<AddReaction> for Conversation {
 
         match message.reactions.iter().position(|it| it.emoji == emoji) {
             Some(at) => message.reactions[at].count += 1,
-            None if message.reactions.len() >= REACTIONS_MAX => {
+            None if message.reactions.len() >= REACTIONS_MAX || own.len() >= NEW_REACTIONS_MAX => {
                 return Err(MessageError::Reactions);
             }
             None => message.reactions.push(EmojiCount { emoji: emoji.clone(), count: 1 }),

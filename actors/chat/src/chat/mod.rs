@@ -5,7 +5,7 @@
 //! - [`api`]: contract of chat, with its `limits`, `values`, `events` and `refusals`
 //! - `conversation`: state of one conversation, in its `tables`
 //! - `access`: who may see and change what
-//! - `members`, `pending`, `messages`, `history`, `unread`, `pins`, `take_down`, `closing`: its handlers
+//! - `members`, `pending`, `messages`, `history`, `unread`, `pins`, `take_down`, `suspension`, `closing`: its handlers
 //! - `fan_out`: delivery of its changes; `reminders`: notifications of absent members
 //! - `inbox`: one user's conversations, and the changes that the user's devices follow
 //! - `waiting`: invitations and requests in an inbox; `directory`: the list of public channels
@@ -40,6 +40,7 @@ mod refusals;
 mod reminders;
 mod service;
 pub mod start;
+mod suspension;
 mod tables;
 mod take_down;
 mod unread;

@@ -60,9 +60,7 @@ impl Handle<AdmitFollowers> for Conversation {
 
 impl Handle<EndPending> for Conversation {
     fn handle(&mut self, EndPending { user }: EndPending, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if role_of(user, cx) == Some(ChatRole::Invited) {
-            self.set_role(user, None, cx);
-        }
+        self.end_pending(user, cx);
         Ok(())
     }
 }
@@ -97,6 +95,12 @@ impl Conversation {
                     self.add_pending(user, author, cx);
                 }
             }
+        }
+    }
+
+    pub(super) fn end_pending(&mut self, user: UserId, cx: &mut Cx<'_>) {
+        if role_of(user, cx) == Some(ChatRole::Invited) {
+            self.set_role(user, None, cx);
         }
     }
 

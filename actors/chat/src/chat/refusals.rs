@@ -4,7 +4,7 @@ use entity::refusals;
 
 use crate::chat::api::{
     BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, CONVERSATIONS_MAX, FILES_MAX, INVITED_MAX, NAME_CHARS_MAX,
-    PINS_MAX, REACTIONS_MAX,
+    NEW_REACTIONS_MAX, PINS_MAX, REACTIONS_MAX,
 };
 
 refusals! {
@@ -37,7 +37,7 @@ refusals! {
         FileCount => 422 "message_file_count" "Attach at most {FILES_MAX} files.",
         FileNotReady => 409 "message_file_not_ready" "A file is not `ready`; `GET /v1/me/files` has its state.",
         Emoji => 422 "reaction_emoji" "Use one emoji as a reaction, such as 👍.",
-        Reactions => 409 "message_reactions_full" "The message has {REACTIONS_MAX} different reactions; give one of them.",
+        Reactions => 409 "message_reactions_full" "A message takes {REACTIONS_MAX} different reactions, {NEW_REACTIONS_MAX} from one member; give one that it has.",
     }
 
     /// Why the pins of a conversation stay as they are.

@@ -23,6 +23,7 @@ use crate::chat::start::{
     BanFromConversation, CreateConversation, InviteToConversation, JoinConversation,
     OpenDirectConversation,
 };
+use crate::chat::suspension::suspended;
 use crate::chat::write::{AddChatReaction, EditMessage, SendMessage, SendTyping};
 
 const ONE: &str = "/v1/conversations/{conversation}";
@@ -54,6 +55,7 @@ pub fn service() -> Service {
         .publishes::<UserInvited>()
         .on(missed)
         .on(invited)
+        .on(suspended)
         .on(|it: &AccountClosed| vec![(ChatInboxId(it.user), EraseInbox { is_last: false })])
         .on(|it: &UserBlocked| {
             NoteChatBlock { blocker: it.actor, blocked: it.user, is_active: true }.for_both()

@@ -8,7 +8,7 @@ use social::blocks::api::{BlockedError, check_blocked};
 use crate::chat::api::{
     AddReaction, Append, BODY_CHARS_MAX, CLIENT_ID_CHARS_MAX, ChatFile, ConversationId,
     EMOJI_CHARS_MAX, FILES_MAX, MessageError, NoMemberError, NoteTyping, Rewrite, SentMessage, Seq,
-    Summarize,
+    Summarize, read_message,
 };
 use crate::chat::everyone::mentioned_in;
 use crate::chat::messages::check_size;
@@ -49,7 +49,7 @@ pub struct EditMessage {
     pub body: String,
 }
 
-/// Reacts to a message. A repeat changes nothing.
+/// Reacts to a message, but not across a block. A repeat changes nothing.
 #[data]
 pub struct AddChatReaction {
     /// Where.
@@ -115,6 +115,9 @@ impl Operation for AddChatReaction {
         let add = AddReaction { seq: self.seq, emoji: self.emoji.clone() };
         add.check()?;
         check_peer(self.conversation, cx)?;
+        if let Some(author) = read_message(self.conversation, self.seq, cx)?.author {
+            check_blocked(author, cx)?;
+        }
         Ok(cx.call(&self.conversation, &add)??)
     }
 }

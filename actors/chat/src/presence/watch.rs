@@ -1,6 +1,6 @@
 //! Presence of other users, for those who may see it: a bulk query and a live channel.
 
-use base::accounts::api::{UserId, UserIds};
+use base::accounts::api::{Profile, UserId, UserIds};
 use entity::channel::{Audience, View};
 use entity::{Channel, Operating, Operation, ProblemClass, Stop, data};
 use social::blocks::api::{BlockerId, FindHidden};
@@ -70,9 +70,12 @@ fn visible(users: &[UserId], cx: &mut Operating<'_>) -> Result<Vec<UserId>, Stop
         users.iter().map(|it| (FollowerId(*it), FindRelation { user: caller })),
     )?;
     let blocks = users.iter().map(|it| (BlockerId(*it), FindHidden { users: vec![caller] }));
-    let blocks = cx.ask_many_recent(blocks)?;
-    let all = presences.into_iter().zip(relations).zip(blocks);
-    let visible = all.filter_map(|((Ok(own), Ok(relation)), Ok(hidden))| {
+    let (blocks, profiles) =
+        cx.ask_both_recent(blocks, users.iter().map(|it| (*it, Profile {})))?;
+    let all = presences.into_iter().zip(relations).zip(blocks).zip(profiles);
+    let visible = all.filter_map(|(((Ok(own), Ok(relation)), Ok(hidden)), profile)| {
+        // A suspended account has no profile.
+        profile.ok()?;
         let is_among = match own.audience {
             PresenceAudience::Everyone => true,
             PresenceAudience::Followed => relation.is_following,

@@ -1,5 +1,7 @@
 //! Former members and blocked users learn nothing more, and what was pending ends.
 
+use actors::accounts::api::{SetStanding, Standing, UserId};
+use runtime::calls::call;
 use serde_json::json;
 
 use super::person::{NONE, channel, column, three};
@@ -93,4 +95,34 @@ async fn a_block_ends_read_receipts() {
     ben.does(&format!("PUT {chat}/read"), json!({ "seq": 1 })).await;
     assert!(ann.follows(&channel("activity", &chat)).await.is_none());
     assert_eq!(ann.read_position(&chat, &ben).await, NONE);
+}
+
+#[tokio::test]
+async fn offers_end_with_the_suspension_or_deletion_of_their_sender() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    let mut groups = Vec::new();
+    for sender in [&ann, &cho] {
+        let invite = json!({ "name": "Insult", "invited": [ben.id] });
+        groups.push(sender.starts("POST /v1/conversations", invite).await);
+        let direct = sender.starts(&format!("PUT /v1/me/conversations/{}", ben.id), NONE).await;
+        sender.says(&direct, "Hello").await;
+    }
+    let listed = ann.gathers("channel", &[]).await;
+    ann.does(&format!("PUT {listed}/listing"), json!({ "is_listed": true })).await;
+    ann.does("PUT /v1/me/presence", json!({ "audience": "everyone" })).await;
+    let presence = format!("/v1/presence?ids={}", ann.id);
+    ben.finds(&presence, "/users/0/user", json!(ann.id)).await;
+    ben.finds("/v1/channels", "/conversations/0/kind", json!("channel")).await;
+    ben.finds("/v1/me/conversations", "/conversations/3/role", json!("invited")).await;
+
+    let (user, standing) = (UserId(ann.id.parse().unwrap()), Standing::Suspended);
+    call(&rig.client, &user, &SetStanding { standing }).await.unwrap().unwrap();
+    cho.does("POST /v1/me/deletion", json!({ "password": "correct horse" })).await;
+    ben.finds("/v1/me/conversations", "/conversations", json!([])).await;
+    for group in groups {
+        ben.cannot(&format!("POST {group}/members"), NONE, "conversation_unknown").await;
+    }
+    ben.finds("/v1/channels", "/conversations", json!([])).await;
+    ben.finds(&presence, "/users", json!([])).await;
 }

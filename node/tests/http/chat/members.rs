@@ -61,6 +61,10 @@ async fn blocks_and_mutes_hold() {
     ann.cannot(&format!("PUT {other}/invitations/{}", ben.id), NONE, "user_blocked").await;
     let devices = [(ben.device().await, &ben), (cho.device().await, &cho)];
     ann.says(&group, "@ben rude").await;
+    let react = format!("PUT {group}/messages/1/reactions");
+    ben.cannot(&react, json!({ "emoji": "👍" }), "user_blocked").await;
+    ben.says(&group, "Bye").await;
+    ann.cannot(&react.replace("/1/", "/2/"), json!({ "emoji": "👍" }), "user_blocked").await;
     for (mut device, reader) in devices {
         let live = device.gets("/message/state", json!("hidden")).await;
         assert_eq!(live["counts"]["mentions"], 0);

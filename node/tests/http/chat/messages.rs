@@ -123,6 +123,14 @@ async fn a_thousand_reactions_are_counted_once_each() {
     let chat = ann.gathers("channel", &[]).await;
     ann.says(&chat, "one").await;
     let react = format!("PUT {chat}/messages/1/reactions");
+    for number in 0..4 {
+        let opener = Person::new(&rig, &format!("opener{number}")).await;
+        opener.does(&format!("POST {chat}/members"), NONE).await;
+        for emoji in ('😀'..).skip(number * 5).take(5) {
+            opener.does(&react, json!({ "emoji": emoji })).await;
+        }
+        opener.cannot(&react, json!({ "emoji": "☕" }), "message_reactions_full").await;
+    }
     for number in 0..50 {
         let fan = Person::new(&rig, &format!("fan{number}")).await;
         fan.does(&format!("POST {chat}/members"), NONE).await;
@@ -137,7 +145,7 @@ async fn a_thousand_reactions_are_counted_once_each() {
         ann.does(&format!("DELETE {chat}/messages/1/reactions?emoji=%F0%9F%98%80"), NONE).await;
     }
     let message = &ann.get(&chat).await["latest"];
-    assert_eq!(column(&message["reactions"], "/count"), json!(vec![50; 20]));
+    assert_eq!(column(&message["reactions"], "/count"), json!(vec![51; 20]));
 }
 
 #[tokio::test]
