@@ -17,8 +17,8 @@ pub const PASSWORD: &str = "correct horse";
 /// Poll interval for the state of an upload.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Longest wait for an upload to be processed. It takes about a second on an idle machine.
-const PROCESSING_TIMEOUT: Duration = Duration::from_mins(2);
+/// Longest wait for an upload to be processed. Workers run at low priority, so a busy machine needs minutes.
+const PROCESSING_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Why the demo is not complete.
 #[derive(Debug, thiserror::Error)]
