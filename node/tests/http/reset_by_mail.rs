@@ -4,6 +4,7 @@
 
 use std::process::Stdio;
 
+use actors::accounts::api::Standing;
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, tool};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
@@ -15,7 +16,7 @@ use crate::objects::create_key;
 use crate::posts::{becomes, done, get, refused};
 use crate::rig::{Answer, Rig, User, browse, quick, rig};
 use crate::second_factor::App;
-use crate::standing::problem;
+use crate::standing::{problem, set};
 
 const ADDRESS: &str = "/v1/me/mail-address";
 const TARGETS: &str = "/v1/me/notifications/targets";
@@ -143,6 +144,16 @@ async fn links_end_with_their_address() {
     assert_eq!(site.redeem(&token, "battery staple").await.code(), "reset_link_invalid");
     site.request("home@example.org").await;
     site.token("bob", "home@example.org").await;
+}
+
+#[tokio::test]
+async fn a_suspension_voids_links() {
+    let Some(mut site) = Site::start().await else { return };
+    let ann = site.register("ann", "ann@example.org").await;
+    site.request("ann").await;
+    let token = site.token("ann", "ann@example.org").await;
+    set(&site.rig, &ann, Standing::Suspended).await;
+    assert_eq!(site.redeem(&token, "battery staple").await.code(), "reset_link_invalid");
 }
 
 #[tokio::test]

@@ -121,6 +121,22 @@ async fn a_log_in_needs_the_password_and_an_unused_code() {
 }
 
 #[tokio::test]
+async fn another_password_cancels_a_set_up() {
+    let rig = rig().await;
+    for (handle, keep_sessions) in [("ann", false), ("bob", true)] {
+        let user = rig.register(handle).await;
+        let mut app = App::set_up(&rig, &user).await;
+        let change =
+            json!({ "old": "correct horse", "new": "new horse", "keep_sessions": keep_sessions });
+        let token = send(&rig, "PUT /v1/me/password", &user.token, &change).await.field("token");
+        let code = json!({ "code": app.code() });
+        let confirmed = send(&rig, &format!("POST {FACTOR}/confirmation"), &token, &code).await;
+        assert_eq!(confirmed.code(), "second_factor_off", "{handle}");
+    }
+    rig.stop().await;
+}
+
+#[tokio::test]
 async fn recovery_codes_are_renewed() {
     let rig = rig().await;
     let ann = rig.register("ann").await;

@@ -1,6 +1,6 @@
 //! Sessions and access keys end with a suspension, and with another password.
 //!
-//! Covers: `accounts`, `gateway`, `objects`.
+//! Covers: `accounts`, `gateway`, `links`, `objects`.
 
 use actors::accounts::api::{SetStanding, Standing, UserId};
 use runtime::calls::call;
@@ -31,7 +31,7 @@ async fn key_is(rig: &Rig, [id, secret]: &[String; 2], expected: &str) {
     panic!("never {expected}: {answer}");
 }
 
-async fn set(rig: &Rig, user: &User, standing: Standing) {
+pub(crate) async fn set(rig: &Rig, user: &User, standing: Standing) {
     let user: UserId = user.id.parse().expect("an id");
     let set = call(&rig.client, &user, &SetStanding { standing }).await;
     set.expect("it answers").expect("the account exists");
@@ -54,12 +54,16 @@ async fn an_account_is_unusable_until_it_is_active_again() {
         let profile = format!("GET /v1/users/{}", user.id);
         let key = create_key(&rig, &user.token, json!({})).await;
         key_is(&rig, &key, ACCEPTED).await;
+        let link = json!({ "url": "https://example.org", "code": format!("of{handle}") });
+        assert_eq!(send(&rig, "POST /v1/me/links", &user.token, &link).await.status, 201);
+        let link = format!("GET /l/of{handle}");
         let mut socket = Socket::connected(&rig, &user.token).await;
 
         set(&rig, &user, standing).await;
         assert_eq!(socket.ended().await, Some(3500));
         answered(&rig, "GET /v1/me", &user.token, 401).await;
         answered(&rig, &profile, &bob.token, 404).await;
+        answered(&rig, &link, &bob.token, 404).await;
         key_is(&rig, &key, REFUSED).await;
         assert_eq!(problem(&log_in(&rig, handle, "correct horse").await), (403, code.into()));
         assert_eq!(log_in(&rig, handle, "wrong horse").await.code(), "credentials_wrong");
@@ -67,6 +71,7 @@ async fn an_account_is_unusable_until_it_is_active_again() {
         set(&rig, &user, Standing::Active).await;
         key_is(&rig, &key, ACCEPTED).await;
         answered(&rig, &profile, &bob.token, 200).await;
+        answered(&rig, &link, &bob.token, 302).await;
         assert_eq!(log_in(&rig, handle, "correct horse").await.status, 201);
         answered(&rig, "GET /v1/me", &user.token, 401).await;
     }

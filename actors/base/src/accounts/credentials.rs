@@ -9,7 +9,7 @@ use crate::accounts::api::{
 };
 use crate::accounts::handle_change::{HandleChanges, changes};
 use crate::accounts::profile::remove_profile;
-use crate::accounts::second_factor::remove_second_factor;
+use crate::accounts::second_factor::{cancel_set_up, remove_second_factor};
 use crate::accounts::standing::remove_standing;
 use crate::accounts::{Account, Sessions};
 
@@ -96,7 +96,7 @@ impl Handle<ChangePasswordKeeping> for Account {
 
         *password_hash.ok_or(CredentialsError::Changed)? = to;
         if keep_sessions {
-            cx.remove::<ResetCodes>(&());
+            cancel_pending(cx);
         } else {
             end_sessions(cx);
         }
@@ -193,10 +193,16 @@ impl PasswordHash {
     }
 }
 
-/// Ends all that the old password has opened: sessions, and the reset code.
+/// Ends all that the old password has opened: sessions, and what is pending.
 pub(super) fn end_sessions(cx: &mut Context<'_, Account>) {
     for (session, _) in cx.scan_all::<Sessions>(SESSIONS_MAX) {
         cx.remove::<Sessions>(&session);
     }
+    cancel_pending(cx);
+}
+
+/// Voids the reset code, and a second factor that is not confirmed.
+fn cancel_pending(cx: &mut Context<'_, Account>) {
     cx.remove::<ResetCodes>(&());
+    cancel_set_up(cx);
 }

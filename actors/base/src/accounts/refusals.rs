@@ -87,6 +87,7 @@ refusals! {
         NotActive => 409 "account_not_active" "The account is not active; register it first.",
         On => 409 "second_factor_on" "The account has a second factor already; turn it off first.",
         Off => 409 "second_factor_off" "The account has no second factor; set one up first.",
+        NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; set up a second factor when the operator has finalized it.",
     }
 
     /// Why an authenticator app cannot call the site so.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use entity::digest::sha256;
-use entity::{Answer, Context, Handle, Never, Table, Time, data};
+use entity::{Answer, Context, Handle, Never, Release, Table, Time, data};
 
 use crate::accounts::Account;
 use crate::accounts::api::{Digest, FactorCodeError, SecondFactorError};
@@ -11,6 +11,9 @@ use crate::accounts::totp::{DIGITS, TotpKey, step};
 
 /// Recovery codes that are issued at once.
 pub const RECOVERY_CODES_MAX: u8 = 10;
+
+/// The first release that asks for a second factor. A node of an earlier one would log in without it.
+const SINCE: Release = Release(3);
 
 /// Wrong codes in a row after which codes of the app are locked.
 const FAILURES_MAX: u32 = 5;
@@ -113,6 +116,9 @@ impl Handle<BeginSecondFactor> for Account {
         if has_second_factor(cx) {
             return Err(SecondFactorError::On);
         }
+        if cx.release() < SINCE {
+            return Err(SecondFactorError::NotFinalized);
+        }
 
         cx.put::<SecondFactors>(&(), &SecondFactor::new(begin.key));
         Ok(())
@@ -178,6 +184,13 @@ pub(super) fn use_code(
 pub(super) fn remove_second_factor(cx: &mut Context<'_, Account>) {
     if cx.get::<SecondFactors>(&()).is_some() {
         cx.remove::<SecondFactors>(&());
+    }
+}
+
+/// Removes a key that was never confirmed.
+pub(super) fn cancel_set_up(cx: &mut Context<'_, Account>) {
+    if !has_second_factor(cx) {
+        remove_second_factor(cx);
     }
 }
 

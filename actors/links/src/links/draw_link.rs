@@ -6,7 +6,7 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::links::api::{Resolve, TargetError, VisitError};
 use crate::links::code::LinkCode;
-use crate::links::redirect::path;
+use crate::links::redirect::{check_owner, path};
 use crate::links::target::Target;
 
 /// Draws a link as a QR code, in SVG.
@@ -30,7 +30,7 @@ impl Operation for DrawLink {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<Content, Stop> {
-        cx.ask(&self.code, &Resolve {})??;
+        check_owner(cx.ask(&self.code, &Resolve {})??.owner, cx)?;
         let host = || format!("http://{}", self.host.as_deref().unwrap_or_default());
         let origin = self.origin.clone().unwrap_or_else(host);
         let address =

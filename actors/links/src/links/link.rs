@@ -203,8 +203,14 @@ impl Handle<Expire> for Link {
 
 impl Answer<Resolve> for Link {
     fn answer(&self, _: Resolve, cx: &Context<'_, Self>) -> Result<Resolved, VisitError> {
-        let Terms { target, status, visits_max, .. } = self.open(cx.now())?.terms.clone();
-        Ok(Resolved { target, status, is_limited: visits_max.is_some() })
+        let details = self.open(cx.now())?;
+        let Terms { target, status, visits_max, .. } = details.terms.clone();
+        Ok(Resolved {
+            owner: Some(details.owner),
+            target,
+            status,
+            is_limited: visits_max.is_some(),
+        })
     }
 }
 

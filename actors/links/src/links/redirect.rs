@@ -1,5 +1,6 @@
 //! Redirect operation: follows a short link and counts the visit.
 
+use base::accounts::api::{ReadStanding, Standing, UserId};
 use entity::reply::Redirect;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
@@ -38,7 +39,8 @@ impl Operation for FollowLink {
     fn run(&self, cx: &mut Operating<'_>) -> Result<Redirect, Stop> {
         let mut answers = cx.ask_many_recent([(self.code.clone(), Resolve {})])?;
         let answer = answers.pop().expect("one answer for each question");
-        let Resolved { target, status, is_limited } = answer?;
+        let Resolved { owner, target, status, is_limited } = answer?;
+        check_owner(owner, cx)?;
         let visitor = || Visitor::of(self.agent.as_deref(), self.referrer.as_deref());
         if is_limited {
             cx.call(&self.code, &Visit { visitor: visitor() })??;
@@ -47,4 +49,11 @@ impl Operation for FollowLink {
         }
         Ok(Redirect { status, location: target.0 })
     }
+}
+
+/// Refuses the link of an account that is pending or suspended.
+pub(super) fn check_owner(owner: Option<UserId>, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    let standings = cx.ask_many_recent(owner.map(|it| (it, ReadStanding {})))?;
+    let is_active = standings.into_iter().flatten().all(|it| it == Standing::Active);
+    if is_active { Ok(()) } else { Err(VisitError::Unknown.into()) }
 }

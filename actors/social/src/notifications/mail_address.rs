@@ -116,7 +116,7 @@ pub struct UseResetLink {
     pub digest: Digest,
 }
 
-/// Makes all reset links void, because the password has changed.
+/// Makes all reset links void, because the password or the standing has changed.
 #[data]
 pub struct VoidResetLinks {}
 

@@ -2,7 +2,7 @@
 
 use base::accounts::api::{
     ChangePassword, Credentials, CredentialsError, FindOwner, HandleName, Password, PasswordError,
-    PasswordWrongError, ProfileError, Secret, UserId,
+    PasswordWrongError, ProfileError, ReadStanding, Secret, Standing, UserId,
 };
 use entity::route::Of;
 use entity::{Method, Operating, Operation, ProblemClass, Refusal, Route, Service, Stop, data};
@@ -124,6 +124,9 @@ impl Operation for RedeemResetLink {
         self.password.check()?;
         let ResetToken { user, secret } = &self.token;
         let to = self.password.hash(cx)?;
+        if cx.ask(user, &ReadStanding {})? != Ok(Standing::Active) {
+            return Err(ResetLinkError::Invalid.into());
+        }
         let from = cx.ask(user, &Credentials {})?.or(Err(ResetLinkError::Invalid))?;
         cx.call(&DispatcherId(*user), &UseResetLink { digest: secret.digest() })??;
         Ok(cx.call(user, &ChangePassword { from, to })??)

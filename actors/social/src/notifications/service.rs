@@ -1,6 +1,6 @@
 //! Service definition of notifications: entities, subscriptions, routes, and channels.
 
-use base::accounts::api::{AccountClosed, PasswordChanged, UserId};
+use base::accounts::api::{AccountClosed, PasswordChanged, StandingChanged, UserId};
 use entity::route::Of;
 use entity::{Method, Route, Service};
 use files::videos::api::{VideoEnded, VideoState};
@@ -45,6 +45,7 @@ pub fn service() -> Service {
         .entity::<TemplateBook>()
         .entity::<MailIndex>()
         .on(|it: &PasswordChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
+        .on(|it: &StandingChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
         .on(|it: &UserFollowed| vec![(InboxId(it.user), Notify { notice: follow(it.follower) })])
         .on(|it: &UserUnfollowed| vec![(InboxId(it.user), follow(it.follower).withdrawn())])
         .on(|it: &UserFollowed| {
