@@ -11,6 +11,7 @@ use tokio::net::TcpStream;
 
 use crate::files::{Served, fetch, photo, processed};
 use crate::rig::{Answer, Rig, User, ask, rig};
+use crate::socket::Socket;
 use crate::videos::{ended, until, with_worker};
 
 const PUBLIC: Option<&str> = Some("public, max-age=31536000, immutable");
@@ -98,6 +99,13 @@ async fn files_of_a_post_are_served_to_its_readers() {
     assert_eq!(send(&rig, &cho, &watch, Value::Null).await.code(), "video_unknown");
     let sign = format!("GET /v1/users/{}/files/{}/address?width=100", ann.id, files[0]);
     assert_eq!(send(&rig, &cho, &sign, Value::Null).await.code(), "file_unknown");
+    for (user, is_reader) in [(&ben, true), (&cho, false)] {
+        let mut socket = Socket::connected(&rig, &user.token).await;
+        let channel = format!("video:{}", files[1]);
+        socket.say(&json!({ "id": 2, "subscribe": { "channel": channel } })).await;
+        let reply = socket.hear().await;
+        assert_eq!(reply["subscribe"].is_object(), is_reader, "{reply}");
+    }
 
     // Signed addresses need no token, and work for as long as their viewer is a reader.
     let of_ben = addresses(&rig, &ann, &ben, files).await.split_off(2);
@@ -148,6 +156,18 @@ async fn files_of_a_message_are_served_to_the_members() {
     does(&rig, &ann, &format!("DELETE {group}/members/{}", cho.id), Value::Null).await;
     let known = format!("If-None-Match: {}", served.header("etag").expect("a tag"));
     assert_eq!(fetch(&rig, &format!("GET {}", small[0]), &[&token, &known]).await.status, 404);
+    for (method, status) in [("PUT", 404), ("DELETE", 200)] {
+        does(&rig, &ben, &format!("{method} /v1/me/blocks/{}", ann.id), Value::Null).await;
+        becomes(&rig, Some(&ann), &small, status).await;
+    }
+    let unattached = [format!("/media/{}/{}/small", ben.id, picture(&rig, &ben).await)];
+    for (action, status) in [("suspend", 404), ("unsuspend", 200)] {
+        let action = json!({ "action": action, "subject": { "account": ben.id } }).to_string();
+        let done = rig.send(ask("POST /v1/moderation/actions").token(&rig.operator).json(action));
+        assert!(done.await.status < 300);
+        becomes(&rig, Some(&ann), &small, status).await;
+        becomes(&rig, None, &unattached, status).await;
+    }
     for (seq, status) in [(2, 200), (1, 404)] {
         does(&rig, &ann, &format!("DELETE {group}/messages/{seq}"), Value::Null).await;
         assert_eq!(get(&rig, Some(&ann), &small[0]).await.status, status, "{seq}");

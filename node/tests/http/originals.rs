@@ -64,12 +64,14 @@ async fn pictures_are_served_without_their_metadata() {
 async fn originals_that_are_not_cleaned_are_served_to_their_owner_only() {
     let rig = Rig::start(&with_worker()).await;
     let (ann, ben) = (rig.register("ann").await, rig.register("ben").await);
-    let starts: [(&[u8], u16); 6] = [
+    let starts: [(&[u8], u16); 8] = [
         (b"\0\0\0\x14ftypqt  ", 403),
         (b"\0\0\0\x18ftypheic", 403),
         (b"\x1A\x45\xDF\xA3", 403),
         (b"II*\0", 403),
         (b"RIFF\0\0\0\0AVI ", 403),
+        (b"nut/multimedia container\0", 403),
+        (b"\0\xFF\xD8\xFF\xE1", 403),
         (b"We meet at ", 200),
     ];
     let [of_ann, of_ben] = [&ann, &ben].map(|it| format!("Authorization: Bearer {}", it.token));

@@ -6,6 +6,7 @@ use entity::{Id, Time, contract, data, event};
 
 use crate::media::api::FileId;
 pub use crate::videos::address::address_until;
+pub use crate::videos::channel::VideoProgress;
 pub use crate::videos::plan::{
     Plan, Rate, Rendition, SEGMENT_SECONDS, Source, SourceTrack, frames_of_chunk,
 };
@@ -14,6 +15,7 @@ pub use crate::videos::stall::ReportMinutes;
 pub use crate::videos::task::{
     Made, Outcome, Previews, Segment, SegmentedTrack, TaskId, VIDEO_TIMESCALE_SHIFT_SECONDS,
 };
+pub use crate::videos::video::Changes;
 pub use crate::videos::watch_video::{WatchVideo, WatchedVideo};
 
 contract! {

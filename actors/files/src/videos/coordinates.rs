@@ -13,11 +13,15 @@ pub fn has_coordinates(text: &str) -> bool {
     let is_coordinate = |&(at, mark): &(usize, &str)| {
         let digits = |it: &str| it.bytes().take_while(u8::is_ascii_digit).count();
         let rest = &text[at + mark.len()..];
-        let has_fraction =
-            if mark == "." { digits(rest) >= decimals_min } else { digits(rest.trim_start()) > 0 };
+        let has_fraction = match mark {
+            "." => digits(rest) >= decimals_min,
+            // With three digits it separates thousands.
+            "," => digits(rest) >= DECIMALS_MIN,
+            _ => digits(rest.trim_start()) > 0,
+        };
         has_fraction && text[..at].ends_with(|it: char| it.is_ascii_digit())
     };
-    text.match_indices(['.', '°']).filter(is_coordinate).count() >= 2
+    text.match_indices(['.', ',', '°']).filter(is_coordinate).count() >= 2
 }
 
 /// Removes the cues with coordinates from captions in `WebVTT`.
@@ -40,6 +44,8 @@ mod tests {
             ("$GPRMC,123519,A,4851.504,N,00217.670,E", true),
             ("N48.8584\nE2.2945 63 km/h", true),
             ("48°51'30\"N 2° 17'40\"E", true),
+            ("48,858300 2,294500", true),
+            ("Later 1,000 or 2,000", false),
             ("Pi is 3.14159.", false),
             ("From 1.000 to 2.000 euros", false),
             ("The GPS says 5.5 or 6.5 miles, at 20° or 25°C.", false),

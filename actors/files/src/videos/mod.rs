@@ -7,7 +7,7 @@
 //! - `watcher`: where one user has stopped
 //! - `watch_video`: a video as viewers get it; [`address`]: signed addresses, which the gateway checks
 //! - [`coordinates`]: finds locations in the texts of a video
-//! - `channel`: live channel of a video
+//! - `channel`: items of the live channel of a video
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 
@@ -31,7 +31,7 @@ mod watcher;
 #[cfg(feature = "simulated")]
 pub mod workload;
 
-pub use channel::{VideoChannel, VideoProgress};
+pub use channel::VideoProgress;
 pub use rendering::Rendering;
 pub use service::service;
 pub use video::{Attempts, BegunTask, Changes, Details, Plans, Results, Tasks, Video, Waiting};

@@ -1,4 +1,4 @@
-//! Service definition of videos: entities, events, subscriptions, routes, a channel, and a setting.
+//! Service definition of videos: entities, events, subscriptions, routes, and a setting.
 
 use base::accounts::api::AccountClosed;
 use entity::route::Of;
@@ -9,11 +9,10 @@ use crate::videos::api::{
     CancelVideo, CountView, DeleteVideo, ForgetPositions, ListTasks, NotePosition, ReportMinutes,
     RetryVideo, StartVideo, VideoEnded, VideoId, VideoPlayable, VideoViewed, WatcherId,
 };
-use crate::videos::channel::VideoChannel;
 use crate::videos::video::Video;
 use crate::videos::watcher::Watcher;
 
-/// Entities, events, subscriptions, routes, channel, setting of videos.
+/// Entities, events, subscriptions, routes, setting of videos.
 ///
 /// Operators may do what owners may, so the entity checks who retries, cancels and lists tasks, and not the route.
 /// Moderation registers the route of `WatchVideo`, together with the access rule.
@@ -39,6 +38,5 @@ pub fn service() -> Service {
             Route::command::<CancelVideo>(Method::Post, "/v1/videos/{video}/cancel", video)
                 .anyone(),
         )
-        .channel::<VideoChannel>()
         .setting::<ReportMinutes>()
 }

@@ -13,6 +13,7 @@ use files::media::api::{
     SignPicture, SignPictureError,
 };
 use files::videos::api::{ReadVideo, UnknownVideoError, VideoView, WatchVideo, WatchedVideo};
+use social::blocks::api::check_blocked;
 use social::posts::api::{PostId, PostRef, Visibility, look_up};
 
 use crate::moderation::access::may_moderate;
@@ -32,34 +33,59 @@ pub fn file_audience(
 ) -> Result<Result<FileAudience, FindFileError>, Stop> {
     let (mut uses, profile) =
         cx.ask_both_recent([(LibraryId(owner), ReadUses { file })], [(owner, Profile {})])?;
-    let is_avatar = profile.iter().flatten().any(|it| it.avatar == Some(file.0));
     let uses = match uses.remove(0) {
+        Ok(uses) => uses,
         Err(refusal) => return Ok(Err(refusal)),
-        Ok(_) if is_avatar => return Ok(Ok(FileAudience::Public)),
-        Ok(FileUses::Untracked) => return Ok(Ok(FileAudience::Untracked)),
-        Ok(FileUses::Unattached) => return Ok(Ok(FileAudience::Unlisted)),
-        Ok(FileUses::Attached(uses)) => uses,
     };
+    // A suspended account has no profile, and shows nothing.
+    if let Some(Ok(profile)) = profile.first() {
+        let audience = match uses {
+            _ if profile.avatar == Some(file.0) => Some(FileAudience::Public),
+            FileUses::Untracked => Some(FileAudience::Untracked),
+            FileUses::Unattached => Some(FileAudience::Unlisted),
+            FileUses::Attached(uses) => audience_of_uses(owner, file, &uses, cx)?,
+        };
+        if let Some(audience) = audience {
+            return Ok(Ok(audience));
+        }
+    }
+    let is_reviewer = match *cx.caller() {
+        Caller::Account(account) => reviews(UserId(account), file, cx)?,
+        Caller::Operator => true,
+        Caller::Anyone | Caller::Entity(_) | Caller::Itself => false,
+    };
+    Ok(is_reviewer.then_some(FileAudience::Readers).ok_or(FindFileError::Unknown))
+}
 
+/// The audience of an attached file. None if the caller is not its owner, and reads nothing that shows it.
+fn audience_of_uses(
+    owner: UserId,
+    file: FileId,
+    uses: &[FileUse],
+    cx: &mut Operating<'_>,
+) -> Result<Option<FileAudience>, Stop> {
     let posts = uses.iter().filter_map(|it| match *it {
         FileUse::Post(post) => Some(PostRef { author: owner, post: PostId(post) }),
         FileUse::Message { .. } => None,
     });
     let posts = look_up(&posts.collect::<Vec<_>>(), cx)?;
     if posts.values().any(|it| it.visibility == Visibility::Public) {
-        return Ok(Ok(FileAudience::Public));
+        return Ok(Some(FileAudience::Public));
     }
-    let is_reader = match *cx.caller() {
-        Caller::Account(account) => {
-            account == owner.0
-                || !posts.is_empty()
-                || reads_a_message(file, &uses, cx)?
-                || reviews(UserId(account), file, cx)?
-        }
-        Caller::Operator => true,
-        Caller::Anyone | Caller::Entity(_) | Caller::Itself => false,
-    };
-    Ok(is_reader.then_some(FileAudience::Readers).ok_or(FindFileError::Unknown))
+    let Caller::Account(account) = *cx.caller() else { return Ok(None) };
+    let is_reader = account == owner.0
+        || !posts.is_empty()
+        || (reads_a_message(file, uses, cx)? && !is_blocked(owner, cx)?);
+    Ok(is_reader.then_some(FileAudience::Readers))
+}
+
+/// Whether there is a block between the caller and a user. It hides their messages in groups too.
+fn is_blocked(user: UserId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+    match check_blocked(user, cx) {
+        Ok(()) => Ok(false),
+        Err(Stop::Refused(_)) => Ok(true),
+        Err(Stop::Suspended) => Err(Stop::Suspended),
+    }
 }
 
 /// Applies [`file_audience`] to a video.

@@ -6,7 +6,7 @@
 //!
 //! - [`api`]: contract of moderation, with its `values` and all `refusals`
 //! - `desk`, with `cases`, `actions` and `invitations`; `account_list`: the entities
-//! - `access`: the rule for who may moderate; `file_access`: the rule for who may fetch a file
+//! - `access`: the rule for who may moderate; `file_access`: the rule for who may fetch a file, which `video_channel` asks too
 //! - [`inspect`]: reads subjects and accounts from their services
 //! - [`report`], [`moderate`], [`lists`], [`roles`], [`invite`], [`registration`]: operations
 //! - [`service`]: service definition
@@ -30,6 +30,7 @@ pub mod report;
 pub mod roles;
 mod service;
 mod values;
+mod video_channel;
 #[cfg(feature = "simulated")]
 pub mod workload;
 

@@ -15,13 +15,14 @@ use crate::moderation::lists::{ListAllAccounts, ListCases, ListModerationLog};
 use crate::moderation::moderate::Moderate;
 use crate::moderation::report::SendReport;
 use crate::moderation::roles::{GrantModerator, ListModerators, ReadOwnRole, RevokeModerator};
+use crate::moderation::video_channel::video_channel;
 
 /// Entities, subscriptions and routes of moderation.
 pub fn service() -> Service {
     let (role, invitations) = ("/v1/operator/moderators/{handle}", "/v1/moderation/invitations");
     let mut create_account = Route::operation::<Register>(Method::Post, "/v1/operator/accounts");
     create_account.name = "CreateAccount";
-    Service::new("moderation")
+    let mut service = Service::new("moderation")
         .entity::<Desk>()
         .entity::<AccountList>()
         .on(|it: &AccountOpened| vec![(AccountListId::ONLY, AddAccounts { users: vec![it.user] })])
@@ -47,7 +48,9 @@ pub fn service() -> Service {
         .route(Route::operation::<RevokeModerator>(Method::Delete, role).operator())
         .route(picture_route())
         .route(video_route())
-        .route(create_account.operator().creates())
+        .route(create_account.operator().creates());
+    service.channels.push(video_channel());
+    service
 }
 
 /// A route for accounts and for the operator. The gateway passes every caller on: the operation authorizes it.

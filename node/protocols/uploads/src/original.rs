@@ -17,6 +17,9 @@ pub(crate) const ORIGINAL_PRIVATE: ProblemClass =
 /// Bytes needed to recognise a format: three packets of an MPEG transport stream.
 const START_BYTES: u64 = 3 * 192;
 
+/// Most stray bytes before a JPEG, PNG or WebP picture that is still recognised. Archives have longer headers.
+const STRAY_BYTES_MAX: usize = 16;
+
 /// Most boxes at the top of an MP4 file without metadata.
 const BOXES_MAX: usize = 8;
 
@@ -24,12 +27,12 @@ const BOXES_MAX: usize = 8;
 const MOVIE_BYTES_MAX: u64 = 16 << 20;
 
 /// Formats of pictures and videos with fields for a location: an offset, and the bytes there.
-const SIGNATURES: [(usize, &[u8]); 26] = [
+const SIGNATURES: [(usize, &[u8]); 28] = [
     // MP4, QuickTime, HEIC, AVIF, CR3
     (4, b"ftyp"),
     (4, b"moov"),
     (4, b"mdat"),
-    // Matroska, AVI, ASF, FLV, MPEG program stream, MXF, Ogg Theora
+    // Matroska, AVI, ASF, FLV, MPEG program stream, MXF, Ogg Theora, NUT, RealMedia
     (0, b"\x1A\x45\xDF\xA3"),
     (8, b"AVI "),
     (0, b"\x30\x26\xB2\x75"),
@@ -37,6 +40,8 @@ const SIGNATURES: [(usize, &[u8]); 26] = [
     (0, b"\0\0\x01\xBA"),
     (0, b"\x06\x0E\x2B\x34"),
     (28, b"\x80theora"),
+    (0, b"nut/multimedia"),
+    (0, b".RMF"),
     // TIFF, and the raw formats of cameras
     (0, b"II*\0"),
     (0, b"MM\0*"),
@@ -82,7 +87,9 @@ fn is_picture_or_video(start: &[u8]) -> bool {
     let is_quicktime =
         has(0, b"\0") && [b"wide", b"free", b"skip", b"pnot"].iter().any(|it| has(4, *it));
     let is_listed = SIGNATURES.iter().any(|(at, bytes)| has(*at, bytes));
-    is_listed && !is_sound || is_quicktime || is_stream(0, 188) || is_stream(4, 192)
+    let is_shifted = (1..=STRAY_BYTES_MAX)
+        .any(|at| has(at, b"\xFF\xD8\xFF") || has(at, b"\x89PNG") || has(at + 8, b"WEBPVP8"));
+    is_listed && !is_sound || is_shifted || is_quicktime || is_stream(0, 188) || is_stream(4, 192)
 }
 
 /// Whether a file is an MP4 file of known boxes only, none of which has room for a location.
