@@ -10,7 +10,7 @@ use import::{Form, Import, ImportError};
 use testkit::{by_day_or_night, is_night};
 
 use crate::oracle::{Expected, Imported, next, real_data, tokens};
-use crate::rig::{Rig, ask, folder, rig};
+use crate::rig::{Rig, ask, folder, quick, rig};
 
 /// Longest wait until every feed has what was posted, after the import.
 const SETTLING_MAX: Duration = Duration::from_mins(1);
@@ -219,6 +219,20 @@ async fn wrong_input_is_named() {
     elsewhere.to = vec!["localhost:8080".to_owned()];
     let error = elsewhere.import().await.expect_err("it is no URL");
     assert!(matches!(error, ImportError::Api(ApiError::Address { .. })), "{error}");
+}
+
+#[tokio::test]
+async fn the_operator_imports_into_a_closed_site() {
+    let rig = Rig::start(&quick().with("site", "registration", "closed")).await;
+    let folder = folder("import-closed");
+    let [follows, posts] = small(&folder);
+    let anonymous = import(&rig, &folder, &follows, &posts);
+    let error = anonymous.clone().import().await.expect_err("registration is closed");
+    assert!(error.to_string().contains("registration_closed"), "{error}");
+
+    let of_operator = Import { operator_token: Some(rig.operator.clone()), ..anonymous };
+    of_operator.clone().import().await.expect("the operator may");
+    check(&rig, &of_operator).await;
 }
 
 #[tokio::test]

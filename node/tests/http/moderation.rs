@@ -259,6 +259,33 @@ async fn private_content_is_reported_by_its_readers_only() {
 }
 
 #[tokio::test]
+async fn a_block_does_not_prevent_a_report() {
+    let (rig, [ann, ben, mia]) = site().await;
+    let cho = rig.register("cho").await;
+    // Ann blocks ben, and cho blocks ann.
+    for (handle, victim, by, target) in [("ben", &ben, &ann, &ben), ("cho", &cho, &cho, &ann)] {
+        let mention = json!({ "body": format!("Abuse @{handle}"), "visibility": "mentioned" });
+        let (mention, _) = publish(&rig, &ann, mention).await;
+        let (public, address) = publish(&rig, &ann, json!({ "body": "Abuse." })).await;
+        let open = format!("PUT /v1/me/conversations/{}", victim.id);
+        let direct = send(&rig, &ann.token, &open, NONE).await.field("conversation");
+        let body = json!({ "client_id": "a", "body": "Threat." });
+        done(&rig, &ann.token, &format!("POST /v1/conversations/{direct}/messages"), &body).await;
+        let message = json!({ "message": { "conversation": direct, "seq": 1 } });
+
+        done(&rig, &by.token, &format!("PUT /v1/me/blocks/{}", target.id), NONE).await;
+        becomes(&rig, victim, &address, 403).await;
+        for subject in [&mention, &public, &message, &json!({ "account": ann.id })] {
+            done(&rig, &victim.token, "POST /v1/reports", &report(subject)).await;
+        }
+        for subject in [&mention, &message] {
+            let unseen = refused(&rig, &mia.token, "POST /v1/reports", &report(subject)).await;
+            assert_eq!(unseen, "404 subject_unknown", "{subject}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn suspended_accounts_cannot_log_in() {
     let (rig, [ann, ben, mia]) = site().await;
     let account = json!({ "account": ann.id });

@@ -72,6 +72,33 @@ async fn invitation_admits_as_many_as_it_has_uses() {
 }
 
 #[tokio::test]
+async fn invitations_end_with_their_moderator() {
+    let rig = site("invitation").await;
+    let (mut moderators, mut codes) = (Vec::new(), Vec::new());
+    for handle in ["ann", "ben", "cho", "dan"] {
+        let moderator = send(&rig, &rig.operator, REGISTER, &account(handle)).await;
+        let grant = format!("PUT /v1/operator/moderators/{handle}");
+        done(&rig, &rig.operator, &grant, &Value::Null).await;
+        codes.push(send(&rig, &moderator.field("token"), INVITE, &json!({})).await.field("code"));
+        moderators.push(moderator);
+    }
+
+    let suspend = action("suspend", &json!({ "account": moderators[0].field("user") }));
+    done(&rig, &rig.operator, "POST /v1/moderation/actions", &suspend).await;
+    done(&rig, &rig.operator, "DELETE /v1/operator/moderators/ben", &Value::Null).await;
+    let password = json!({ "password": "correct horse" });
+    done(&rig, &moderators[2].field("token"), "POST /v1/me/deletion", &password).await;
+    lists(&rig, "/v1/moderation/invitations?", ["invitations", "/code"], &json!([codes[3]])).await;
+    for code in &codes[..3] {
+        assert_eq!(
+            refused(&rig, "", REGISTER, &invited("eve", code)).await,
+            "403 invitation_invalid"
+        );
+    }
+    done(&rig, "", REGISTER, &invited("eve", &codes[3])).await;
+}
+
+#[tokio::test]
 async fn account_is_pending_until_it_is_approved() {
     let rig = site("approval").await;
     let (actions, pending) =

@@ -13,6 +13,7 @@ use crate::moderation::api::{
 };
 use crate::moderation::cases::{Cases, close_case};
 use crate::moderation::desk::{Actor, Cx, Desk, is_moderator};
+use crate::moderation::invitations::end_invitations;
 use crate::moderation::values::{SUBJECT_KEY_MIN, SubjectKey};
 
 const GONE: &NoteSubjectGone = &NoteSubjectGone {};
@@ -57,6 +58,7 @@ impl Handle<TakeAction> for Desk {
             (Dismiss, _) => close_case(subject, cx).is_some(),
             (Suspend, ReportSubject::Account(user)) => {
                 close_case(subject, cx);
+                end_invitations(user, cx);
                 set_standing(user, Standing::Suspended, cx);
                 true
             }

@@ -71,6 +71,9 @@ pub const PAGE_CASES_MAX: usize = 20;
 /// Most uses of one invitation.
 pub const INVITATION_USES_MAX: u32 = 10_000;
 
+/// Most invitations of one moderator. One command removes them all when the moderator leaves.
+pub const MODERATOR_INVITATIONS_MAX: usize = 500;
+
 /// Longest validity of an invitation, in hours: a year.
 pub const INVITATION_HOURS_MAX: u32 = 366 * 24;
 

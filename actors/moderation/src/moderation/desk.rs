@@ -11,7 +11,7 @@ use crate::moderation::api::{
     ModeratorError, ModeratorIds, PageModerationLog, PageModerators, SetModerator,
 };
 use crate::moderation::cases::{Cases, OpenCases, ReportCounts, ReportedFiles};
-use crate::moderation::invitations::Invitations;
+use crate::moderation::invitations::{Invitations, InvitationsByModerator, end_invitations};
 
 /// The desk; all of it is in tables.
 #[data]
@@ -32,6 +32,7 @@ impl Entity for Desk {
         Rows<FileHolds>,
         Rows<Invitations>,
         Rows<ReportedFiles>,
+        Rows<InvitationsByModerator>,
     );
 }
 
@@ -112,6 +113,7 @@ impl Handle<SetModerator> for Desk {
             LoggedChange::RoleGranted
         } else {
             cx.remove::<Moderators>(&set.user);
+            end_invitations(set.user, cx);
             LoggedChange::RoleRevoked
         };
         Actor::Operator.log(change, Some(set.user), String::new(), cx);
@@ -123,6 +125,7 @@ impl Handle<ForgetModerator> for Desk {
     fn handle(&mut self, forget: ForgetModerator, cx: &mut Cx<'_>) -> Result<(), Never> {
         if is_moderator(forget.user, cx) {
             cx.remove::<Moderators>(&forget.user);
+            end_invitations(forget.user, cx);
         }
         Ok(())
     }

@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
+use base::accounts::api::UserId;
 use base::page::page;
 use entity::{Answer, Handle, Id, Never, Table};
 
 use crate::moderation::api::{
     AddInvitation, ExpireInvitation, INVITATION_HOURS_MAX, INVITATION_USES_MAX, InvitationCode,
-    ListSiteInvitations, LoggedChange, NotAdmittedError, RedeemInvitation, RefundInvitation,
-    RevokeSiteInvitation, SiteInvitation, SiteInvitationError, SiteInvitationPage,
+    ListSiteInvitations, LoggedChange, MODERATOR_INVITATIONS_MAX, NotAdmittedError,
+    RedeemInvitation, RefundInvitation, RevokeSiteInvitation, SiteInvitation, SiteInvitationError,
+    SiteInvitationPage,
 };
 use crate::moderation::desk::{Actor, Cx, Desk};
 
@@ -20,6 +22,16 @@ impl Table for Invitations {
     const TAG: u8 = 8;
     type Key = InvitationCode;
     type Row = SiteInvitation;
+}
+
+/// The invitations of each moderator.
+pub(super) enum InvitationsByModerator {}
+
+impl Table for InvitationsByModerator {
+    const NAME: &'static str = "invitations_by_moderator";
+    const TAG: u8 = 10;
+    type Key = (UserId, InvitationCode);
+    type Row = ();
 }
 
 impl Handle<AddInvitation> for Desk {
@@ -36,12 +48,18 @@ impl Handle<AddInvitation> for Desk {
         if !(1..=INVITATION_HOURS_MAX).contains(&hours) {
             return Err(SiteInvitationError::Hours);
         }
+        if actor.moderator().is_some_and(|it| codes_of(it, cx).len() >= MODERATOR_INVITATIONS_MAX) {
+            return Err(SiteInvitationError::Limit);
+        }
 
         let code = InvitationCode(Id::random(cx.now(), bits));
         let (moderator, expires_at) =
             (actor.moderator(), cx.now() + Duration::from_hours(hours.into()));
         let invitation = SiteInvitation { code, moderator, uses: 0, uses_max, expires_at };
         cx.put::<Invitations>(&code, &invitation);
+        if let Some(moderator) = moderator {
+            cx.put::<InvitationsByModerator>(&(moderator, code), &());
+        }
         actor.log(LoggedChange::InvitationCreated(code), None, String::new(), cx);
 
         cx.wake_at(expires_at, &ExpireInvitation { code });
@@ -56,9 +74,9 @@ impl Handle<RevokeSiteInvitation> for Desk {
         cx: &mut Cx<'_>,
     ) -> Result<(), SiteInvitationError> {
         let actor = Actor::of(cx).ok_or(SiteInvitationError::NoModerator)?;
-        cx.get::<Invitations>(&code).ok_or(SiteInvitationError::Unknown)?;
+        let invitation = cx.get::<Invitations>(&code).ok_or(SiteInvitationError::Unknown)?;
 
-        cx.remove::<Invitations>(&code);
+        remove(code, invitation.moderator, cx);
         actor.log(LoggedChange::InvitationRevoked(code), None, String::new(), cx);
         Ok(())
     }
@@ -92,8 +110,10 @@ impl Handle<RefundInvitation> for Desk {
 
 impl Handle<ExpireInvitation> for Desk {
     fn handle(&mut self, expire: ExpireInvitation, cx: &mut Cx<'_>) -> Result<(), Never> {
-        if cx.get::<Invitations>(&expire.code).is_some_and(|it| it.expires_at <= cx.now()) {
-            cx.remove::<Invitations>(&expire.code);
+        if let Some(invitation) = cx.get::<Invitations>(&expire.code)
+            && invitation.expires_at <= cx.now()
+        {
+            remove(expire.code, invitation.moderator, cx);
         }
         Ok(())
     }
@@ -105,5 +125,25 @@ impl Answer<ListSiteInvitations> for Desk {
             (asked.cursor.unwrap_or(InvitationCode(Id::MAX)), asked.limit.items());
         let (rows, next) = page(cx.scan_back::<Invitations>(&before, limit + 1), limit);
         Ok(SiteInvitationPage { invitations: rows.into_iter().map(|it| it.1).collect(), next })
+    }
+}
+
+/// Removes the invitations of an account that may no longer moderate.
+pub(super) fn end_invitations(moderator: UserId, cx: &mut Cx<'_>) {
+    for code in codes_of(moderator, cx) {
+        remove(code, Some(moderator), cx);
+    }
+}
+
+fn codes_of(moderator: UserId, cx: &Cx<'_>) -> Vec<InvitationCode> {
+    let first = (moderator, InvitationCode(Id::MIN));
+    let rows = cx.scan::<InvitationsByModerator>(&first, MODERATOR_INVITATIONS_MAX).into_iter();
+    rows.filter_map(|((user, code), ())| (user == moderator).then_some(code)).collect()
+}
+
+fn remove(code: InvitationCode, moderator: Option<UserId>, cx: &mut Cx<'_>) {
+    cx.remove::<Invitations>(&code);
+    if let Some(moderator) = moderator {
+        cx.remove::<InvitationsByModerator>(&(moderator, code));
     }
 }

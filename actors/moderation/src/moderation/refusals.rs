@@ -4,7 +4,7 @@ use entity::refusals;
 
 use crate::moderation::api::{
     CASE_REPORTS_MAX, COMMENT_CHARS_MAX, INVITATION_HOURS_MAX, INVITATION_USES_MAX,
-    OPEN_REPORTS_MAX,
+    MODERATOR_INVITATIONS_MAX, OPEN_REPORTS_MAX,
 };
 
 refusals! {
@@ -40,6 +40,7 @@ refusals! {
         Uses => 422 "invitation_uses" "An invitation has 1 to {INVITATION_USES_MAX} uses.",
         Hours => 422 "invitation_hours" "An invitation is valid for 1 to {INVITATION_HOURS_MAX} hours.",
         Unknown => 404 "invitation_unknown" "There is no such invitation; it may have expired or been revoked.",
+        Limit => 409 "invitation_limit" "You have {MODERATOR_INVITATIONS_MAX} invitations; revoke some, or wait until they expire.",
     }
 
     /// Why the site admits no new account.
