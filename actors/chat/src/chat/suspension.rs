@@ -1,4 +1,4 @@
-//! What a suspended or deleted account has offered to others ends: invitations, requests, and listings of its channels.
+//! Suspension or deletion of an account: it ends its invitations, its requests, and the listings of its channels.
 //!
 //! None of it comes back when a suspension is lifted.
 

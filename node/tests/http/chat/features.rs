@@ -16,11 +16,12 @@ async fn a_reaction_is_one_emoji() {
     {
         ann.cannot(&react, json!({ "emoji": emoji }), "reaction_emoji").await;
     }
-    let emojis = ["👍", "👍🏽", "❤️", "❤", "🇰🇷", "1️⃣", "👩‍👩‍👧"];
-    for emoji in emojis {
-        ann.does(&react, json!({ "emoji": emoji })).await;
+    for emoji in ["👍", "👍🏽", "❤️", "❤", "🇰🇷", "1️⃣", "👩‍👩‍👧"]
+    {
+        let seq = ann.says(&chat, emoji).await;
+        ann.does(&format!("PUT {chat}/messages/{seq}/reactions"), json!({ "emoji": emoji })).await;
+        assert_eq!(column(&ann.get(&chat).await["latest"]["reactions"], "/emoji"), json!([emoji]));
     }
-    assert_eq!(column(&ann.get(&chat).await["latest"]["reactions"], "/emoji"), json!(emojis));
 }
 
 #[tokio::test]
