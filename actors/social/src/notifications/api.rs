@@ -18,10 +18,9 @@ pub use crate::notifications::copies::{
 pub use crate::notifications::delivery::{Delivery, DeliveryId, Line, NotificationId};
 pub use crate::notifications::hidden_actors::{HideActor, ShowActor};
 pub use crate::notifications::mail_address::{
-    CheckMailRelay, ForwardResetLink, HasMailRelay, IndexAccount, MailAddressError,
-    MailAddressView, MailIndexes, MailRelayError, ReadMailAddress, RemoveMailAddress,
-    ResetLinkError, ResetToken, SendResetLink, SetMailAddress, UnindexAccount, UseResetLink,
-    VoidResetLinks,
+    CheckMailRelay, ForwardResetLink, IndexAccount, MailAddressError, MailAddressView, MailIndexes,
+    MailRelayError, ReadMailAddress, RemoveMailAddress, ResetByMail, ResetLinkError, ResetToken,
+    SendResetLink, SetMailAddress, UnindexAccount, UseResetLink, VoidResetLinks,
 };
 pub use crate::notifications::names::{Category, Language, NoName, TopicName};
 pub use crate::notifications::notice::{Notice, Subject, Urgency, excerpt};

@@ -50,12 +50,12 @@ contract! {
     }
 }
 
-/// 1 if the node has a mail relay. It follows from `notifications.mail_relay`, so operators cannot set it.
+/// Whether reset links are sent: 1 or 0. A node without a mail relay has 0, whatever is set.
 #[derive(Debug)]
-pub enum HasMailRelay {}
+pub enum ResetByMail {}
 
-impl Setting for HasMailRelay {
-    const NAME: &'static str = "notifications.has_mail_relay";
+impl Setting for ResetByMail {
+    const NAME: &'static str = "notifications.reset_by_mail";
     const DEFAULT: u64 = 1;
     const MIN: u64 = 0;
     const MAX: u64 = 1;
@@ -64,7 +64,7 @@ impl Setting for HasMailRelay {
 refusals! {
     /// Why no mail is sent.
     pub MailRelayError {
-        Missing => 409 "mail_not_configured" "This site has no mail server; ask its operator for a reset code.",
+        Missing => 409 "mail_not_configured" "This site has no mail server for reset links; ask its operator for a reset code.",
     }
 
     /// Why an address does not become that of the account.
@@ -98,7 +98,7 @@ pub struct ReadMailAddress {}
 pub struct MailAddressView {
     /// Where reset links are sent, if the account has an address.
     pub address: Option<String>,
-    /// Whether the site has a mail server.
+    /// Whether the site sends reset links.
     pub is_mail_configured: bool,
 }
 
@@ -215,7 +215,7 @@ impl Handle<RemoveMailAddress> for Dispatcher {
 impl Answer<ReadMailAddress> for Dispatcher {
     fn answer(&self, _: ReadMailAddress, view: &Cx<'_>) -> Result<MailAddressView, Never> {
         let address = view.get::<MailAddresses>(&()).map(|it| it.address);
-        Ok(MailAddressView { address, is_mail_configured: view.setting::<HasMailRelay>() == 1 })
+        Ok(MailAddressView { address, is_mail_configured: view.setting::<ResetByMail>() == 1 })
     }
 }
 
@@ -285,7 +285,7 @@ impl Handle<ForwardResetLink> for MailIndex {
 
 impl Answer<CheckMailRelay> for MailIndex {
     fn answer(&self, _: CheckMailRelay, view: &Context<'_, Self>) -> Result<(), MailRelayError> {
-        (view.setting::<HasMailRelay>() == 1).then_some(()).ok_or(MailRelayError::Missing)
+        (view.setting::<ResetByMail>() == 1).then_some(()).ok_or(MailRelayError::Missing)
     }
 }
 

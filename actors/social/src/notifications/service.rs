@@ -23,7 +23,7 @@ use crate::notifications::device::Device;
 use crate::notifications::dispatcher::Dispatcher;
 use crate::notifications::hear_of::HearOf;
 use crate::notifications::inbox::Inbox;
-use crate::notifications::mail_address::MailIndex;
+use crate::notifications::mail_address::{MailIndex, ResetByMail};
 use crate::notifications::my_notifications::MyNotifications;
 use crate::notifications::notice::excerpt;
 use crate::notifications::preview::PreviewTemplate;
@@ -44,6 +44,7 @@ pub fn service() -> Service {
         .entity::<Device>()
         .entity::<TemplateBook>()
         .entity::<MailIndex>()
+        .setting::<ResetByMail>()
         .on(|it: &PasswordChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
         .on(|it: &StandingChanged| vec![(DispatcherId(it.user), VoidResetLinks {})])
         .on(|it: &UserFollowed| vec![(InboxId(it.user), Notify { notice: follow(it.follower) })])

@@ -7,7 +7,7 @@ use futures::future::ok;
 use gateway::page::Page;
 use gateway::part::{Mount, OpenError, Part};
 use serde_json::json;
-use social::notifications::api::HasMailRelay;
+use social::notifications::api::ResetByMail;
 
 use crate::settings::SECTION;
 use crate::workers::workers;
@@ -18,10 +18,11 @@ use crate::{Ports, Senders, Settings};
 pub struct Notifications(Settings);
 
 impl Notifications {
-    /// Lets services know whether mails can be sent.
+    /// Turns the reset by mail off if no mail can be sent.
     pub fn inform(&self, services: &mut entity::setting::Settings) {
-        let has_relay = !self.0.mail_relay.is_empty();
-        services.set::<HasMailRelay>(has_relay.into()).expect("0 and 1 are allowed");
+        if self.0.mail_relay.is_empty() {
+            services.set::<ResetByMail>(0).expect("0 is allowed");
+        }
     }
 }
 
