@@ -3,7 +3,6 @@
 //! `./dev check` runs a module when the service or crate of its name has changed, or one that its line `Covers:` names.
 
 mod access;
-mod access_rules;
 mod accounts;
 mod app;
 mod bad_input;
@@ -18,7 +17,6 @@ mod demo;
 mod docs;
 mod door;
 mod export;
-mod file_access;
 mod files;
 mod forms;
 mod frames;
@@ -42,28 +40,20 @@ mod operations;
 mod operator;
 #[path = "../shared/oracle.rs"]
 mod oracle;
-mod originals;
 mod origins;
 mod people;
 mod players;
 mod polls;
 mod posts;
-mod previews;
-mod reset_by_mail;
-mod registration;
 mod rig;
 mod scanner;
 mod schedules;
 mod schemathesis;
-mod second_factor;
 mod silence;
-mod site;
 mod socket;
 mod sqs;
-mod standing;
 mod streams;
 mod supervision;
-mod tokens;
 mod transcoding;
 mod trends;
 mod upstreams;

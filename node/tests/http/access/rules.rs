@@ -1,6 +1,6 @@
 //! Every route names its access rule here, and those that lead to things of another user refuse a stranger.
 //!
-//! Covers: chat, follows, polls, posts, reactions
+//! Covers: `chat`, `follows`, `polls`, `posts`, `reactions`.
 
 use serde_json::{Value, json};
 

@@ -11,12 +11,12 @@ use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
 
-use crate::accounts::{answered, log_in, send};
+use crate::accounts::second_factor::App;
+use crate::accounts::sessions::{answered, log_in, send};
+use crate::accounts::standing::{problem, set};
 use crate::objects::create_key;
 use crate::posts::{becomes, done, get, refused};
 use crate::rig::{Answer, Rig, User, browse, quick, rig};
-use crate::second_factor::App;
-use crate::standing::{problem, set};
 
 const ADDRESS: &str = "/v1/me/mail-address";
 const TARGETS: &str = "/v1/me/notifications/targets";

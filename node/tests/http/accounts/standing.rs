@@ -8,7 +8,7 @@ use serde_json::json;
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
-use crate::accounts::{answered, log_in, send};
+use crate::accounts::sessions::{answered, log_in, send};
 use crate::objects::create_key;
 use crate::posts::{becomes, get};
 use crate::rig::{Answer, Rig, User, curl_signed, rig};

@@ -5,7 +5,7 @@
 use futures::future::join_all;
 use serde_json::{Value, json};
 
-use crate::moderation::{action, done, lists, refused, send};
+use crate::moderation::reports::{action, done, lists, refused, send};
 use crate::rig::{Rig, ask, browse, quick};
 use crate::socket::Socket;
 

@@ -1,6 +1,6 @@
 //! Who sees posts, threads and polls, at each way out. The privacy simulation tries the same in all orders.
 //!
-//! Covers: feeds, polls, posts, reactions
+//! Covers: `feeds`, `polls`, `posts`, `reactions`.
 
 use serde_json::{Value, json};
 

@@ -1,0 +1,5 @@
+//! Moderation: the site, registration, and reports.
+
+mod registration;
+mod reports;
+mod site;
