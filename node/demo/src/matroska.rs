@@ -35,13 +35,13 @@ pub(crate) fn file([width, height]: [u16; 2], frame_ms: u16, frames: &[Vec<u8>])
     }
     let size =
         [element(PIXEL_WIDTH, &width.to_be_bytes()), element(PIXEL_HEIGHT, &height.to_be_bytes())];
-    let frame_ns = u64::from(frame_ms) * 1_000_000;
+    let frame_nanoseconds = u64::from(frame_ms) * 1_000_000;
     let track = [
         element(TRACK_NUMBER, &[1]),
         element(TRACK_UID, &[1]),
         element(TRACK_TYPE, &[1]),
         element(CODEC_ID, b"V_MJPEG"),
-        element(DEFAULT_DURATION, &frame_ns.to_be_bytes()),
+        element(DEFAULT_DURATION, &frame_nanoseconds.to_be_bytes()),
         element(VIDEO, &size.concat()),
     ];
     let segment = [

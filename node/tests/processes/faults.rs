@@ -72,7 +72,7 @@ fn inject(name: &str) {
         roost: env!("CARGO_BIN_EXE_roost").into(),
         folder: PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("faults"),
         faults: vec![fault],
-        lasting: Duration::ZERO,
+        duration: Duration::ZERO,
         seed: std::process::id().into(),
     };
     let (_stop, stopped) = watch::channel(false);

@@ -49,6 +49,7 @@ pub struct ReadConversation {
 
 /// A conversation as it stands for the caller.
 #[data]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct ConversationView {
     /// Which one.
     pub conversation: ConversationId,

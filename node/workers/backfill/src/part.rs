@@ -48,7 +48,7 @@ async fn watch(client: Client) {
             match backfill(&client, shard).await {
                 Ok(()) => done.extend([shard]),
                 Err(error) => {
-                    tracing::info!(shard = shard.0, %error, "account backfill will be retried")
+                    tracing::info!(shard = shard.0, %error, "account backfill will be retried");
                 }
             }
         }
