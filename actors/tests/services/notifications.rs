@@ -448,22 +448,3 @@ fn a_block_ends_requests_lists_and_bells_in_any_order() {
         }
     }
 }
-
-#[test]
-fn lists_of_a_locked_account_are_for_its_followers() {
-    let reads = |world: &mut World, by| {
-        ["followers", "following"].map(|list| {
-            try_ask(world, by, &format!("GET /v1/users/{}/{list}", user(1)), &json!({})).err()
-        })
-    };
-    let (open, closed) = ([None; 2], [Some((403, "account_locked")); 2]);
-    let mut world = world(0, 1..3);
-    assert_eq!(reads(&mut world, 2), open);
-    ask(&mut world, 1, "PUT /v1/me/profile", &json!({ "is_locked": true }));
-    tell(&mut world, 2, &format!("PUT /v1/me/following/{}", user(1)));
-    assert_eq!((reads(&mut world, 1), reads(&mut world, 2)), (open, closed));
-    tell(&mut world, 1, &format!("PUT /v1/me/follow-requests/{}", user(2)));
-    assert_eq!(reads(&mut world, 2), open);
-    tell(&mut world, 1, &format!("DELETE /v1/me/followers/{}", user(2)));
-    assert_eq!(reads(&mut world, 2), closed);
-}

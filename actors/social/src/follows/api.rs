@@ -5,7 +5,7 @@ use base::page::PageLimit;
 use entity::{Id, Time, contract, data, event};
 
 pub use crate::follows::people::{ListedUser, PeoplePage, Person, people, with_profiles};
-pub use crate::follows::refusals::{FollowError, LockedError, UnknownRequestError};
+pub use crate::follows::refusals::{FollowError, UnknownRequestError};
 
 contract! {
     /// The family of followers, one per user.

@@ -8,8 +8,7 @@ use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, Time, data};
 
 use crate::blocks::api::{BlockedError, check_blocked, hidden};
 use crate::follows::api::{
-    FindRelation, Followed, FollowerId, Following, ListRequests, ListedUser, LockedError,
-    PeoplePage, Person, people,
+    Followed, FollowerId, Following, ListRequests, ListedUser, PeoplePage, Person, people,
 };
 use crate::posts::api::{AuthorId, FindFollowers};
 
@@ -132,7 +131,7 @@ impl Operation for UserFollowing {
     type Reply = PeoplePage;
 
     fn problems() -> Vec<ProblemClass> {
-        [ProfileError::PROBLEMS, BlockedError::PROBLEMS, LockedError::PROBLEMS].concat()
+        [ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
@@ -149,7 +148,7 @@ impl Operation for UserFollowers {
     type Reply = PeoplePage;
 
     fn problems() -> Vec<ProblemClass> {
-        [ProfileError::PROBLEMS, BlockedError::PROBLEMS, LockedError::PROBLEMS].concat()
+        [ProfileError::PROBLEMS, BlockedError::PROBLEMS].concat()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<PeoplePage, Stop> {
@@ -163,17 +162,10 @@ impl Operation for UserFollowers {
     }
 }
 
-/// The rule for the lists of a user: nobody reads them across a block, and only followers those of a locked account.
+/// The rule for the lists of a user: every account reads them, except across a block.
 fn check_reader(user: UserId, cx: &mut Operating<'_>) -> Result<(), Stop> {
-    let (reader, is_locked) = (UserId(cx.account()?), cx.ask(&user, &Profile {})??.is_locked);
-    check_blocked(user, cx)?;
-    if is_locked
-        && reader != user
-        && !cx.ask(&FollowerId(reader), &FindRelation { user })??.is_following
-    {
-        return Err(LockedError::Locked.into());
-    }
-    Ok(())
+    cx.ask(&user, &Profile {})??;
+    check_blocked(user, cx)
 }
 
 type Listed = (Vec<ListedUser>, Option<UserId>);

@@ -13,11 +13,6 @@ refusals! {
         Requested => 409 "follow_requests_full" "{REQUESTED_MAX} of your requests are not answered yet; take some back first.",
     }
 
-    /// Why the followers of a user, and those whom the user follows, are not listed.
-    pub LockedError {
-        Locked => 403 "account_locked" "Only followers of this account see its lists; ask to follow it.",
-    }
-
     /// Why a request to follow is not accepted.
     pub UnknownRequestError {
         Unknown => 404 "follow_request_unknown" "There is no such request; it may have been taken back.",
