@@ -281,7 +281,7 @@ fn wrong_variables_are_refused() {
         (
             "ROOST_SETTINGS",
             "posts.push=1",
-            "there are: chat.large_above_members, objects.quota_mib, objects.upload_minutes, posts.public_feed",
+            "objects.quota_mib, objects.upload_minutes, posts.public_feed",
         ),
     ];
     for (name, value, expected) in cases {

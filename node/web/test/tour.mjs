@@ -50,7 +50,8 @@ const posts = (page, text) => page.locator('.post:not(.draft)', { hasText: text 
 async function see(page, text) {
   const [post, fresh] = [posts(page, text), page.locator('.fresh button')];
   await post.or(fresh).first().waitFor();
-  if (!(await post.count())) await fresh.click();
+  // A new feed also refreshes itself, which takes the button away.
+  if (!(await post.count())) await fresh.evaluateAll((buttons) => buttons[0]?.click());
   await post.waitFor();
 }
 async function seeOnce(page, text) {

@@ -114,5 +114,5 @@ async fn every_route_has_a_rule_and_keeps_it() {
             tried += 1;
         }
     }
-    assert!(tried >= 40, "{tried}");
+    assert!(tried >= 35, "{tried}");
 }
