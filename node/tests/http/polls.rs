@@ -107,6 +107,10 @@ async fn polls_are_refused_with_their_codes() {
     let cases = [
         (json!({ "question": "", "choices": ["a", "b"], "lasting_seconds": 1 }), "poll_text_size"),
         (json!({ "question": "?", "choices": ["a"], "lasting_seconds": 1 }), "poll_choice_count"),
+        (
+            json!({ "question": "?", "choices": ["a", "A "], "lasting_seconds": 1 }),
+            "poll_choice_repeated",
+        ),
         (json!({ "question": "?", "choices": ["a", "b"], "lasting_seconds": 0 }), "poll_lasting"),
     ];
     for (wanted, code) in cases {
@@ -119,7 +123,7 @@ async fn polls_are_refused_with_their_codes() {
     assert_eq!(document["paths"]["/v1/polls"]["post"]["tags"], json!(["polls"]));
     assert_eq!(
         document["x-channels"]["channels"]["poll"]["audience"],
-        "Every account, and operators."
+        "Accounts that the service authorizes, and operators."
     );
 }
 

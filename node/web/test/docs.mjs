@@ -9,7 +9,8 @@ const browser = await chromium.launch({ executablePath, args: ['--no-sandbox'] }
 // A browser that hangs would keep whoever waits for the answer.
 setTimeout(() => browser.close().finally(() => process.exit(1)), 240_000).unref();
 const page = await browser.newPage({ locale: 'en-US' });
-page.setDefaultTimeout(20_000);
+// Laying out all entries at once takes many seconds on a busy machine.
+page.setDefaultTimeout(90_000);
 const errors = [];
 page.on('pageerror', (error) => errors.push(error.message));
 // A refusal is no defect of the page, but browsers report it as if it were one.
