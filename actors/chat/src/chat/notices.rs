@@ -32,11 +32,12 @@ impl Handle<RewordInvitations> for Conversation {
 
 impl Conversation {
     pub(super) fn reword_invitations(&self, from: UserId, cx: &mut Cx<'_>) {
+        // The conversation may have been erased since the page before.
+        let Some(excerpt) = self.name.clone() else { return };
         let rows = cx.scan::<Invitations>(&from, PAGE);
         if let Some((last, _)) = rows.get(PAGE - 1) {
             cx.wake_at(cx.now(), &RewordInvitations { from: last.next() });
         }
-        let excerpt = self.name.clone().expect("groups and channels have names");
         let invitation = Notice { excerpt, ..notice(INVITATION, cx.key(), Seq(0), from) };
         cx.send_many(rows.into_iter().map(|(user, _)| InboxId(user)), &invitation.reworded());
     }
