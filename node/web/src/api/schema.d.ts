@@ -449,8 +449,8 @@ export interface paths {
         };
         get?: never;
         /**
-         * Reacts to a message. A repeat changes nothing.
-         * @description Reacts to a message. A repeat changes nothing.
+         * Reacts to a message, but not across a block. A repeat changes nothing.
+         * @description Reacts to a message, but not across a block. A repeat changes nothing.
          */
         put: operations["AddChatReaction"];
         post?: never;
@@ -19244,7 +19244,7 @@ export interface operations {
                     "application/json": {
                         /** @description Where reset links are sent, if the account has an address. */
                         address?: string | null;
-                        /** @description Whether the site has a mail server. */
+                        /** @description Whether the site sends reset links. */
                         is_mail_configured: boolean;
                     };
                 };
@@ -26089,7 +26089,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `account_not_active`, `request_expired`, `second_factor_off`, `second_factor_on` */
+            /** @description `account_not_active`, `cluster_not_finalized`, `request_expired`, `second_factor_off`, `second_factor_on` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -26257,7 +26257,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `account_not_active`, `request_expired`, `second_factor_off`, `second_factor_on` */
+            /** @description `account_not_active`, `cluster_not_finalized`, `request_expired`, `second_factor_off`, `second_factor_on` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -26427,7 +26427,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `account_not_active`, `request_expired`, `second_factor_off`, `second_factor_on` */
+            /** @description `account_not_active`, `cluster_not_finalized`, `request_expired`, `second_factor_off`, `second_factor_on` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -27779,7 +27779,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `request_expired` */
+            /** @description `invitation_limit`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -27937,7 +27937,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `request_expired` */
+            /** @description `invitation_limit`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -38887,7 +38887,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `account_locked`, `user_blocked` */
+            /** @description `user_blocked` */
             403: {
                 headers: {
                     [name: string]: unknown;
@@ -39028,7 +39028,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `account_locked`, `user_blocked` */
+            /** @description `user_blocked` */
             403: {
                 headers: {
                     [name: string]: unknown;
