@@ -73,7 +73,7 @@ pub trait Channel: 'static {
 /// The caller for whom [`Channel::show`] runs.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum View {
-    /// The operator, once for all subscribers: whoever may follow the channel may see every item as it is now.
+    /// The operator, once for all subscribers: each of them may see every item as it is now.
     Shared,
     /// The subscriber, live and in history and recovery; with [`Audience::Owner`] always the owner. It also runs for a
     /// caller without an account: see [`Channel::differing`].

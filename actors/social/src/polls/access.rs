@@ -27,7 +27,7 @@ pub struct ReadOrigin {}
 pub struct PollOrigin {
     /// Who has opened it. Polls of release 2 do not know, and are for every account.
     pub owner: Option<UserId>,
-    /// Posts of the owner, the latest last, at most [`POSTS_MAX`]. Deleted ones stay, and let nobody in.
+    /// Posts of the owner, the latest last, at most [`POSTS_MAX`]. Deleted ones stay, and grant no access.
     pub posts: Vec<PostRef>,
 }
 

@@ -112,7 +112,7 @@ pub fn look_up_for_feed(
     Ok((Reader::of(cx).select(posts, found, cx)?, profiles))
 }
 
-/// Reads posts whoever they are for, mostly with one question to each author, and profiles in the same step.
+/// Reads posts without the access rule, mostly with one question to each author, and profiles in the same step.
 pub(super) fn look_up_unchecked(
     posts: &[PostRef],
     users: impl IntoIterator<Item = UserId>,

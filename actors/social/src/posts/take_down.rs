@@ -29,7 +29,7 @@ pub struct SetSuspended {
     pub is_suspended: bool,
 }
 
-/// Asks for a post for a moderator, whoever it is for and also if it is hidden.
+/// Asks for a post for a moderator, also if it is private or hidden.
 #[data]
 pub struct InspectPost {
     /// Which post.
