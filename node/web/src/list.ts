@@ -26,6 +26,8 @@ export class LiveList<Item> {
   private next: Cursor | null | undefined;
   private busy: Promise<void> | null = null;
   private failed: (() => Promise<void>) | null = null;
+  /** The changes since a read began. Its page may be older than they are, so they are applied again. */
+  private meanwhile: (() => void)[] = [];
 
   constructor(private readonly kind: Kind<Item>) {}
 
@@ -50,7 +52,7 @@ export class LiveList<Item> {
 
   /** Reads the first page again, after a gap. `isShown`: new items need not wait. */
   async refresh(isShown: boolean) {
-    await this.busy;
+    while (this.busy) await this.busy;
     if (this.next === undefined) return this.more();
     await this.load(async () => {
       const { keyOf } = this.kind;
@@ -78,6 +80,7 @@ export class LiveList<Item> {
 
   /** An item has come, or has changed. `isShown`: it need not wait. */
   add(item: Item, isShown: boolean) {
+    this.remember(() => this.add(item, isShown));
     const key = this.kind.keyOf(item);
     const isOld = (it: Item) => this.kind.keyOf(it) === key && this.newsOf(it) === this.newsOf(item);
     const holder = [this.items, this.fresh].find((it) => it.value.some(isOld));
@@ -91,6 +94,7 @@ export class LiveList<Item> {
 
   /** An item has changed. Where it is not loaded, it stays so. */
   replace(item: Item) {
+    this.remember(() => this.replace(item));
     const key = this.kind.keyOf(item);
     for (const it of [this.items, this.fresh]) {
       if (it.value.some((old) => this.kind.keyOf(old) === key))
@@ -99,8 +103,13 @@ export class LiveList<Item> {
   }
 
   remove(key: string) {
+    this.remember(() => this.remove(key));
     this.items.value = this.without(this.items.value, key);
     this.fresh.value = this.without(this.fresh.value, key);
+  }
+
+  private remember(change: () => void) {
+    if (this.busy) this.meanwhile.push(change);
   }
 
   private newsOf(item: Item) {
@@ -116,6 +125,7 @@ export class LiveList<Item> {
     this.busy = this.attempt(work);
     await this.busy;
     this.busy = null;
+    for (const change of this.meanwhile.splice(0)) change();
     this.isLoading.value = false;
   }
 

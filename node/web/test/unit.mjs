@@ -22,6 +22,27 @@ const { contained, isolated } = await load('userText.ts');
 const posts = await load('posts/rules.ts');
 const chat = await load('chat/rules.ts');
 const { blocksOf } = await load('chat/format.ts');
+const { LiveList } = await load('list.ts');
+
+test('a page that arrives late undoes nothing that has happened since it was read', async () => {
+  let arrive;
+  const read = () => new Promise((resolve) => (arrive = () => resolve({ items: [{ id: 'b' }, { id: 'a' }] })));
+  const list = new LiveList({ read, keyOf: (it) => it.id });
+  const first = list.more();
+  arrive();
+  await first;
+
+  const refreshed = list.refresh(false);
+  list.add({ id: 'c' }, true);
+  list.add({ id: 'd' }, false);
+  list.replace({ id: 'a', text: 'edited' });
+  list.remove('b');
+  arrive();
+  await refreshed;
+
+  assert.deepEqual(list.items.value, [{ id: 'c' }, { id: 'a', text: 'edited' }]);
+  assert.deepEqual(list.fresh.value, [{ id: 'd' }]);
+});
 
 test('links, mentions and tags are found as the server finds them', () => {
   const cases = readFileSync(new URL('../../../actors/social/src/posts/markup/cases.txt', import.meta.url), 'utf8');
