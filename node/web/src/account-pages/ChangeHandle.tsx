@@ -1,8 +1,9 @@
 import { showHandle } from '../account';
 import { call } from '../api/client';
+import { HandleField, handleIn } from '../parts/fields';
 import { me } from '../state';
 import { texts as common } from '../texts';
-import { Form, HandleField, handleIn } from './Form';
+import { Form } from './Form';
 import { texts } from './texts';
 
 export const ChangeHandle = () => {
@@ -15,7 +16,7 @@ export const ChangeHandle = () => {
   };
   return (
     <Form title={title} intro={said.handleIntro(me.value!.handle)} action={title} onSend={send}>
-      <HandleField name="handle" label={said.newHandle} />
+      <HandleField label={said.newHandle} isNew />
     </Form>
   );
 };

@@ -1,8 +1,9 @@
 import { renewSession } from '../account';
 import { call } from '../api/client';
+import { CurrentPassword, NewPassword } from '../parts/fields';
 import { me } from '../state';
 import { texts as common } from '../texts';
-import { CurrentPassword, Form, NewPassword } from './Form';
+import { Form } from './Form';
 import { texts } from './texts';
 
 /** Ends the session that this browser had before the change, which was kept with the others. */

@@ -1,13 +1,14 @@
 import { deleteAccount } from '../account';
 import { go } from '../address';
+import { CurrentPassword } from '../parts/fields';
 import { me } from '../state';
 import { texts as common } from '../texts';
-import { CurrentPassword, Form } from './Form';
+import { Form } from './Form';
 import { texts } from './texts';
 
 export const DeleteAccount = () => {
   const said = texts.value;
-  const { deleteAccount: title, myData, password } = common.value;
+  const { deleteAccount: title, myData } = common.value;
   const send = async (field: (name: string) => string) => {
     await deleteAccount(field('password'));
     go('/');
@@ -18,7 +19,7 @@ export const DeleteAccount = () => {
       <a class="button" href="/settings/data">
         {myData}
       </a>
-      <CurrentPassword name="password" label={password} />
+      <CurrentPassword />
       <label class="check">
         <input type="checkbox" name="sure" required />
         {said.deletionSure(me.value!.handle)}

@@ -2,7 +2,6 @@ import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
-import { texts } from '../texts';
 import { useTitle } from '../title';
 
 type Props = {
@@ -44,39 +43,3 @@ export const Form = ({ title, intro, action, isDanger = false, onSend, children 
     </form>
   );
 };
-
-type FieldProps = { name: string; label: string };
-
-export const CurrentPassword = ({ name, label }: FieldProps) => (
-  <label class="field">
-    {label}
-    <input name={name} type="password" autocomplete="current-password" required />
-  </label>
-);
-
-export const NewPassword = ({ name, label }: FieldProps) => (
-  <label class="field">
-    {label}
-    <input name={name} type="password" autocomplete="new-password" minLength={8} maxLength={128} required />
-    <small>{texts.value.passwordHint}</small>
-  </label>
-);
-
-export const HandleField = ({ name, label }: FieldProps) => (
-  <label class="field">
-    {label}
-    <input
-      name={name}
-      autocomplete="username"
-      autocapitalize="none"
-      spellcheck={false}
-      pattern="\s*@?[A-Za-z0-9_]{3,30}\s*"
-      title={texts.value.handleHint}
-      required
-    />
-    <small>{texts.value.handleHint}</small>
-  </label>
-);
-
-/** A typed handle, without spaces and `@`. */
-export const handleIn = (typed: string) => typed.trim().replace(/^@/, '');

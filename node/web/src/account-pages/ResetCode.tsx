@@ -1,6 +1,6 @@
 import { call } from '../api/client';
-import { texts as common } from '../texts';
-import { Form, HandleField, handleIn, NewPassword } from './Form';
+import { HandleField, handleIn, NewPassword } from '../parts/fields';
+import { Form } from './Form';
 import { texts } from './texts';
 
 /** Sets a new password with a reset code. */
@@ -13,12 +13,12 @@ export const ResetCode = () => {
   };
   return (
     <Form title={said.reset} intro={said.resetIntro} action={said.reset} onSend={send}>
-      <HandleField name="handle" label={common.value.handle} />
+      <HandleField />
       <label class="field">
         {said.resetCode}
         <input name="code" autocomplete="one-time-code" autocapitalize="none" spellcheck={false} required />
       </label>
-      <NewPassword name="password" label={said.newPassword} />
+      <NewPassword label={said.newPassword} />
     </Form>
   );
 };

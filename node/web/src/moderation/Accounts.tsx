@@ -1,6 +1,7 @@
 import { useSignal } from '@preact/signals';
 import { call } from '../api/client';
 import { Choice } from '../parts/Choice';
+import { HANDLE_PATTERN, handleIn } from '../parts/fields';
 import { me } from '../state';
 import { texts as common, date } from '../texts';
 import { ActionButton, Handle, learnAccounts, Rows, Tabs, useList } from './parts';
@@ -42,7 +43,7 @@ export const Accounts = () => {
   const search = (event: SubmitEvent) => {
     event.preventDefault();
     const fields = new FormData(event.currentTarget as HTMLFormElement);
-    handle.value = String(fields.get('handle')).trim().replace(/^@/, '');
+    handle.value = handleIn(String(fields.get('handle')));
   };
   const change = (account: Account, to: Standing | null) => {
     if (!to) return list.remove(account.user);
@@ -59,7 +60,7 @@ export const Accounts = () => {
         <form onSubmit={search}>
           <label class="field">
             {common.value.handle}
-            <input name="handle" type="search" autocapitalize="none" pattern="\s*@?[A-Za-z0-9_]{3,30}\s*" />
+            <input name="handle" type="search" autocapitalize="none" pattern={HANDLE_PATTERN} />
           </label>
           <button type="submit" class="button">
             {said.find}

@@ -4,6 +4,7 @@ import { resumeReading } from '../address';
 import { Perched } from '../parts/Bird';
 import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
+import { HandleField, handleIn, NewPassword } from '../parts/fields';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
 import { texts as common } from '../texts';
@@ -38,7 +39,7 @@ export const Join = () => {
     const fields = new FormData(event.currentTarget as HTMLFormElement);
     const text = (name: string) => String(fields.get(name) ?? '').trim();
     const body = {
-      handle: text('handle').replace(/^@/, ''),
+      handle: handleIn(text('handle')),
       password: String(fields.get('password')),
       ...(text('invitation') && { invitation: text('invitation') }),
       ...(text('reason') && { reason: text('reason') }),
@@ -55,24 +56,8 @@ export const Join = () => {
         <h1>{said.joinTitle}</h1>
         {mode !== 'open' && <p>{said.modes[mode]}</p>}
       </header>
-      <label class="field">
-        {said.handle}
-        <input
-          name="handle"
-          autocomplete="username"
-          autocapitalize="none"
-          spellcheck={false}
-          pattern="\s*@?[A-Za-z0-9_]{3,30}\s*"
-          title={said.handleHint}
-          required
-        />
-        <small>{said.handleHint}</small>
-      </label>
-      <label class="field">
-        {said.password}
-        <input name="password" type="password" autocomplete="new-password" minLength={8} maxLength={128} required />
-        <small>{said.passwordHint}</small>
-      </label>
+      <HandleField isNew />
+      <NewPassword />
       {mode !== 'open' && (
         <label class="field">
           {said.invitationCode}

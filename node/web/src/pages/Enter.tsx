@@ -4,6 +4,7 @@ import { place, resumeReading } from '../address';
 import { Refusal } from '../api/client';
 import { later } from '../later';
 import { Perched } from '../parts/Bird';
+import { CurrentPassword, HandleField, handleIn } from '../parts/fields';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
 import { texts } from '../texts';
@@ -23,7 +24,7 @@ export const Enter = () => {
     event.preventDefault();
     const fields = new FormData(event.currentTarget as HTMLFormElement);
     const credentials: Credentials = {
-      handle: String(fields.get('handle')).trim().replace(/^@/, ''),
+      handle: handleIn(String(fields.get('handle'))),
       password: String(fields.get('password')),
     };
     void run(async () => {
@@ -44,22 +45,8 @@ export const Enter = () => {
         {hasEnded.value && <p role="status">{said.sessionEnded}</p>}
         {!isOwnPage && !hasEnded.value && <p>{said.logInFirst}</p>}
       </header>
-      <label class="field">
-        {said.handle}
-        <input
-          name="handle"
-          autocomplete="username"
-          autocapitalize="none"
-          spellcheck={false}
-          pattern="\s*@?[A-Za-z0-9_]{3,30}\s*"
-          title={said.handleHint}
-          required
-        />
-      </label>
-      <label class="field">
-        {said.password}
-        <input name="password" type="password" autocomplete="current-password" minLength={8} maxLength={128} required />
-      </label>
+      <HandleField />
+      <CurrentPassword />
       {needsCode.value && <CodeField />}
       <Problem error={error.value} />
       <button type="submit" class="button fruit" disabled={isBusy}>

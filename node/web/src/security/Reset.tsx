@@ -2,6 +2,7 @@ import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { call } from '../api/client';
 import { Perched } from '../parts/Bird';
+import { NewPassword } from '../parts/fields';
 import { texts as common } from '../texts';
 import { useTitle } from '../title';
 import { Form } from './fields';
@@ -61,11 +62,7 @@ export const ResetPassword = () => {
     <Frame title={said.newPassword} status={hasToken ? said.resetMore : said.linkBroken}>
       {hasToken && (
         <Form action={said.setPassword} onSend={send}>
-          <label class="field">
-            {said.newPassword}
-            <input name="password" type="password" autocomplete="new-password" minLength={8} maxLength={128} required />
-            <small>{common.value.passwordHint}</small>
-          </label>
+          <NewPassword label={said.newPassword} />
         </Form>
       )}
       <p class="other">

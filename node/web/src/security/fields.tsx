@@ -2,7 +2,6 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
-import { texts as common } from '../texts';
 import { texts } from './texts';
 
 type FormProps = {
@@ -38,13 +37,6 @@ export const Form = ({ action, onSend, onCancel, children }: FormProps) => {
     </form>
   );
 };
-
-export const PasswordField = () => (
-  <label class="field">
-    {common.value.password}
-    <input name="password" type="password" autocomplete="current-password" maxLength={128} required />
-  </label>
-);
 
 /** A code of the authenticator app or a recovery code, unless `hint` asks for another. It takes the focus. */
 export const CodeField = ({ hint }: { hint?: string }) => {
