@@ -10,7 +10,7 @@ use entity::{Answer, Caller, Context, Id, Kind, Never, Operating, Query, Stop, d
 
 use crate::blocks::api::{BlockedError, BlockerId, FOUND_MAX, FindHidden, HiddenUser};
 use crate::posts::api::{
-    AuthorId, Mention, PostId, PostRef, PostView, ReadPost, UnknownPostError, Visibility,
+    AuthorId, Mention, PostCard, PostId, PostRef, PostView, ReadPost, UnknownPostError, Visibility,
 };
 use crate::posts::author::{Author, Followers};
 use crate::posts::card::look_up_unchecked;
@@ -255,6 +255,32 @@ pub fn differing_readers(
     let answers = cx.ask_many(authors.into_iter().map(|it| (BlockerId(it), question.clone())))?;
     let blocked = across_block(answers.into_iter().flatten().flat_map(|it| it.users));
     Ok(blocked.map(|it| it.0).collect::<BTreeSet<_>>().into_iter().collect())
+}
+
+/// The comments with a block between their writer and the author whom they answer, as it was a second ago at most.
+/// Threads show them to nobody.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn blocked_answers<'a>(
+    cards: impl Iterator<Item = &'a PostCard> + Clone,
+    cx: &mut Operating<'_>,
+) -> Result<BTreeSet<PostId>, Stop> {
+    let answers = cards.filter_map(|it| Some((it.reply_to?.author, it)));
+    let answers = answers.filter(|(answered, it)| *answered != it.author);
+    let mut writers = BTreeMap::<UserId, Vec<UserId>>::new();
+    for (answered, card) in answers.clone() {
+        writers.entry(answered).or_default().push(card.author);
+    }
+    let asked = writers.iter().map(|(it, all)| (BlockerId(*it), FindHidden { users: all.clone() }));
+    let found = cx.ask_many_recent(asked)?.into_iter().flatten();
+    let pairs = writers.into_keys().zip(found).flat_map(|(answered, hidden)| {
+        across_block(hidden.users.into_iter()).map(move |writer| (answered, writer))
+    });
+    let pairs: BTreeSet<_> = pairs.collect();
+    let blocked = answers.filter(|(answered, it)| pairs.contains(&(*answered, it.author)));
+    Ok(blocked.map(|(_, it)| it.post).collect())
 }
 
 fn across_block(hidden: impl Iterator<Item = HiddenUser>) -> impl Iterator<Item = UserId> {

@@ -35,6 +35,8 @@ contract! {
             9: RemoveFromThread -> (),
             10: NoteTakenDown -> (),
             11: RestoreNotice -> (),
+            #[frees_space]
+            12: PlaceRestricted -> (),
         }
         queries {
             1: CountReactions -> PostCounts,
@@ -43,6 +45,7 @@ contract! {
             4: FindParent -> Parent,
             5: ReadPlace -> ThreadPlace,
             6: FindAuthor -> Authorship,
+            7: ListRestricted -> RestrictedComments,
         }
     }
 
@@ -228,6 +231,15 @@ pub struct PlaceComment {
     pub state: CommentState,
 }
 
+/// As [`PlaceComment`], for a comment that is not public: it is listed, and not counted.
+#[data]
+pub struct PlaceRestricted {
+    /// Which comment.
+    pub comment: PostRef,
+    /// How it is shown to its readers.
+    pub state: CommentState,
+}
+
 /// How a comment is shown below the post that it answers.
 #[data]
 #[derive(Copy)]
@@ -260,7 +272,7 @@ pub struct PostCounts {
     pub likes: u32,
     /// Users who have shared it.
     pub shares: u32,
-    /// Comments on it that are not deleted. Comments on comments count there.
+    /// Public comments on it that are not deleted. Comments on comments count there.
     pub comments: u32,
 }
 
@@ -295,6 +307,20 @@ pub struct ListComments {
     /// Most comments wanted: 1 to 100, 20 when not given.
     #[serde(default)]
     pub limit: PageLimit,
+}
+
+/// Most comments in one answer to [`ListRestricted`]. Those of all items of a page are read in one step.
+pub const RESTRICTED_MAX: usize = 10;
+
+/// Asks for the newest comments on the post that are not public.
+#[data]
+pub struct ListRestricted {}
+
+/// Comments that are not public, and not deleted.
+#[data]
+pub struct RestrictedComments {
+    /// Newest first, at most [`RESTRICTED_MAX`].
+    pub comments: Vec<PostRef>,
 }
 
 /// Which comments come first.

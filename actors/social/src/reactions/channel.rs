@@ -1,12 +1,12 @@
 //! Live channel of a post.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use entity::channel::{Audience, View};
 use entity::{Channel, Id, Operating, Stop, data};
 
 use crate::posts::api::{PostCard, PostId, PostRef, Reader, differing_readers};
-use crate::reactions::api::{PostCounts, ReactedPosts};
+use crate::reactions::api::{CountReactions, PostCounts, ReactedPosts};
 use crate::reactions::post::{Changes, ThreadChange};
 use crate::reactions::thread;
 
@@ -17,11 +17,11 @@ pub enum PostChannel {}
 /// What has happened to a post, as clients see it.
 #[data]
 pub enum ThreadEvent {
-    /// Users have reacted or commented, or taken it back.
+    /// The counts: users have reacted or commented, or taken it back. They may be the same as before.
     Counted(PostCounts),
     /// A comment has come.
     Commented(Box<PostCard>),
-    /// A comment is deleted or removed, perhaps before it came, or only others may read it.
+    /// A comment is deleted or removed, perhaps before it came, or a block hides it.
     CommentDeleted {
         /// Which comment.
         post: PostId,
@@ -42,10 +42,19 @@ impl Channel for PostChannel {
     type Shown = ThreadEvent;
 
     fn show(items: &[ThreadChange], cx: &mut Operating<'_>) -> Result<Vec<ThreadEvent>, Stop> {
-        let comments = thread::show(&commented(items), cx)?.into_iter().filter_map(|it| it?.card);
+        let named = comments(items);
+        let shown = thread::show(&named, cx)?;
+        let closed = named.iter().zip(&shown).filter(|(_, it)| it.is_none()).map(|(it, _)| *it);
+        let masked = mask(&closed.collect::<Vec<_>>(), cx)?;
+        let comments = shown.into_iter().filter_map(|it| it?.card);
         let comments: BTreeMap<_, _> = comments.map(|it| (it.post, it)).collect();
         let shown = items.iter().map(|it| match *it {
             ThreadChange::Counted(counts) => ThreadEvent::Counted(counts),
+            ThreadChange::Commented(of) | ThreadChange::CommentDeleted(of)
+                if masked.contains_key(&of.post) =>
+            {
+                ThreadEvent::Counted(masked[&of.post])
+            }
             ThreadChange::Commented(PostRef { post, .. }) => match comments.get(&post) {
                 Some(comment) => ThreadEvent::Commented(Box::new(comment.clone())),
                 None => ThreadEvent::CommentDeleted { post },
@@ -72,15 +81,33 @@ impl Channel for PostChannel {
         readers: &[Id],
         cx: &mut Operating<'_>,
     ) -> Result<Vec<Id>, Stop> {
-        differing_readers(&commented(items), readers, cx)
+        let comments = comments(items);
+        // A comment that is deleted no longer says itself that it was not public.
+        if thread::places(&comments, cx)?.iter().any(|it| it.is_restricted) {
+            return Ok(readers.to_vec());
+        }
+        differing_readers(&comments, readers, cx)
     }
 }
 
-/// The comments that have come with some items.
-fn commented(items: &[ThreadChange]) -> Vec<PostRef> {
+/// The comments that some items name, each once.
+fn comments(items: &[ThreadChange]) -> Vec<PostRef> {
     let comments = items.iter().filter_map(|it| match *it {
-        ThreadChange::Commented(comment) => Some(comment),
-        ThreadChange::Counted(_) | ThreadChange::CommentDeleted(_) | ThreadChange::Deleted => None,
+        ThreadChange::Commented(comment) | ThreadChange::CommentDeleted(comment) => Some(comment),
+        ThreadChange::Counted(_) | ThreadChange::Deleted => None,
     });
-    comments.collect()
+    comments.collect::<BTreeSet<_>>().into_iter().collect()
+}
+
+/// What the caller gets in place of comments that they may not read, since a channel leaves out no item: the current
+/// counts. The writer and the answered author know of a comment anyway, and learn of its deletion.
+fn mask(closed: &[PostRef], cx: &mut Operating<'_>) -> Result<BTreeMap<PostId, PostCounts>, Stop> {
+    let Some(first) = closed.first() else { return Ok(BTreeMap::new()) };
+    let reader = Reader::of(cx).user();
+    let answered = thread::place(first.post, cx)?.reply_to.filter(|it| Some(it.author) != reader);
+    let Some(answered) = answered else { return Ok(BTreeMap::new()) };
+    // Not from the cache: older counts would replace newer ones in the client.
+    let counts = cx.ask(&answered.post, &CountReactions {})??;
+    let of_others = closed.iter().filter(|it| Some(it.author) != reader);
+    Ok(of_others.map(|it| (it.post, counts)).collect())
 }

@@ -2,16 +2,21 @@
 
 use base::accounts::api::UserId;
 use base::page::page;
-use entity::{Answer, Context, Handle, Never, Table, data};
+use entity::{Answer, Context, Handle, Never, Release, Table, data};
 
 use crate::posts::api::{PostId, PostRef};
 use crate::reactions::api::{
-    CommentEntry, CommentOrder, CommentState, CommentsPage, FindParent, ListComments, OpenComment,
-    Parent, PlaceComment,
+    CommentEntry, CommentOrder, CommentState, CommentsPage, FindParent, ListComments,
+    ListRestricted, OpenComment, Parent, PlaceComment, PlaceRestricted, RESTRICTED_MAX,
+    RestrictedComments,
 };
 use crate::reactions::post::{Changes, ReactedPost, ThreadChange};
+use crate::reactions::thread::is_restricted;
 
-/// How many comments hang on a post.
+/// The first release whose nodes know [`Uncounted`]. Earlier ones count every row of [`CommentsBelow`].
+const UNCOUNTED_SINCE: Release = Release(3);
+
+/// How many public comments hang on a post. A count or a gap would tell strangers of the others.
 #[data]
 #[derive(Copy, Default)]
 pub struct Below {
@@ -43,6 +48,16 @@ impl Table for CommentsBelow {
     type Row = Comment;
 }
 
+/// The rows of [`CommentsBelow`] that are not public, and therefore not in [`Below`].
+pub enum Uncounted {}
+
+impl Table for Uncounted {
+    const NAME: &'static str = "uncounted";
+    const TAG: u8 = 6;
+    type Key = PostId;
+    type Row = ();
+}
+
 /// A comment, or the gap that it left.
 #[data]
 #[derive(Copy)]
@@ -66,38 +81,22 @@ impl Handle<OpenComment> for ReactedPost {
 
 impl Handle<PlaceComment> for ReactedPost {
     fn handle(&mut self, place: PlaceComment, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        let PlaceComment { comment, state } = place;
-        let PostRef { author, post } = comment;
-        let before = cx.get::<CommentsBelow>(&post);
-        if let Some(before) = before {
-            *self.comments.of(before.is_deleted) -= 1;
+        let before = self.comments;
+        if let Some(row) = self.list(place.comment, place.state, cx) {
+            *self.comments.of(row.is_deleted) += 1;
         }
-        let is_deleted = match state {
-            CommentState::Shown => Some(false),
-            CommentState::Gap => Some(true),
-            CommentState::Gone => None,
-        };
-        match is_deleted {
-            Some(is_deleted) => {
-                *self.comments.of(is_deleted) += 1;
-                cx.put::<CommentsBelow>(&post, &Comment { author, is_deleted });
-            }
-            None => cx.remove::<CommentsBelow>(&post),
-        }
+        self.report_comments(before, cx);
+        Ok(())
+    }
+}
 
-        let was_shown = before.is_some_and(|it| !it.is_deleted);
-        let event = match (was_shown, state) {
-            (false, CommentState::Shown) => Some(ThreadChange::Commented(comment)),
-            (true, CommentState::Gap | CommentState::Gone) => {
-                Some(ThreadChange::CommentDeleted(comment))
-            }
-            (true, CommentState::Shown) | (false, CommentState::Gap | CommentState::Gone) => None,
-        };
-        if let Some(event) = event {
-            cx.append::<Changes>(&event);
-            self.counted(cx);
+impl Handle<PlaceRestricted> for ReactedPost {
+    fn handle(&mut self, place: PlaceRestricted, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let before = self.comments;
+        if self.list(place.comment, place.state, cx).is_some() {
+            cx.put::<Uncounted>(&place.comment.post, &());
         }
-        self.report_to_parent(cx);
+        self.report_comments(before, cx);
         Ok(())
     }
 }
@@ -121,6 +120,21 @@ impl Answer<ListComments> for ReactedPost {
             is_deleted,
         };
         Ok(CommentsPage { comments: rows.into_iter().map(entry).collect(), next })
+    }
+}
+
+impl Answer<ListRestricted> for ReactedPost {
+    fn answer(
+        &self,
+        _: ListRestricted,
+        view: &Context<'_, Self>,
+    ) -> Result<RestrictedComments, Never> {
+        let newest = view.scan_back::<Uncounted>(&PostId::MAX, RESTRICTED_MAX);
+        let comments = newest.into_iter().filter_map(|(post, ())| {
+            let row = view.get::<CommentsBelow>(&post).filter(|it| !it.is_deleted)?;
+            Some(PostRef { author: row.author, post })
+        });
+        Ok(RestrictedComments { comments: comments.collect() })
     }
 }
 
@@ -148,7 +162,64 @@ impl ReactedPost {
         let Some(place) = self.place.as_mut().filter(|it| it.told != state) else { return };
 
         place.told = state;
-        let comment = PostRef { author: place.author, post: cx.key() };
-        cx.send(&place.reply_to.post, &PlaceComment { comment, state });
+        place.send(cx);
+    }
+
+    /// Replaces the row of a comment, and takes the former one out of the counts. Returns the new row, not yet counted.
+    fn list(
+        &mut self,
+        comment: PostRef,
+        state: CommentState,
+        cx: &mut Context<'_, Self>,
+    ) -> Option<Comment> {
+        let PostRef { author, post } = comment;
+        let before = cx.get::<CommentsBelow>(&post);
+        if let Some(before) = before {
+            match cx.get::<Uncounted>(&post) {
+                Some(()) => cx.remove::<Uncounted>(&post),
+                None => *self.comments.of(before.is_deleted) -= 1,
+            }
+        }
+        let row = match state {
+            CommentState::Shown => Some(Comment { author, is_deleted: false }),
+            CommentState::Gap => Some(Comment { author, is_deleted: true }),
+            CommentState::Gone => None,
+        };
+        match &row {
+            Some(row) => cx.put::<CommentsBelow>(&post, row),
+            None => cx.remove::<CommentsBelow>(&post),
+        }
+
+        let is_shown = |row: Option<Comment>| row.is_some_and(|it| !it.is_deleted);
+        let change = match (is_shown(before), is_shown(row)) {
+            (false, true) => Some(ThreadChange::Commented(comment)),
+            (true, false) => Some(ThreadChange::CommentDeleted(comment)),
+            (false, false) | (true, true) => None,
+        };
+        if let Some(change) = change {
+            cx.append::<Changes>(&change);
+        }
+        row
+    }
+
+    /// Tells the channel and the post above of a change of the counts.
+    fn report_comments(&mut self, before: Below, cx: &mut Context<'_, Self>) {
+        if self.comments.shown != before.shown {
+            self.counted(cx);
+        }
+        self.report_to_parent(cx);
+    }
+}
+
+impl CommentPlace {
+    /// Tells the post that is answered how the comment is shown, and whether it counts.
+    pub(super) fn send(self, cx: &mut Context<'_, ReactedPost>) {
+        let (comment, state) = (PostRef { author: self.author, post: cx.key() }, self.told);
+        let is_uncounted = is_restricted(cx) && cx.release() >= UNCOUNTED_SINCE;
+        if is_uncounted && !probe::mutant!(PrivateCommentCounted) {
+            cx.send(&self.reply_to.post, &PlaceRestricted { comment, state });
+        } else {
+            cx.send(&self.reply_to.post, &PlaceComment { comment, state });
+        }
     }
 }

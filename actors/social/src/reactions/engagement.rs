@@ -19,7 +19,7 @@ pub struct Engagement {
     pub likes: u32,
     /// Users who have shared it.
     pub shares: u32,
-    /// Comments on it that are not deleted.
+    /// Public comments on it that are not deleted. In a list of comments also others that the reader may read, up to 10.
     pub comments: u32,
     /// Whether the reader likes it.
     pub is_liked: bool,

@@ -42,7 +42,7 @@ mod totals;
 pub mod workload;
 
 pub use channel::{PostChannel, ThreadEvent};
-pub use comments::{Below, Comment, CommentPlace, CommentsBelow};
+pub use comments::{Below, Comment, CommentPlace, CommentsBelow, Uncounted};
 pub use post::{Changes, Latest, Place, ReactedPost, ThreadChange, Users};
 pub use reactor::{Given, GivenLatest, Reactor};
 pub use service::service;

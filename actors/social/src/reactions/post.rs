@@ -14,7 +14,7 @@ use crate::reactions::api::{
     PostUnliked, PostUnshared, ReactedPosts, Reaction, ReactorId, ReactorsPage, RemoveReaction,
     TellCounts,
 };
-use crate::reactions::comments::{Below, CommentPlace, CommentsBelow};
+use crate::reactions::comments::{Below, CommentPlace, CommentsBelow, Uncounted};
 use crate::reactions::thread::Limited;
 use crate::reactions::totals::Totals;
 
@@ -36,7 +36,14 @@ pub struct ReactedPost {
 
 impl Entity for ReactedPost {
     type Kind = ReactedPosts;
-    type Tables = (Rows<Users>, Rows<Latest>, Items<Changes>, Rows<CommentsBelow>, Rows<Limited>);
+    type Tables = (
+        Rows<Users>,
+        Rows<Latest>,
+        Items<Changes>,
+        Rows<CommentsBelow>,
+        Rows<Limited>,
+        Rows<Uncounted>,
+    );
 }
 
 /// Who has reacted.

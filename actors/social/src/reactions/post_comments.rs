@@ -5,12 +5,12 @@ use base::page::{PageLimit, fill};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::blocks::api::{BlockedError, hidden};
-use crate::posts::api::{PostId, PostRef, Reader, UnknownPostError};
-use crate::reactions::api::{CommentEntry, CommentOrder, ListComments, ThreadItem};
+use crate::posts::api::{PostId, PostRef, Reader, UnknownPostError, look_up};
+use crate::reactions::api::{CommentEntry, CommentOrder, ListComments, ListRestricted, ThreadItem};
 use crate::reactions::thread::{read_thread, show};
 
 /// Asks for the comments on a post. Those of users whom the caller is not to see are left out, as are those that only
-/// others may read.
+/// others may read, and those with a block between their writer and the author of the post.
 #[data]
 pub struct PostComments {
     /// Whose post it is.
@@ -47,15 +47,29 @@ impl Operation for PostComments {
         let Self { user, post, order, cursor, limit } = *self;
         let is_deleted =
             read_thread(PostRef { author: user, post }, &mut Reader::of(cx), cx)?.is_none();
-        let (items, next) = fill(cursor, limit, |cursor, limit| {
+        let (mut items, next) = fill(cursor, limit, |cursor, limit| {
             let page = cx.ask(&post, &ListComments { order, cursor, limit })??;
             Ok((seen(&page.comments, cx)?, page.next))
         })?;
         if is_deleted && items.is_empty() {
             return Err(UnknownPostError::Unknown.into());
         }
+        count_restricted(&mut items, cx)?;
         Ok(PostCommentsPage { items, next })
     }
+}
+
+/// Adds to the counts of comments their answers that are not public and for the caller, so that clients find them.
+fn count_restricted(items: &mut [ThreadItem], cx: &mut Operating<'_>) -> Result<(), Stop> {
+    let lists = cx.ask_many_recent(items.iter().map(|it| (it.post, ListRestricted {})))?;
+    let lists: Vec<_> = lists.into_iter().flatten().map(|it| it.comments).collect();
+    let readable = look_up(&lists.concat(), cx)?;
+    for (item, answers) in items.iter_mut().zip(lists) {
+        let Some(card) = &mut item.card else { continue };
+        let counted = answers.iter().map(|it| u32::from(readable.contains_key(&it.post)));
+        card.engagement.comments += counted.sum::<u32>();
+    }
+    Ok(())
 }
 
 /// The comments that the caller is to see.

@@ -6,12 +6,15 @@ use base::accounts::api::UserId;
 use entity::{Answer, Context, Handle, Kind, Never, Operating, Query, Stop, Table, data};
 
 use crate::notifications::api::{InboxId, Notice, Notify};
-use crate::posts::api::{PostCard, PostId, PostRef, PostView, Reader, UnknownPostError, cards};
+use crate::posts::api::{
+    PostCard, PostId, PostRef, PostView, Reader, UnknownPostError, blocked_answers, cards,
+};
 use crate::reactions::api::ReactorId;
 use crate::reactions::comments::CommentsBelow;
 use crate::reactions::post::{ReactedPost, Users};
 
-/// Notes that the post is not public, so that its thread stays closed, also after its deletion.
+/// Notes that the post is not public, so that its thread stays closed, also after its deletion. A comment is no longer
+/// counted.
 #[data]
 pub struct Restrict {
     /// Who has published it.
@@ -116,6 +119,9 @@ pub struct ThreadItem {
 impl Handle<Restrict> for ReactedPost {
     fn handle(&mut self, restrict: Restrict, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         self.limit(Limits { restricted_by: Some(restrict.author), ..limits(cx) }, cx);
+        if let Some(place) = self.place {
+            place.send(cx);
+        }
         Ok(())
     }
 }
@@ -155,7 +161,7 @@ impl Answer<ReadPlace> for ReactedPost {
     fn answer(&self, _: ReadPlace, view: &Context<'_, Self>) -> Result<ThreadPlace, Never> {
         Ok(ThreadPlace {
             reply_to: self.place.map(|it| it.reply_to),
-            is_restricted: limits(view).restricted_by.is_some(),
+            is_restricted: is_restricted(view),
             is_hidden: self.is_hidden(view),
         })
     }
@@ -187,6 +193,11 @@ impl ReactedPost {
         cx.put::<Limited>(&(), &limits);
         self.report_to_parent(cx);
     }
+}
+
+/// Whether the post is known not to be public.
+pub(super) fn is_restricted(view: &Context<'_, ReactedPost>) -> bool {
+    limits(view).restricted_by.is_some()
 }
 
 fn limits(view: &Context<'_, ReactedPost>) -> Limits {
@@ -228,6 +239,12 @@ pub(super) fn place(post: PostId, cx: &mut Operating<'_>) -> Result<ThreadPlace,
     cached(post, ReadPlace {}, cx)
 }
 
+/// As [`place`], for many posts in one step.
+pub(super) fn places(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<ThreadPlace>, Stop> {
+    let places = cx.ask_many_recent(posts.iter().map(|it| (it.post, ReadPlace {})))?;
+    Ok(places.into_iter().flatten().collect())
+}
+
 fn cached<Q: Query<Error = Never>>(
     of: <Q::Kind as Kind>::Key,
     query: Q,
@@ -242,11 +259,12 @@ pub(super) fn show(
     cx: &mut Operating<'_>,
 ) -> Result<Vec<Option<ThreadItem>>, Stop> {
     let mut cards: BTreeMap<_, _> = cards(posts, cx)?.into_iter().map(|it| (it.post, it)).collect();
-    let places = cx.ask_many_recent(posts.iter().map(|it| (it.post, ReadPlace {})))?;
+    let (blocked, places) = (blocked_answers(cards.values(), cx)?, places(posts, cx)?);
     let item = |(&PostRef { author, post }, place): (&PostRef, ThreadPlace)| {
         let card = cards.remove(&post);
         let is_shown = card.is_some() || !place.is_restricted;
-        is_shown.then(|| ThreadItem { post, author, card: card.filter(|_| !place.is_hidden) })
+        let card = card.filter(|_| !place.is_hidden && !blocked.contains(&post));
+        is_shown.then_some(ThreadItem { post, author, card })
     };
-    Ok(posts.iter().zip(places.into_iter().flatten()).map(item).collect())
+    Ok(posts.iter().zip(places).map(item).collect())
 }

@@ -141,6 +141,53 @@ async fn a_private_thread_reaches_the_answered_and_no_stranger() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_private_comment_is_neither_counted_nor_named_to_strangers() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    let post = publish(&ann, json!({ "body": "Hello" })).await;
+    let thread = format!("post:{}", post.id);
+    let mut of_ann = ann.follows(&thread).await.expect("it is her own");
+    let mut of_cho = cho.follows(&thread).await.expect("it is public");
+    let whisper = json!({ "body": "Psst", "reply_to": post.of, "visibility": "mentioned" });
+    let whisper = publish(&ben, whisper).await;
+    of_ann.gets("/commented/body", json!("Psst")).await;
+    of_cho.gets("/counted/comments", json!(0)).await;
+    assert_eq!(cho.get(&format!("{}/reactions", post.path)).await["comments"], 0);
+
+    ben.does(&format!("DELETE /v1/me/posts/{}", whisper.id), NONE).await;
+    of_ann.gets("/comment_deleted/post", json!(whisper.id)).await;
+    assert!(!history(&rig, &cho, &thread).await.contains(&whisper.id));
+    let aloud = publish(&ben, json!({ "body": "Aloud", "reply_to": post.of })).await;
+    of_cho.gets("/counted/comments", json!(1)).await;
+
+    publish(&ann, json!({ "body": "Hush", "reply_to": aloud.of, "visibility": "mentioned" })).await;
+    let (comments, count) =
+        (format!("{}/comments", post.path), "/items/0/card/engagement/comments");
+    ben.finds(&comments, count, json!(1)).await;
+    cho.finds(&comments, count, json!(0)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_block_hides_earlier_answers_from_everybody_while_it_holds() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    let post = publish(&ann, json!({ "body": "Hello" })).await;
+    let rude = publish(&ben, json!({ "body": "Rude", "reply_to": post.of })).await;
+    let deeper = publish(&cho, json!({ "body": "Why?", "reply_to": rude.of })).await;
+    let comments = format!("{}/comments", post.path);
+
+    for (user, other) in [(&ann, &ben), (&ben, &ann)] {
+        cho.finds(&comments, "/items/0/card/body", json!("Rude")).await;
+        block(user, other).await;
+        cho.finds(&comments, "/items", json!([])).await;
+        cho.finds(&format!("{}/ancestors", deeper.path), "/items/1/card", NONE).await;
+        assert!(!history(&rig, &cho, &format!("post:{}", post.id)).await.contains("Rude"));
+        user.does(&format!("DELETE /v1/me/blocks/{}", other.id), NONE).await;
+    }
+    cho.finds(&comments, "/items/0/card/body", json!("Rude")).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn readers_are_accounts_and_newcomers_read_nothing_from_before() {
     let rig = rig().await;
     let [ann, ben, cho] = three(&rig).await;
