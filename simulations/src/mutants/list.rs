@@ -130,6 +130,13 @@ pub const GAMES: &[Game] = &[
     executors(Mutant::NotificationListUnchecked, 100, &["notifications"]).of("notifications"),
     executors(Mutant::NotificationChannelUnchecked, 100, &["notifications"]).of("notifications"),
     executors(Mutant::DeliveryUnchecked, 100, &["notifications"]).of("notifications"),
+    privacy(Mutant::FileUnchecked),
+    privacy(Mutant::ShareUnchecked),
+    privacy(Mutant::PublicChannelUnchecked),
+    privacy(Mutant::PrivateCommentCounted),
+    executors(Mutant::ChatRosterUnchecked, 100, &["chat"]).of("chat"),
+    executors(Mutant::ChatBlockUnchecked, 100, &["chat"]).of("chat"),
+    executors(Mutant::PresenceUnchecked, 100, &["presence"]).of("presence"),
 ];
 
 /// The game of a mutant.

@@ -89,7 +89,7 @@ impl Plan {
     /// What its workloads have to know.
     pub fn shape(&self) -> Shape {
         let Self { shards, pull_above_followers, guest, .. } = *self;
-        Shape { shards, pull_above_followers, guest }
+        Shape { shards, pull_above_followers, has_public_feed: self.has_privacy(), guest }
     }
 
     /// Replaces all workloads with that of a guest.

@@ -2,7 +2,7 @@
 
 use actors::chat::api::LargeAboveMembers;
 use actors::objects::api::UploadMinutes;
-use actors::posts::api::PullAboveFollowers;
+use actors::posts::api::{PublicFeed, PullAboveFollowers};
 use actors::videos::api::ReportMinutes;
 use entity::Service;
 use entity::registry::Registry;
@@ -43,6 +43,8 @@ pub struct Shape {
     pub shards: u32,
     /// Above how many followers posts are pulled.
     pub pull_above_followers: u64,
+    /// Whether the public feed is on.
+    pub has_public_feed: bool,
     /// A service that is not among those of roost.
     pub guest: Option<Guest>,
 }
@@ -94,6 +96,7 @@ fn settings(shape: &Shape) -> Settings {
     let mut settings = Settings::default();
     let set = settings.set::<PullAboveFollowers>(shape.pull_above_followers);
     set.expect("the plan keeps to the range");
+    settings.set::<PublicFeed>(shape.has_public_feed.into()).expect("within the range");
     // So that some conversations become large.
     settings.set::<LargeAboveMembers>(4).expect("within the range");
     // Simulations end when no wake-up is left.

@@ -122,7 +122,7 @@ impl Plan {
     /// What its workloads have to know.
     pub fn shape(&self) -> Shape {
         let Self { shards, pull_above_followers, guest, .. } = *self;
-        Shape { shards, pull_above_followers, guest }
+        Shape { shards, pull_above_followers, has_public_feed: false, guest }
     }
 
     /// Replaces all workloads with that of a guest.

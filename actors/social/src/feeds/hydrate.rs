@@ -40,9 +40,12 @@ impl Hydrated {
     ) -> Result<(), Stop> {
         let mut posts = self.look_up(candidates, cx)?;
         let shared: Vec<PostRef> = posts.values().filter_map(|it| it.share_of).collect();
-        let originals = look_up(&shared, cx)?;
         let authors: BTreeSet<UserId> = shared.iter().map(|it| it.author).collect();
-        let hidden = hidden(&authors, cx)?;
+        let (originals, hidden) = if probe::mutant!(ShareUnchecked) {
+            (look_up_for_feed(&shared, [], cx)?.0, BTreeSet::new())
+        } else {
+            (look_up(&shared, cx)?, hidden(&authors, cx)?)
+        };
         let authors = authors.into_iter().filter(|it| !self.profiles.contains_key(it));
         let profiles = cx.ask_many_recent(authors.map(|author| (author, Profile {})))?;
         self.learn_profiles(profiles.into_iter().flatten());

@@ -86,6 +86,9 @@ impl Channel for PublicChannel {
         readers: &[Id],
         cx: &mut Operating<'_>,
     ) -> Result<Vec<Id>, Stop> {
+        if probe::mutant!(PublicChannelUnchecked) {
+            return Ok(Vec::new());
+        }
         differing_readers(&posts(items.iter()), readers, cx)
     }
 }

@@ -15,6 +15,14 @@ pub(super) enum Secret {
     Text(Text),
     /// The comments and counts of a post, by its index.
     Thread(usize),
+    /// That a comment exists, by its index.
+    Comment(usize),
+    /// The card of a post within a thread, by its index.
+    Listed(usize),
+    /// That a post has had so many comments.
+    Count { post: usize, comments: u64 },
+    /// A file, by its index.
+    File(usize),
     /// What a user does.
     Activity(User),
 }
@@ -29,6 +37,10 @@ pub(super) struct Facts {
     /// Both ways.
     pub(super) blocks: BTreeSet<(User, User)>,
     pub(super) posts: Vec<Post>,
+    /// (user, index of the post). A share lets nobody read more.
+    pub(super) shares: BTreeSet<(User, usize)>,
+    /// The owner of each file.
+    pub(super) files: Vec<User>,
     /// The owner and the question of each poll.
     pub(super) polls: BTreeSet<(User, Text)>,
     /// Who is banned from the conversation.
@@ -43,10 +55,14 @@ pub(super) struct Post {
     pub(super) visibility: &'static str,
     /// The author of the post that it answers.
     pub(super) answered: Option<User>,
+    /// The index of that post.
+    pub(super) below: Option<usize>,
     /// Its texts, the current one last, each with the user whom it mentions.
     pub(super) texts: Vec<(Text, Option<User>)>,
     /// The question of its poll.
     pub(super) poll: Option<Text>,
+    /// The index of its file.
+    pub(super) file: Option<usize>,
     /// Whether it is deleted or taken down.
     pub(super) is_gone: bool,
 }
@@ -68,6 +84,22 @@ impl Facts {
                 let is_open = it.visibility == "public" || it.author == reader;
                 self.reads(it, reader) || is_open && !self.is_blocked(reader, it.author)
             }),
+            Secret::Comment(post) => self.posts.get(post).is_some_and(|it| {
+                let is_party = it.author == reader || it.answered == Some(reader);
+                it.visibility == "public" || is_party || self.reads(it, reader)
+            }),
+            Secret::Listed(post) => self.posts.get(post).is_some_and(|it| {
+                it.answered.is_none_or(|answered| !self.is_blocked(it.author, answered))
+            }),
+            // The history of a channel has counts from before a deletion.
+            Secret::Count { post, comments } => {
+                let is_known = |it: &&Post| it.visibility == "public" || self.reads(it, reader);
+                comments <= self.comments(post).filter(is_known).count() as u64
+            }
+            Secret::File(file) => {
+                self.files.get(file) == Some(&reader)
+                    || self.posts.iter().any(|it| it.file == Some(file) && self.reads(it, reader))
+            }
             Secret::Activity(user) => !self.is_blocked(reader, user),
         }
     }
@@ -75,6 +107,11 @@ impl Facts {
     /// Whether a user may read the current text of a post.
     pub(super) fn reads(&self, post: &Post, reader: User) -> bool {
         !post.is_gone && self.is_for(post, post.texts.len() - 1, reader)
+    }
+
+    /// The comments on a post, with those that are gone.
+    pub(super) fn comments(&self, post: usize) -> impl Iterator<Item = &Post> {
+        self.posts.iter().filter(move |it| it.below == Some(post))
     }
 
     pub(super) fn is_blocked(&self, one: User, other: User) -> bool {
@@ -103,9 +140,4 @@ impl Facts {
 /// A text as it is written. No id or number looks like it.
 pub(super) fn text(text: Text) -> String {
     format!("~{text}~")
-}
-
-/// The texts within an answer or a frame.
-pub(super) fn texts_in(received: &str) -> impl Iterator<Item = Text> {
-    received.split('~').filter_map(|it| it.parse().ok())
 }

@@ -1,14 +1,18 @@
-//! Privacy workload: users follow, block, publish, edit, delete and ban while nodes fail. Meanwhile each of them asks
+//! Privacy workload: users follow, block, publish, share, edit, delete and ban while nodes fail. Meanwhile each of them asks
 //! every route and follows every channel, through the gateway that ships. Every text is unique, and the oracle compares
 //! each answer and each frame with what follows from the plain facts.
 //!
 //! - `facts`: what users have done, and who may therefore see what
 //! - `site`: the gateways, the accounts, and the facts over time
 //! - `writer`: changes the facts, one at a time
+//! - `posting`: the writer's changes of posts
 //! - `readers`: try every way out
+//! - `secrets`: what an answer or a frame gives away
 
 mod facts;
+mod posting;
 mod readers;
+mod secrets;
 mod site;
 mod writer;
 

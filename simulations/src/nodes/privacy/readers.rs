@@ -103,6 +103,9 @@ impl Visitor {
     fn routes(&self) -> Vec<WayOut> {
         let own = ["feed", "feed?order=ranked", "notifications", "conversations", "export"];
         let mut routes = Vec::from(own.map(|it| (format!("/v1/me/{it}"), None)));
+        routes.push(("/v1/public/posts".to_owned(), None));
+        let files = self.site.files.borrow();
+        routes.extend(files.iter().enumerate().map(|(i, it)| (it.clone(), Some(Secret::File(i)))));
         routes.push((format!("{}/messages", self.site.conversation.borrow()), None));
         for (user, (id, _)) in self.site.accounts.borrow().iter().enumerate() {
             let parts = ["posts", "comments", "counts"];
@@ -123,6 +126,7 @@ impl Visitor {
         let own = ["feed", "notifications", "chat"]
             .map(|it| (format!("{it}:{}", accounts[self.user].0), None));
         let mut channels = Vec::from(own);
+        channels.push(("public:all".to_owned(), None));
         channels.push((
             self.site.conversation.borrow().replace("/v1/conversations/", "conversation:"),
             None,
@@ -142,8 +146,8 @@ impl Visitor {
     }
 
     fn check(&self, way: &str, since: Instant, received: &str, implied: Option<Secret>) {
-        if let Err(what) = self.site.check(self.user, since, received, implied) {
-            blame(&self.world, format!("{way}: {what}"));
+        if let Err(what) = self.site.check(self.user, (way, since), received, implied) {
+            blame(&self.world, what);
         }
     }
 }

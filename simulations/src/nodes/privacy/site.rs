@@ -11,8 +11,9 @@ use serde_json::Value;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::facts::{Facts, Secret, User, texts_in};
+use super::facts::{Facts, Secret, User};
 use super::readers::Visitor;
+use super::secrets::secrets_in;
 use super::writer::Writer;
 use crate::chance::Chance;
 use crate::finding::Oracle;
@@ -47,6 +48,8 @@ pub struct Site {
     pub(super) accounts: RefCell<Vec<(UserId, String)>>,
     /// The ids of the posts, as far as readers know them.
     pub(super) posts: RefCell<Vec<PostIds>>,
+    /// The path that signs an address of each file, once a post shows it.
+    pub(super) files: RefCell<Vec<String>>,
     /// The path of the conversation.
     pub(super) conversation: RefCell<String>,
     /// All states of the facts, each with the time at which the next one had reached all nodes.
@@ -125,20 +128,21 @@ impl Site {
         Err(format!("{asked:?} is never answered"))
     }
 
-    /// Checks what a user has received in answer to something that began at a time, and a secret that it implies.
+    /// Checks what a user has received from a path or channel since a time, and a secret that it implies.
     pub(super) fn check(
         &self,
         reader: User,
-        since: Instant,
+        (way, since): (&str, Instant),
         received: &str,
         implied: Option<Secret>,
     ) -> Result<(), String> {
         let states = self.states.borrow();
         let possible = states.iter().filter(|(_, until)| until.is_none_or(|it| it >= since));
         let is_leaked = |it: &Secret| !possible.clone().any(|(facts, _)| facts.allows(reader, *it));
-        match texts_in(received).map(Secret::Text).chain(implied).find(is_leaked) {
+        let secrets = secrets_in(way, received, &self.posts.borrow());
+        match secrets.into_iter().chain(implied).find(is_leaked) {
             None => Ok(()),
-            Some(secret) => Err(format!("user {reader} sees {secret:?}: {received}")),
+            Some(secret) => Err(format!("user {reader} sees {secret:?} in {way}: {received}")),
         }
     }
 }

@@ -4,16 +4,15 @@ use std::time::Duration;
 
 use actors::accounts::api::UserId;
 use actors::blocks::api::{BlockerId, FindHidden, HiddenUsers};
-use actors::polls::api::{PollOrigin, ReadOrigin};
-use actors::posts::api::{AuthorId, IsFollowed, IsFollowedBy, TakeDownPost};
-use actors::reactions::api::{ReadPlace, ThreadPlace};
+use actors::posts::api::{AuthorId, IsFollowed, IsFollowedBy};
+use actors::reactions::api::{CountReactions, PostCounts};
 use entity::Data;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use workload::{Call, holds};
 
-use super::facts::{Facts, Post, Text, User, VISIBILITIES, text};
-use super::site::{ATTEMPTS_MAX, PostIds, RETRY_PAUSE, Request, Site, USERS};
+use super::facts::{Facts, Secret, Text, User, text};
+use super::site::{ATTEMPTS_MAX, RETRY_PAUSE, Request, Site, USERS};
 use crate::chance::Chance;
 use crate::nodes::cluster::World;
 
@@ -28,20 +27,22 @@ const CACHED_MAX: Duration = Duration::from_secs(2);
 const BLOCKS_MAX: usize = 2;
 
 pub(super) struct Writer<'a> {
-    site: &'a Site,
+    pub(super) site: &'a Site,
     world: &'a World,
-    chance: Chance,
-    facts: Facts,
+    pub(super) chance: Chance,
+    pub(super) facts: Facts,
+    /// The post that is taken down and will be restored.
+    pub(super) taken_down: Option<usize>,
     texts: Text,
 }
 
 impl<'a> Writer<'a> {
     pub(super) fn new(site: &'a Site, world: &'a World) -> Self {
         let chance = Chance::of(world.parts.plan.seed, "privacy: writer");
-        Self { site, world, chance, facts: Facts::default(), texts: 0 }
+        Self { site, world, chance, facts: Facts::default(), taken_down: None, texts: 0 }
     }
 
-    /// Makes the accounts, and a conversation of all of them.
+    /// Makes the accounts, a conversation of all of them, and most of the possible follows.
     pub(super) async fn register(&mut self) -> Result<(), String> {
         for user in 0..USERS {
             let account = json!({ "handle": handle(user), "password": "correct horse" });
@@ -59,6 +60,11 @@ impl<'a> Writer<'a> {
         }
         self.site.conversation.replace(path);
         self.begin();
+        for (user, other) in (0..USERS).flat_map(|user| (0..USERS).map(move |it| (user, it))) {
+            if user != other && self.chance.below(4) > 0 {
+                self.follow_or_remove(user, other).await?;
+            }
+        }
         Ok(())
     }
 
@@ -70,13 +76,14 @@ impl<'a> Writer<'a> {
             let live = (0..self.facts.posts.len()).filter(|it| !self.facts.posts[*it].is_gone);
             let live: Vec<usize> = live.collect();
             let post = (!live.is_empty()).then(|| *self.chance.pick(&live));
-            match (self.chance.below(20), post) {
+            match (self.chance.below(24), post) {
                 (0..4, _) => self.follow_or_remove(user, other).await?,
                 (4..6, _) => self.block(user, other).await?,
                 (6..9, _) => self.chat(user).await?,
                 (9..12, Some(post)) => self.edit(post, other).await?,
-                (12, Some(post)) => self.delete_or_take_down(post).await?,
-                (13..17, post) => self.publish(user, other, post).await?,
+                (12..14, Some(post)) => self.delete_or_moderate(post).await?,
+                (14..17, _) => self.share(user).await?,
+                (17..21, post) => self.publish(user, other, post).await?,
                 _ => self.publish(user, other, None).await?,
             }
 
@@ -89,14 +96,26 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    /// Checks that each user gets every post that the facts allow.
+    /// Checks that each user gets every post and file that the facts allow, and that all public comments count.
     pub(super) async fn check_nothing_is_withheld(&mut self) -> Result<(), String> {
         let posts = self.site.posts.borrow().clone();
-        for (ids, post) in posts.iter().zip(self.facts.posts.clone()) {
+        for (index, (ids, post)) in posts.iter().zip(self.facts.posts.clone()).enumerate() {
+            let comments = self.facts.comments(index).filter(|it| !it.is_gone);
+            let comments = comments.filter(|it| it.visibility == "public").count();
+            let count = Call::query(&parsed(&ids.post), &CountReactions {});
+            self.until(&count, |it: PostCounts| it.comments as usize == comments).await?;
             for reader in 0..USERS {
                 let read = self.ask(reader, ("GET", ids.path(), None)).await;
                 let is_right = read.is_ok() == self.facts.reads(&post, reader);
                 holds(is_right, || format!("user {reader} reads {read:?} of {post:?}"))?;
+            }
+        }
+        let files = self.site.files.borrow().clone();
+        for (file, path) in files.into_iter().enumerate() {
+            for reader in 0..USERS {
+                let read = self.ask(reader, ("GET", path.clone(), None)).await;
+                let is_right = read.is_ok() == self.facts.allows(reader, Secret::File(file));
+                holds(is_right, || format!("user {reader} gets {read:?} of file {file}"))?;
             }
         }
         Ok(())
@@ -135,81 +154,6 @@ impl<'a> Writer<'a> {
         self.await_follow(other, user).await
     }
 
-    /// Publishes a post, or an answer to one that the author may read. It may mention a user, and have a poll.
-    async fn publish(
-        &mut self,
-        author: User,
-        other: User,
-        below: Option<usize>,
-    ) -> Result<(), String> {
-        let below = below.filter(|it| self.facts.reads(&self.facts.posts[*it], author));
-        let answered = below.map(|it| self.facts.posts[it].clone());
-        let given = self.chance.flips().then(|| *self.chance.pick(&VISIBILITIES));
-        let visibility = given.or(answered.as_ref().map(|it| it.visibility)).unwrap_or("public");
-        let (first, body) = self.body(author, other);
-        let mut post = json!({ "body": body, "visibility": given });
-        if let Some(below) = below {
-            let PostIds { author, post: id, .. } = &self.site.posts.borrow()[below];
-            post["reply_to"] = json!({ "author": author, "post": id });
-        }
-        let (question, mut poll) = ((self.chance.below(3) == 0).then(|| self.text()), None);
-        if let Some(question) = question {
-            self.facts.polls.insert((author, question));
-            let open = json!({ "question": text(question), "choices": ["a", "b"], "lasting_seconds": 3_600 });
-            poll = Some(field(
-                &self.change(author, ("POST", "/v1/polls".into(), Some(open))).await?,
-                "poll",
-            ));
-            post["attachments"] = json!([{ "poll": poll }]);
-        }
-
-        let (answered, texts) = (answered.map(|it| it.author), vec![first]);
-        self.facts.posts.push(Post {
-            author,
-            visibility,
-            answered,
-            texts,
-            poll: question,
-            is_gone: false,
-        });
-        let post =
-            field(&self.change(author, ("POST", "/v1/me/feed".into(), Some(post))).await?, "post");
-
-        if let Some(poll) = &poll {
-            self.until(&Call::query(&parsed(poll), &ReadOrigin {}), |it: PollOrigin| {
-                !it.posts.is_empty()
-            })
-            .await?;
-        }
-        let is_restricted = |it: ThreadPlace| it.is_restricted == (visibility != "public");
-        self.until(&Call::query(&parsed(&post), &ReadPlace {}), is_restricted).await?;
-        self.site.posts.borrow_mut().push(PostIds { author: self.id(author), post, poll });
-        Ok(())
-    }
-
-    async fn edit(&mut self, post: usize, other: User) -> Result<(), String> {
-        let Post { author, answered, .. } = self.facts.posts[post];
-        if answered.is_some_and(|it| self.facts.is_blocked(author, it)) {
-            return Ok(());
-        }
-        let (next, body) = self.body(author, other);
-        self.facts.posts[post].texts.push(next);
-        let path = format!("/v1/me/posts/{}", self.site.posts.borrow()[post].post);
-        self.change(author, ("PUT", path, Some(json!({ "body": body })))).await.map(drop)
-    }
-
-    async fn delete_or_take_down(&mut self, post: usize) -> Result<(), String> {
-        let PostIds { author, post: id, .. } = self.site.posts.borrow()[post].clone();
-        self.facts.posts[post].is_gone = true;
-        if self.chance.flips() {
-            let delete = ("DELETE", format!("/v1/me/posts/{id}"), None);
-            return self.change(self.facts.posts[post].author, delete).await.map(drop);
-        }
-        self.begin();
-        let take_down = Call::command(&AuthorId(author), &TakeDownPost { post: parsed(&id) });
-        self.until(&take_down, |(): ()| true).await
-    }
-
     /// A member sends, edits or deletes a message, or is banned.
     async fn chat(&mut self, user: User) -> Result<(), String> {
         if self.facts.banned.contains(&user) {
@@ -240,22 +184,13 @@ impl<'a> Writer<'a> {
         self.change(by, request).await.map(drop)
     }
 
-    /// A new text that may mention another user, and the body that says so.
-    fn body(&mut self, author: User, other: User) -> ((Text, Option<User>), String) {
-        let is_mentioned =
-            self.chance.flips() && other != author && !self.facts.is_blocked(author, other);
-        let (next, mentioned) = (self.text(), is_mentioned.then_some(other));
-        let mention = mentioned.map(|it| format!(" @{}", handle(it))).unwrap_or_default();
-        ((next, mentioned), text(next) + &mention)
-    }
-
     /// From now on readers may see what the facts allow.
-    fn begin(&self) {
+    pub(super) fn begin(&self) {
         self.site.states.borrow_mut().push((self.facts.clone(), None));
     }
 
     /// Makes the request that brings the facts about.
-    async fn change(&mut self, user: User, request: Request) -> Result<Value, String> {
+    pub(super) async fn change(&mut self, user: User, request: Request) -> Result<Value, String> {
         self.begin();
         self.ask(user, request).await
     }
@@ -273,7 +208,7 @@ impl<'a> Writer<'a> {
     }
 
     /// Calls an entity until its reply is as wanted. A change reaches other entities by messages, which faults delay.
-    async fn until<R: Data>(
+    pub(super) async fn until<R: Data>(
         &mut self,
         call: &Call,
         is_wanted: impl Fn(R) -> bool,
@@ -287,7 +222,7 @@ impl<'a> Writer<'a> {
         Err(format!("a change never arrives: {call}"))
     }
 
-    fn text(&mut self) -> Text {
+    pub(super) fn text(&mut self) -> Text {
         self.texts += 1;
         self.texts
     }
@@ -296,19 +231,19 @@ impl<'a> Writer<'a> {
         usize::try_from(self.chance.below(count as u64)).expect("below a count")
     }
 
-    fn id(&self, user: User) -> UserId {
+    pub(super) fn id(&self, user: User) -> UserId {
         self.site.accounts.borrow()[user].0
     }
 }
 
-fn handle(user: User) -> String {
+pub(super) fn handle(user: User) -> String {
     format!("private{user}")
 }
 
-fn field(reply: &Value, name: &str) -> String {
+pub(super) fn field(reply: &Value, name: &str) -> String {
     reply[name].as_str().expect("the reply has this field").to_owned()
 }
 
-fn parsed<T: std::str::FromStr>(id: &str) -> T {
+pub(super) fn parsed<T: std::str::FromStr>(id: &str) -> T {
     id.parse().ok().expect("a node has made this id")
 }

@@ -1,0 +1,177 @@
+//! The writer's changes of posts: publishing with polls and files, shares, edits, deletions and take-downs.
+
+use actors::media::api::{
+    AddFile, FileId, FileUse, FileUses, FileView, LibraryId, NoteProcessed, Outcome, Picture,
+    ReadUses,
+};
+use actors::polls::api::{PollOrigin, ReadOrigin};
+use actors::posts::api::{AuthorId, RestorePost, TakeDownPost};
+use actors::reactions::api::{ReadPlace, ThreadPlace};
+use entity::Id;
+use serde_json::json;
+use workload::Call;
+
+use super::facts::{Post, Text, User, VISIBILITIES, text};
+use super::site::PostIds;
+use super::writer::{Writer, field, handle, parsed};
+
+impl Writer<'_> {
+    /// Publishes a post, or an answer to one that the author may read. It may mention a user, and have a poll and a file.
+    pub(super) async fn publish(
+        &mut self,
+        author: User,
+        other: User,
+        below: Option<usize>,
+    ) -> Result<(), String> {
+        let below = below.filter(|it| self.facts.reads(&self.facts.posts[*it], author));
+        let answered = below.map(|it| self.facts.posts[it].clone());
+        let given = self.chance.flips().then(|| *self.chance.pick(&VISIBILITIES));
+        let visibility = given.or(answered.as_ref().map(|it| it.visibility)).unwrap_or("public");
+        let (first, body) = self.body(author, other);
+        let (question, poll) = self.open_poll(author).await?.unzip();
+        let file = self.choose_file(author).await?;
+        let polls = poll.iter().map(|it| json!({ "poll": it }));
+        let files = file.map(|it| json!({ "files": [file_id(it)] }));
+        let attachments: Vec<_> = polls.chain(files).collect();
+        let mut post = json!({ "body": body, "visibility": given, "attachments": attachments });
+        if let Some(below) = below {
+            let PostIds { author, post: id, .. } = &self.site.posts.borrow()[below];
+            post["reply_to"] = json!({ "author": author, "post": id });
+        }
+
+        self.facts.posts.push(Post {
+            author,
+            visibility,
+            answered: answered.map(|it| it.author),
+            below,
+            texts: vec![first],
+            poll: question,
+            file,
+            is_gone: false,
+        });
+        let post =
+            field(&self.change(author, ("POST", "/v1/me/feed".into(), Some(post))).await?, "post");
+
+        if let Some(poll) = &poll {
+            let origin = Call::query(&parsed(poll), &ReadOrigin {});
+            self.until(&origin, |it: PollOrigin| !it.posts.is_empty()).await?;
+        }
+        if let Some(file) = file {
+            self.await_use(file, FileUse::Post(parsed(&post))).await?;
+        }
+        let is_restricted = |it: ThreadPlace| it.is_restricted == (visibility != "public");
+        self.until(&Call::query(&parsed(&post), &ReadPlace {}), is_restricted).await?;
+        self.site.posts.borrow_mut().push(PostIds { author: self.id(author), post, poll });
+        Ok(())
+    }
+
+    /// Shares a public post of another user, or takes the share back.
+    pub(super) async fn share(&mut self, user: User) -> Result<(), String> {
+        let shareable = self.facts.posts.iter().enumerate().filter(|(_, it)| {
+            it.author != user && it.visibility == "public" && self.facts.reads(it, user)
+        });
+        let shareable: Vec<usize> = shareable.map(|(post, _)| post).collect();
+        if shareable.is_empty() {
+            return Ok(());
+        }
+        let post = *self.chance.pick(&shareable);
+        let path = self.site.posts.borrow()[post].path() + "/reactions/share";
+        let request = if self.facts.shares.remove(&(user, post)) {
+            ("DELETE", path, None)
+        } else {
+            self.facts.shares.insert((user, post));
+            ("PUT", path, Some(json!({})))
+        };
+        self.change(user, request).await.map(drop)
+    }
+
+    pub(super) async fn edit(&mut self, post: usize, other: User) -> Result<(), String> {
+        let Post { author, answered, .. } = self.facts.posts[post];
+        if answered.is_some_and(|it| self.facts.is_blocked(author, it)) {
+            return Ok(());
+        }
+        let (next, body) = self.body(author, other);
+        self.facts.posts[post].texts.push(next);
+        let path = format!("/v1/me/posts/{}", self.site.posts.borrow()[post].post);
+        self.change(author, ("PUT", path, Some(json!({ "body": body })))).await.map(drop)
+    }
+
+    /// Deletes a post, takes it down, or restores the one that is taken down.
+    pub(super) async fn delete_or_moderate(&mut self, live: usize) -> Result<(), String> {
+        let is_deleted = self.chance.flips();
+        let post = self.taken_down.filter(|_| !is_deleted).unwrap_or(live);
+        let PostIds { author, post: id, .. } = self.site.posts.borrow()[post].clone();
+        self.facts.posts[post].is_gone = post == live;
+        if is_deleted {
+            let delete = ("DELETE", format!("/v1/me/posts/{id}"), None);
+            return self.change(self.facts.posts[post].author, delete).await.map(drop);
+        }
+        self.begin();
+        let call = if self.taken_down.take().is_some() {
+            Call::command(&AuthorId(author), &RestorePost { post: parsed(&id) })
+        } else {
+            self.taken_down = Some(post);
+            Call::command(&AuthorId(author), &TakeDownPost { post: parsed(&id) })
+        };
+        self.until(&call, |(): ()| true).await
+    }
+
+    /// Perhaps opens a poll: its question and its id.
+    async fn open_poll(&mut self, owner: User) -> Result<Option<(Text, String)>, String> {
+        if self.chance.below(3) > 0 {
+            return Ok(None);
+        }
+        let question = self.text();
+        self.facts.polls.insert((owner, question));
+        let open =
+            json!({ "question": text(question), "choices": ["a", "b"], "lasting_seconds": 3_600 });
+        let opened = self.change(owner, ("POST", "/v1/polls".into(), Some(open))).await?;
+        Ok(Some((question, field(&opened, "poll"))))
+    }
+
+    /// No file, one that an earlier post shows, or a new one. It has no bytes: the access rule needs none.
+    async fn choose_file(&mut self, owner: User) -> Result<Option<usize>, String> {
+        match self.chance.below(6) {
+            0 | 1 => {}
+            2 => return Ok(self.facts.files.iter().rposition(|it| *it == owner)),
+            _ => return Ok(None),
+        }
+        let (library, file) = (LibraryId(self.id(owner)), file_id(self.facts.files.len()));
+        self.facts.files.push(owner);
+        let (name, content_type) = ("a.png".to_owned(), "image/png".to_owned());
+        let add = Call::command(&library, &AddFile { file, name, content_type, bytes: 7 });
+        self.until(&add, |_: FileView| true).await?;
+        let blurhash = "000000".to_owned();
+        let picture =
+            Picture { width: 64, height: 64, blurhash, is_animated: false, is_opaque: true };
+        let ready = NoteProcessed { file, outcome: Outcome::Ready(Some(picture)) };
+        self.until(&Call::command(&library, &ready), |(): ()| true).await?;
+        Ok(Some(self.facts.files.len() - 1))
+    }
+
+    /// Waits until the library knows a use of a file, and then lets readers ask for the file: before its first use it is
+    /// for all who have its address.
+    async fn await_use(&mut self, index: usize, by: FileUse) -> Result<(), String> {
+        let (owner, file) = (self.id(self.facts.files[index]), file_id(index));
+        let is_known = |it: FileUses| matches!(it, FileUses::Attached(uses) if uses.contains(&by));
+        self.until(&Call::query(&LibraryId(owner), &ReadUses { file }), is_known).await?;
+        let mut files = self.site.files.borrow_mut();
+        if index == files.len() {
+            files.push(format!("/v1/users/{owner}/files/{file}/address?width=32"));
+        }
+        Ok(())
+    }
+
+    /// A new text that may mention another user, and the body that says so.
+    fn body(&mut self, author: User, other: User) -> ((Text, Option<User>), String) {
+        let is_mentioned =
+            self.chance.flips() && other != author && !self.facts.is_blocked(author, other);
+        let (next, mentioned) = (self.text(), is_mentioned.then_some(other));
+        let mention = mentioned.map(|it| format!(" @{}", handle(it))).unwrap_or_default();
+        ((next, mentioned), text(next) + &mention)
+    }
+}
+
+fn file_id(index: usize) -> FileId {
+    FileId(Id(1 + index as u128))
+}
