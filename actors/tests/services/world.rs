@@ -132,7 +132,7 @@ impl World {
                 return reply;
             }
             let step = cx.into_step().expect("suspended, not refused");
-            done.push(self.perform(step, Id::MIN));
+            done.push(self.perform(caller, step, Id::MIN));
         }
     }
 
@@ -142,7 +142,7 @@ impl World {
         query: &Q,
     ) -> Result<Q::Reply, Q::Error> {
         let of = Address { kind: Q::Kind::TAG, key: of.to_bytes() };
-        decode(&self.answer(&of, Q::TAG, &query.encoded(Release::NEWEST)))
+        decode(&self.answer(&of, &Caller::Operator, Q::TAG, &query.encoded(Release::NEWEST)))
     }
 
     /// Removes rows of an entity, by the tags of their tables: an earlier release did not write them.
@@ -242,26 +242,28 @@ impl World {
                 Err(Stop::Suspended) => {
                     let step = cx.into_step().expect("suspended for a step");
                     assert!(done.len() < entity::operation::STEPS_MAX, "too many steps");
-                    done.push(self.perform(step, id));
+                    done.push(self.perform(caller, step, id));
                 }
             }
         }
     }
 
-    fn perform(&mut self, step: Step, id: Id) -> Done {
+    fn perform(&mut self, caller: &Caller, step: Step, id: Id) -> Done {
         match step {
             Step::Ask(requests) | Step::AskRecent(requests) => {
                 self.asked.0 += 1;
                 self.asked.1 += requests.len();
-                let answers = requests.iter().map(|it| self.answer(&it.to, it.tag, &it.body));
+                let answers =
+                    requests.iter().map(|it| self.answer(&it.to, caller, it.tag, &it.body));
                 Done::Answers(answers.collect())
             }
             Step::AskReachable(requests) => {
-                let answers = requests.iter().map(|it| self.answer(&it.to, it.tag, &it.body));
+                let answers =
+                    requests.iter().map(|it| self.answer(&it.to, caller, it.tag, &it.body));
                 Done::Reached(answers.map(Some).collect())
             }
             Step::Call(Request { to, tag, body }) => {
-                Done::Outcome(self.run(&to, &Caller::Operator, tag, &body))
+                Done::Outcome(self.run(&to, caller, tag, &body))
             }
             Step::HashPassword(password) => Done::Hash(hash(&password, self.below(1_000))),
             Step::VerifyPassword { password, hash } => {
@@ -280,12 +282,12 @@ impl World {
         }
     }
 
-    fn answer(&self, of: &Address, tag: u16, body: &[u8]) -> Outcome {
+    fn answer(&self, of: &Address, caller: &Caller, tag: u16, body: &[u8]) -> Outcome {
         let nothing = Stored::default();
         let stored = self.entities.get(of).unwrap_or(&nothing);
         let live = self.family(of).load;
         let live = live(stored.head.as_deref()).expect("its own bytes");
-        match live.ask(&self.scope(of, &Caller::Operator, stored), tag, body) {
+        match live.ask(&self.scope(of, caller, stored), tag, body) {
             Ran::Done { outcome, .. } => outcome,
             Ran::Miss(_) | Ran::Limit(_) | Ran::Panicked(_) | Ran::Malformed => {
                 panic!("query {tag} of {} failed", self.family(of).name)

@@ -1,7 +1,7 @@
 //! The access rule of chat: what a user may see and change in a conversation now.
 //!
 //! Every command and query asks [`Conversation::access`]. Operations and channels have no rule of their own: they ask the
-//! conversation as their caller.
+//! conversation as their caller. Blocks and mutes hide more; the blocks service has them, so operations apply them.
 
 use base::accounts::api::UserId;
 use entity::{Answer, Caller, Never, Offset, data};

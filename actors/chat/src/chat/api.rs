@@ -11,6 +11,8 @@ pub use crate::chat::directory::{
     SetChannelListing,
 };
 pub use crate::chat::events::{MessageDeleted, MessageMissed, MessageWritten, UserInvited};
+pub use crate::chat::file_pages::{MessageFiles, MessageFilesPage, PageMessageFiles};
+pub use crate::chat::inviters::{EndInvitationFrom, FindInviters, PossibleInviters};
 pub use crate::chat::limits::*;
 pub use crate::chat::notices::RewordInvitations;
 pub use crate::chat::pending::{AdmitFollowers, EndPending, RevokeInvitations};
@@ -73,6 +75,8 @@ contract! {
             30: RewordInvitations -> (),
             #[frees_space]
             31: WithdrawOffers -> (),
+            #[frees_space]
+            32: EndInvitationFrom -> (),
         }
         queries {
             1: Summarize -> Summary | NoMemberError,
@@ -83,6 +87,8 @@ contract! {
             6: ListDepartures -> DepartedUsers,
             7: PinnedMessages -> StoredMessages | NoMemberError,
             8: ReadChannelListing -> SetChannelListing | NoMemberError,
+            20: PageMessageFiles -> MessageFilesPage,
+            9: FindInviters -> PossibleInviters | NoMemberError,
         }
     }
 

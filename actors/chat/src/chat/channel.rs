@@ -1,5 +1,6 @@
 //! Live channels of chat.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use base::accounts::api::UserId;
@@ -8,9 +9,11 @@ use entity::{Channel, Id, Operating, Stop, data};
 use social::blocks::api::{BlockerId, FindHidden};
 
 use crate::chat::api::{
-    ChatActivity, ChatChange, ChatInboxId, ChatInboxes, ConversationId, Conversations,
-    DeliverChange, IsMember, ListDepartures, Summarize, Summary, UnreadCounts, find_messages,
+    ChatActivity, ChatChange, ChatInboxId, ChatInboxes, ChatMessage, ConversationId, Conversations,
+    DeliverChange, IsMember, ListDepartures, ReadReceipt, Summarize, Summary, UnreadCounts,
+    find_messages,
 };
+use crate::chat::hiding::{hidden_pairs, hiding_readers};
 use crate::chat::view::{MessageView, Users};
 use crate::chat::{Activities, Changes, Deliveries};
 
@@ -31,12 +34,24 @@ pub enum ActivityChannel {}
 pub struct ChatEvent {
     /// Where.
     pub conversation: ConversationId,
-    /// What.
+    /// What. The reaction of a user who is hidden from the reader comes as `changed`.
     pub change: ChatChange,
     /// The message that it concerns, as it was then or later. None for a user who may no longer read it.
     pub message: Option<MessageView>,
     /// The member's counts after it, on `chat:USER`.
     pub counts: Option<UnreadCounts>,
+}
+
+/// What a member does at the moment.
+#[data]
+#[derive(Copy)]
+pub enum ActivityEvent {
+    /// This member is typing. Show it for five seconds, or until their message comes.
+    Typing(UserId),
+    /// A read receipt.
+    Read(ReadReceipt),
+    /// Nothing to show: there is a block or a mute, or the member's account is suspended or deleted.
+    Hidden {},
 }
 
 impl Channel for InboxChannel {
@@ -79,7 +94,7 @@ impl Channel for ConversationChannel {
         show_changes(items, cx)
     }
 
-    /// Former members get no message while their subscriptions are still ending.
+    /// Those from whom an author or a reaction is hidden, and former members while their subscriptions are still ending.
     fn differing(
         items: &[DeliverChange],
         readers: &[Id],
@@ -88,8 +103,16 @@ impl Channel for ConversationChannel {
         // During an upgrade, a node of release 2 does not answer.
         let asked = items.first().map(|it| (it.conversation, ListDepartures {}));
         let answers = cx.ask_reachable(asked)?.into_iter().flatten();
-        let departed: BTreeSet<UserId> = answers.flat_map(|Ok(it)| it.users).collect();
-        Ok(readers.iter().copied().filter(|it| departed.contains(&UserId(*it))).collect())
+        let mut differing: BTreeSet<UserId> = answers.flat_map(|Ok(it)| it.users).collect();
+        if !probe::mutant!(ChatBlockUnchecked) {
+            let messages = messages_of(items, cx)?;
+            let actors = items
+                .iter()
+                .zip(&messages)
+                .flat_map(|(it, message)| actors(it, message.as_deref()));
+            differing.extend(hiding_readers(&actors.collect(), readers, cx)?);
+        }
+        Ok(readers.iter().copied().filter(|it| differing.contains(&UserId(*it))).collect())
     }
 
     /// Asks the inbox first: its answer stays cached however busy the conversation is.
@@ -110,13 +133,33 @@ impl Channel for ActivityChannel {
     const ABOUT: &'static str =
         "Typing notices and read receipts of a small conversation, for its members.";
     const AUDIENCE: Audience = Audience::Authorized;
-    const VIEW: View = View::Shared;
+    const VIEW: View = View::PerReader;
     type Kind = Conversations;
     type Stream = Activities;
-    type Shown = ChatActivity;
+    type Shown = ActivityEvent;
 
-    fn show(items: &[ChatActivity], _: &mut Operating<'_>) -> Result<Vec<ChatActivity>, Stop> {
-        Ok(items.to_vec())
+    fn show(items: &[ChatActivity], cx: &mut Operating<'_>) -> Result<Vec<ActivityEvent>, Stop> {
+        let reader = cx.account().ok().map(UserId);
+        let users = Users::find(&items.iter().map(member).collect(), cx)?;
+        let pairs = items.iter().filter_map(|it| Some((reader?, member(it))));
+        let hidden = hidden_pairs(pairs.collect(), cx)?;
+        let is_hidden =
+            |user| !users.has(user) || reader.is_some_and(|it| hidden.contains(&(it, user)));
+        let shown = items.iter().map(|it| match *it {
+            _ if is_hidden(member(it)) => ActivityEvent::Hidden {},
+            ChatActivity::Typing(user) => ActivityEvent::Typing(user),
+            ChatActivity::Read(receipt) => ActivityEvent::Read(receipt),
+        });
+        Ok(shown.collect())
+    }
+
+    fn differing(
+        items: &[ChatActivity],
+        readers: &[Id],
+        cx: &mut Operating<'_>,
+    ) -> Result<Vec<Id>, Stop> {
+        let hiding = hiding_readers(&items.iter().map(member).collect(), readers, cx)?;
+        Ok(hiding.into_iter().map(|it| it.0).collect())
     }
 
     fn authorizes(conversation: &ConversationId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
@@ -134,38 +177,60 @@ impl Channel for ActivityChannel {
     }
 }
 
-/// Shows changes with their messages. For an account, the conversation decides on each message. Without one, it is the
-/// shared rendering of live items, which reads no message for an inbox.
+/// Shows changes with their messages, for the calling account or else for the reader that each names.
 fn show_changes(items: &[DeliverChange], cx: &mut Operating<'_>) -> Result<Vec<ChatEvent>, Stop> {
     let account = cx.account().ok().map(UserId);
-    let key = |it: &DeliverChange| Some((it.conversation, it.change.seq()?));
-    let is_read =
-        |it: &DeliverChange| account.is_some() || it.message.is_none() && it.reader.is_none();
-    let found = find_messages(items.iter().filter(|it| is_read(it)).filter_map(key).collect(), cx)?;
-    let messages = items.iter().map(|it| {
-        let message =
-            if is_read(it) { key(it).and_then(|it| found.get(&it)) } else { it.message.as_ref() };
-        (it, it.reader.or(account), message)
+    let messages = messages_of(items, cx)?;
+    let named = items.iter().zip(&messages).flat_map(|(it, message)| {
+        actors(it, message.as_deref()).map(move |user| (it.reader.or(account), user))
     });
-    let users = Users::find(&messages.clone().filter_map(|(.., it)| it?.author).collect(), cx)?;
-    let pairs = messages.clone().filter_map(|(_, reader, message)| reader.zip(message?.author));
-    let hidden = hidden_pairs(pairs.collect(), cx)?;
-    let shown = messages.map(|(it, reader, message)| {
-        let is_hidden = |author| reader.is_some_and(|it| hidden.contains(&(it, author)));
-        let message = message.map(|it| users.show(it.clone(), is_hidden));
-        let DeliverChange { conversation, counts, .. } = *it;
-        ChatEvent { conversation, change: it.change.clone(), message, counts }
+    let users = Users::find(&named.clone().map(|it| it.1).collect(), cx)?;
+    let hidden = hidden_pairs(named.filter_map(|(it, user)| Some((it?, user))).collect(), cx)?;
+    let shown = items.iter().zip(messages).map(|(it, message)| {
+        let is_hidden = |user| it.reader.or(account).is_some_and(|it| hidden.contains(&(it, user)));
+        let message = message.map(|it| users.show(it.into_owned(), is_hidden));
+        let change = if let ChatChange::Reacted(it) = &it.change
+            && (message.is_none() || !users.has(it.user) || is_hidden(it.user))
+        {
+            ChatChange::Changed(it.seq)
+        } else {
+            it.change.clone()
+        };
+        ChatEvent { conversation: it.conversation, change, message, counts: it.counts }
     });
     Ok(shown.collect())
 }
 
-/// Those pairs of reader and author in which the reader is not to see the author.
-fn hidden_pairs(
-    pairs: BTreeSet<(UserId, UserId)>,
+/// The message of each change. For an account, the conversation decides on each. Without one, it is the shared
+/// rendering of live items, which reads no message for an inbox.
+fn messages_of<'a>(
+    items: &'a [DeliverChange],
     cx: &mut Operating<'_>,
-) -> Result<BTreeSet<(UserId, UserId)>, Stop> {
-    let question = |&(reader, author): &_| (BlockerId(reader), FindHidden { users: vec![author] });
-    let answers = cx.ask_many_recent(pairs.iter().map(question))?;
-    let answered = pairs.into_iter().zip(answers);
-    Ok(answered.filter_map(|(pair, Ok(it))| (!it.users.is_empty()).then_some(pair)).collect())
+) -> Result<Vec<Option<Cow<'a, ChatMessage>>>, Stop> {
+    let has_account = cx.account().is_ok();
+    let key = |it: &DeliverChange| Some((it.conversation, it.change.seq()?));
+    let is_read = |it: &DeliverChange| has_account || it.message.is_none() && it.reader.is_none();
+    let found = find_messages(items.iter().filter(|it| is_read(it)).filter_map(key).collect(), cx)?;
+    let messages = items.iter().map(|it| {
+        if is_read(it) {
+            found.get(&key(it)?).cloned().map(Cow::Owned)
+        } else {
+            it.message.as_ref().map(Cow::Borrowed)
+        }
+    });
+    Ok(messages.collect())
+}
+
+/// The author of the message of a change, and the user who has reacted.
+fn actors(
+    it: &DeliverChange,
+    message: Option<&ChatMessage>,
+) -> impl Iterator<Item = UserId> + Clone + use<> {
+    let reactor = if let ChatChange::Reacted(it) = &it.change { Some(it.user) } else { None };
+    message.and_then(|it| it.author).into_iter().chain(reactor)
+}
+
+fn member(activity: &ChatActivity) -> UserId {
+    let (ChatActivity::Typing(user) | ChatActivity::Read(ReadReceipt { user, .. })) = *activity;
+    user
 }

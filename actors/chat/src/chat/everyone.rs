@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::{Operating, Stop};
-use social::blocks::api::hidden;
+use social::blocks::api::{BlockerId, FindHidden};
 use social::posts::api::{Mention, mentioned, mentions};
 
 use crate::chat::api::{ChatRole, ConversationId, ConversationKind, PageRoster, Roster, Summarize};
@@ -29,9 +29,15 @@ pub(super) fn mentioned_in(
     }
 
     let mut members = members(conversation, cx)?;
-    members.remove(&UserId(cx.account()?));
-    let (users, hidden) = (Users::find(&members, cx)?, hidden(&members, cx)?);
-    members.retain(|user| !hidden.contains(user) && named.iter().all(|it| it.user != *user));
+    let author = UserId(cx.account()?);
+    members.retain(|user| *user != author && named.iter().all(|it| it.user != *user));
+    let asked = FindHidden { users: members.iter().copied().collect() };
+    let hidden = cx.ask(&BlockerId(author), &asked)??.users;
+    // Members whom the author mutes are mentioned: they would learn of the mute otherwise.
+    for blocked in hidden.iter().filter(|it| it.is_blocked || it.is_blocking) {
+        members.remove(&blocked.user);
+    }
+    let users = Users::find(&members, cx)?;
     let others = members.into_iter().filter_map(|it| users.get(it));
     named.extend(others.map(|it| Mention { user: it.user, handle: it.handle }));
     Ok(named)

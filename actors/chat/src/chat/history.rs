@@ -50,13 +50,12 @@ impl Answer<FindMessage> for Conversation {
         if probe::mutant!(ChatChannelUnchecked) || probe::mutant!(ChatPreviewUnchecked) {
             return found;
         }
-        // Former members export what they wrote. Only they could have edited it.
-        let is_own = found.as_ref().is_ok_and(|it| it.author == Some(user));
-        if is_own || self.access(user, cx) >= Access::Read {
-            found
-        } else {
-            Err(MessageError::NoMember)
+        if self.access(user, cx) >= Access::Read {
+            return found;
         }
+        // Former members export what they wrote, which only they could have edited, without what others add to it.
+        let own = found.ok().filter(|it| it.author == Some(user)).ok_or(MessageError::NoMember)?;
+        Ok(ChatMessage { replies: 0, reactions: Vec::new(), ..own })
     }
 }
 

@@ -25,6 +25,8 @@ impl Handle<Invite> for Conversation {
         self.require(Access::Read, cx)?;
         match role_of(user, cx) {
             Some(ChatRole::Banned) => return Err(ConversationError::Banned),
+            // An invitation from before release 3 gets its inviter, so that no block of another member ends it.
+            Some(ChatRole::Invited) if cx.get::<Inviters>(&user).is_none() => {}
             Some(_) => return Ok(()),
             None => self.check_room()?,
         }
@@ -121,7 +123,9 @@ impl Handle<SetChatRole> for Conversation {
 
 impl Answer<PageRoster> for Conversation {
     fn answer(&self, asked: PageRoster, cx: &Cx<'_>) -> Result<RosterPage, ConversationError> {
-        self.calling_reader(cx)?;
+        if !probe::mutant!(ChatRosterUnchecked) {
+            self.calling_reader(cx)?;
+        }
         let from = UserId(asked.cursor.map_or(Id::MIN, |it| Id(it.0.0.saturating_add(1))));
         let wanted = asked.limit.items() + 1;
         let outside = |rows: Vec<(UserId, Time)>, role| {

@@ -5,13 +5,13 @@
 //! - [`api`]: contract of chat, with its `limits`, `values`, `events` and `refusals`
 //! - `conversation`: state of one conversation, in its `tables`
 //! - `access`: who may see and change what
-//! - `members`, `pending`, `messages`, `history`, `unread`, `pins`, `take_down`, `suspension`, `closing`: its handlers
+//! - `members`, `pending`, `inviters`, `messages`, `history`, `unread`, `pins`, `take_down`, `suspension`, `closing`: its handlers
 //! - `fan_out`: delivery of its changes; `reminders`: notifications of absent members
 //! - `inbox`: one user's conversations, and the changes that the user's devices follow
 //! - `waiting`: invitations and requests in an inbox; `directory`: the list of public channels
 //! - [`start`], [`write`](mod@write), [`read`]: operations; [`view`]: what they answer; `everyone`: mentions
-//! - `file_uses`: reports the files of messages
-//! - [`channel`]: live channels
+//! - `file_uses`: reports the files of messages; `file_pages`: lists them for the backfill
+//! - [`channel`]: live channels; `hiding`: blocks and mutes on them
 //! - [`service`]: service definition
 //! - `workload`: simulation workload, with its access `oracle`
 
@@ -24,9 +24,12 @@ mod directory;
 mod events;
 mod everyone;
 mod fan_out;
+mod file_pages;
 mod file_uses;
+mod hiding;
 mod history;
 mod inbox;
+mod inviters;
 mod limits;
 mod members;
 mod messages;

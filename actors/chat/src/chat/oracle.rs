@@ -1,16 +1,19 @@
 //! Access oracle of the workload: computes from the calls who may see what, and compares every way out with that.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
 
 use base::accounts::api::UserId;
 use base::page::PageLimit;
-use entity::{Caller, Channel, Offset, Operating, Operation, Stop};
+use entity::{Caller, Channel, Offset, Operating, Operation, Stop, Stream};
+use social::blocks::api::{BlockerId, FindHidden};
 use workload::{Fate, View, holds};
 
 use crate::chat::api::{
-    ChatInboxId, ConversationId, PinnedMessages, ReadDeliveries, Roster, Seq, read_message,
+    ChatActivity, ChatChange, ChatInboxId, ConversationId, DeliverChange, PinnedMessages,
+    ReactionChange, ReadDeliveries, Roster, Seq, read_message,
 };
-use crate::chat::channel::{ActivityChannel, ConversationChannel, InboxChannel};
+use crate::chat::channel::{ActivityChannel, ActivityEvent, ConversationChannel, InboxChannel};
 use crate::chat::read::{ChatHistory, ConversationMembers, ReadConversation};
 use crate::chat::view::{MessageState, MessageView};
 
@@ -25,6 +28,10 @@ pub(super) enum Fact {
     TakenDown(Seq),
     /// The text of the latest edit, which is a number.
     Edit(Seq),
+    /// 1 while the user blocks the other one of a direct conversation, whether or not that exists.
+    Blocks(UserId),
+    /// 1 while the user mutes the other one.
+    Mutes(UserId),
 }
 
 /// A call that sets a fact. Times count the calls that have begun.
@@ -85,6 +92,33 @@ impl Facts {
         })
     }
 
+    /// The users who are hidden from a reader. Where the calls allow both, the blocks service says which it is.
+    pub(super) fn hidden_from(
+        &self,
+        reader: UserId,
+        users: &[UserId],
+        view: &mut View<'_>,
+    ) -> Result<BTreeSet<UserId>, String> {
+        let found = view.ask(&BlockerId(reader), &FindHidden { users: users.to_vec() })?.users;
+        let hidden: BTreeSet<UserId> = found.iter().map(|it| it.user).collect();
+        for user in users {
+            let bars = [Fact::Blocks(reader), Fact::Blocks(*user), Fact::Mutes(reader)]
+                .map(|it| self.values(ConversationId::direct(reader, *user), it));
+            let is_hidden = hidden.contains(user);
+            let is_possible = if is_hidden {
+                bars.iter().any(|it| it.contains(&1))
+            } else {
+                bars.iter().all(|it| it.contains(&0))
+            };
+            holds(is_possible, || {
+                format!(
+                    "no order of the calls leads to {user} being hidden from {reader}: {is_hidden}"
+                )
+            })?;
+        }
+        Ok(hidden)
+    }
+
     /// Checks that every way out gives a member the messages as they are, and another user nothing.
     pub(super) fn check_reader(
         &self,
@@ -98,7 +132,8 @@ impl Facts {
             format!("no order of the calls leads to {user} being a member: {is_member}")
         })?;
         reader.check_routes(view)?;
-        reader.check_channels(view)
+        reader.check_channels(view)?;
+        if is_member { reader.check_shared_channels(view) } else { Ok(()) }
     }
 }
 
@@ -107,6 +142,10 @@ pub(super) struct Reader<'a> {
     pub(super) conversation: ConversationId,
     pub(super) user: UserId,
     pub(super) is_member: bool,
+    /// All users of the workload.
+    pub(super) users: &'a [UserId],
+    /// Those whom a block or a mute hides from this one.
+    pub(super) hidden: BTreeSet<UserId>,
     /// All its messages.
     pub(super) messages: &'a [MessageView],
 }
@@ -128,7 +167,13 @@ impl Reader<'_> {
 
         let roster =
             ConversationMembers { conversation, roster: Roster::Members, cursor: None, limit };
-        self.check_admitted("read positions", self.attempt(view, |cx| roster.run(cx))?.is_some())?;
+        let roster = self.attempt(view, |cx| roster.run(cx))?;
+        self.check_admitted("members", roster.is_some())?;
+        for it in roster.into_iter().flat_map(|it| it.members) {
+            holds(it.read.is_none() || !self.hidden.contains(&it.profile.user), || {
+                format!("{} gets the read position of the hidden {it:?}", self.user)
+            })?;
+        }
         let summary = self.attempt(view, |cx| ReadConversation { conversation }.run(cx))?;
         self.check_admitted("counts", summary.as_ref().is_some_and(|it| it.counts.is_some()))?;
         let Some(last) = self.messages.last() else { return Ok(()) };
@@ -143,7 +188,9 @@ impl Reader<'_> {
                 format!("{} reads the deleted {single:?}", self.user)
             });
         }
-        self.check_text("single message", last.seq, single.map(|it| it.body).as_deref())
+        // It is no way out: operations read it to find the author, and refuse across a block.
+        let unhidden = Self { hidden: BTreeSet::new(), ..*self };
+        unhidden.check_text("single message", last.seq, single.map(|it| it.body).as_deref())
     }
 
     fn check_channels(&self, view: &mut View<'_>) -> Result<(), String> {
@@ -164,8 +211,72 @@ impl Reader<'_> {
             if let Some(seq) = event.change.seq() {
                 self.check_text("inbox channel", seq, event.message.map(|it| it.body).as_deref())?;
             }
+            if let ChatChange::Reacted(it) = event.change {
+                holds(!self.hidden.contains(&it.user), || {
+                    format!("{} gets the hidden {it:?}", self.user)
+                })?;
+            }
         }
         Ok(())
+    }
+
+    /// Checks what a member would get on the channels that all members follow, if each user wrote, reacted and typed now.
+    fn check_shared_channels(&self, view: &mut View<'_>) -> Result<(), String> {
+        let item = |change| DeliverChange {
+            conversation: self.conversation,
+            change,
+            reader: None,
+            counts: None,
+            message: None,
+        };
+        for user in self.users.iter().copied() {
+            let is_hidden = self.hidden.contains(&user);
+            let is_of_user =
+                |it: &&MessageView| it.author.as_ref().is_some_and(|it| it.user == user);
+            if let Some(seq) = self.messages.iter().rfind(is_of_user).map(|it| it.seq) {
+                let event =
+                    self.live::<ConversationChannel>(&[item(ChatChange::Sent(seq))], view)?;
+                self.check_text(
+                    "conversation channel",
+                    seq,
+                    event.message.map(|it| it.body).as_deref(),
+                )?;
+            }
+            if let Some(seq) = self.messages.last().map(|it| it.seq) {
+                let reacted = ChatChange::Reacted(ReactionChange {
+                    seq,
+                    user,
+                    emoji: "👍".to_owned(),
+                    is_given: true,
+                });
+                let expected = if is_hidden { ChatChange::Changed(seq) } else { reacted.clone() };
+                let shown = self.live::<ConversationChannel>(&[item(reacted)], view)?.change;
+                holds(shown == expected, || {
+                    format!("{} gets {shown:?}, not {expected:?}", self.user)
+                })?;
+            }
+            let expected =
+                if is_hidden { ActivityEvent::Hidden {} } else { ActivityEvent::Typing(user) };
+            let shown = self.live::<ActivityChannel>(&[ChatActivity::Typing(user)], view)?;
+            holds(shown == expected, || format!("{} gets {shown:?}, not {expected:?}", self.user))?;
+        }
+        Ok(())
+    }
+
+    /// What the user gets live for an item. History and recovery, which are always shown for the account, have the same.
+    fn live<C: Channel<Shown: PartialEq + Debug>>(
+        &self,
+        item: &[<C::Stream as Stream>::Item; 1],
+        view: &mut View<'_>,
+    ) -> Result<C::Shown, String> {
+        let own = view.run(&Caller::Account(self.user.0), |cx| C::show(item, cx))?.remove(0);
+        if view.run(&Caller::Anyone, |cx| C::differing(item, &[self.user.0], cx))?.is_empty() {
+            let shared = view.run(&Caller::Anyone, |cx| C::show(item, cx))?.remove(0);
+            holds(shared == own, || {
+                format!("{} gets {shared:?} live, and {own:?} later", self.user)
+            })?;
+        }
+        Ok(own)
     }
 
     /// Runs an operation as the user; none if it is refused.
@@ -187,11 +298,14 @@ impl Reader<'_> {
         })
     }
 
-    /// A message is for members and for its author.
+    /// A message is for members and for its author. That of a hidden user has no text.
     fn check_text(&self, way: &str, seq: Seq, shown: Option<&str>) -> Result<(), String> {
         let is_own = |it: &MessageView| it.author.as_ref().is_some_and(|it| it.user == self.user);
         let message = self.messages.iter().find(|it| it.seq == seq);
-        let expected = message.filter(|it| self.is_member || is_own(it)).map(|it| it.body.as_str());
+        let expected = message.filter(|it| self.is_member || is_own(it)).map(|it| {
+            let is_hidden = it.author.as_ref().is_some_and(|it| self.hidden.contains(&it.user));
+            if is_hidden { "" } else { it.body.as_str() }
+        });
         holds(shown == expected, || {
             format!("{way}: {} gets {shown:?} for {seq}, not {expected:?}", self.user)
         })

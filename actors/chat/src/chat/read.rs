@@ -13,6 +13,7 @@ use crate::chat::api::{
     FindMessage, FoundMessage, ListedConversations, MessageError, NoMemberError, PageMessages,
     PageRoster, Roster, Seq, Summarize, Summary, UnreadCounts,
 };
+use crate::chat::inviters::invited_across_block;
 use crate::chat::view::{ChatUser, MessageView, Users};
 
 /// Asks for the caller's conversations and invitations, the one with the latest message first.
@@ -167,7 +168,8 @@ impl Operation for MyConversations {
         rows.retain(|(place, _)| self.cursor.is_none_or(|it| *place < it));
         rows.sort_unstable_by_key(|it| Reverse(it.0));
         let (rows, next) = page(rows, self.limit.items());
-        let conversations = show(rows.into_iter().map(|it| it.1).collect(), cx)?;
+        let mut conversations = show(rows.into_iter().map(|it| it.1).collect(), cx)?;
+        conversations.retain(|it| it.role.is_some());
         Ok(ConversationsPage { conversations, next, unread, mentions })
     }
 }
@@ -181,7 +183,7 @@ impl Operation for ReadConversation {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<ConversationView, Stop> {
         let summary = cx.ask(&self.conversation, &Summarize {})??;
-        Ok(show(vec![(self.conversation, summary)], cx)?.remove(0))
+        Ok(show(vec![(self.conversation, summary)], cx)?.pop().ok_or(NoMemberError::Unknown)?)
     }
 }
 
@@ -244,10 +246,19 @@ fn place(conversation: ConversationId, active_at: Time) -> Id {
     Id(u128::from(active_at.micros()) << 64 | conversation.0.0 & u128::from(u64::MAX))
 }
 
+/// Shows conversations to the caller. An invitation across a block counts as none, which leaves a group out.
 pub(super) fn show(
-    all: Vec<(ConversationId, Summary)>,
+    mut all: Vec<(ConversationId, Summary)>,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<ConversationView>, Stop> {
+    let invited =
+        all.iter().filter(|(id, it)| !id.is_direct() && it.role == Some(ChatRole::Invited));
+    let ended = invited_across_block(&invited.map(|it| it.0).collect::<Vec<_>>(), cx)?;
+    all.retain_mut(|(id, it)| {
+        it.role = it.role.filter(|_| !ended.contains(id));
+        it.role.is_some() || it.kind == ConversationKind::Channel
+    });
+
     let last = |id: ConversationId, it: &Summary| Some((id, it.counts?.last));
     let mut latest = find_messages(all.iter().filter_map(|(id, it)| last(*id, it)).collect(), cx)?;
     let peers = all.iter().filter_map(|(_, it)| it.peer);

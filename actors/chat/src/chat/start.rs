@@ -5,9 +5,10 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use social::blocks::api::{BlockedError, BlockerId, FindHidden};
 
 use crate::chat::api::{
-    Ban, ChatInboxId, CheckRoom, ConversationError, ConversationId, ConversationKind, INVITED_MAX,
-    InboxFullError, Invite, Join, NAME_CHARS_MAX, StartDirect,
+    Ban, ChatInboxId, CheckRoom, ConversationError, ConversationId, ConversationKind, EndPending,
+    INVITED_MAX, InboxFullError, Invite, Join, NAME_CHARS_MAX, StartDirect,
 };
+use crate::chat::inviters::invited_across_block;
 use crate::chat::pending::admit_followers;
 
 /// Creates a group or a channel. The caller is its owner.
@@ -126,6 +127,10 @@ impl Operation for JoinConversation {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         check_room(self.conversation, cx)?;
+        for conversation in invited_across_block(&[self.conversation], cx)? {
+            let user = UserId(cx.account()?);
+            cx.call(&conversation, &EndPending { user })??;
+        }
         Ok(cx.call(&self.conversation, &Join {})??)
     }
 }

@@ -81,6 +81,10 @@ impl Users {
         Ok(Self(users.collect()))
     }
 
+    pub(super) fn has(&self, user: UserId) -> bool {
+        self.0.contains_key(&user)
+    }
+
     pub(super) fn get(&self, user: UserId) -> Option<ChatUser> {
         self.0.get(&user).cloned()
     }

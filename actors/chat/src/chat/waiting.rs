@@ -10,7 +10,8 @@ use base::accounts::api::UserId;
 use entity::{Handle, Never, Table, Time, data};
 
 use crate::chat::api::{
-    CONVERSATIONS_MAX, ChatInboxId, ChatRole, ConversationId, EndPending, WAITING_MAX,
+    CONVERSATIONS_MAX, ChatInboxId, ChatRole, ConversationId, EndInvitationFrom, EndPending,
+    WAITING_MAX,
 };
 use crate::chat::inbox::{ChatInbox, Cx, Listed};
 
@@ -98,14 +99,16 @@ impl Handle<NoteFollowedSender> for ChatInbox {
 
 impl Handle<NoteChatBlock> for ChatInbox {
     fn handle(&mut self, note: NoteChatBlock, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let pair = (note.blocker, note.blocked);
+        let (user, pair) = (cx.key().0, (note.blocker, note.blocked));
+        let other = if note.blocker == user { note.blocked } else { note.blocker };
+        // Also when a block ends: it may have begun before release 3.
+        cx.send_many(without_sender(cx), &EndInvitationFrom { user, inviter: other });
         if !note.is_active {
             cx.remove::<Blocks>(&pair);
             return Ok(());
         }
 
         cx.put::<Blocks>(&pair, &());
-        let other = if note.blocker == cx.key().0 { note.blocked } else { note.blocker };
         for (conversation, _) in entries(|it| it.sender == other, cx) {
             self.dismiss(conversation, cx);
         }
@@ -145,6 +148,13 @@ pub(super) fn displaceable(cx: &Cx<'_>) -> Option<ConversationId> {
         let mut listed = cx.scan_all::<Listed>(CONVERSATIONS_MAX).into_iter();
         listed.find(|it| it.1 == ChatRole::Invited).map(|it| it.0)
     })
+}
+
+/// The invitations from before release 3.
+fn without_sender(cx: &Cx<'_>) -> Vec<ConversationId> {
+    let listed = cx.scan_all::<Listed>(CONVERSATIONS_MAX).into_iter();
+    let invited = listed.filter(|it| it.1 == ChatRole::Invited).map(|it| it.0);
+    invited.filter(|it| cx.get::<Waiting>(it).is_none()).collect()
 }
 
 fn entries(

@@ -1,4 +1,4 @@
-//! Simulation workload: users who write, read, come and go in several conversations, with several devices at once.
+//! Simulation workload: users who write, read, block, come and go in several conversations, with several devices at once.
 //!
 //! Every inbox has the messages of a conversation in its one order, without a gap while the user is a member. Counts are
 //! what follows from messages and read positions, and are the last ones that the devices were told. Who sees
@@ -10,6 +10,7 @@ use base::accounts::api::{HandleName, Open, PasswordHash, UserId};
 use base::page::PageLimit;
 use entity::setting::Settings;
 use entity::{Caller, Command, Id, Offset};
+use social::blocks::api::{Block, BlockerId, Mute, Unblock, Unmute};
 use social::posts::api::Mention;
 use workload::{Call, Chance, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
 
@@ -23,7 +24,7 @@ use crate::chat::oracle::{Fact, Facts, Reader};
 use crate::chat::read::{ChatHistory, ConversationMembers, ConversationView, MyConversations};
 use crate::chat::view::MessageView;
 
-/// The first user of this workload, who is in every conversation to the end.
+/// The first user of this workload, who is in every conversation to the end, and on no side of a block or a mute.
 const USERS_FROM: u128 = 44_000_000;
 
 /// Most calls: no inbox gets more changes than it keeps.
@@ -99,6 +100,10 @@ impl Workload for Chatting {
     fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
         self.calls = Some(self.calls + 1).filter(|it| *it <= CALLS_MAX)?;
         let to = *chance.pick(&self.conversations);
+        if self.users > 2 && chance.below(20) == 0 {
+            self.pending.begin(client, (to, user(0), Doing::Other, self.calls));
+            return Some(self.bar(chance));
+        }
         let users = if to.is_direct() { 2 } else { self.users };
         let (by, other) = (user(chance.below(users)), chance.within(1..=users - 1));
         let last = self.last.get(&to).map_or(0, |it| it.0);
@@ -180,6 +185,21 @@ impl Workload for Chatting {
 }
 
 impl Chatting {
+    /// A block or a mute begins or ends.
+    fn bar(&mut self, chance: &mut Chance) -> Call {
+        let mut users: Vec<UserId> = (1..self.users).map(user).collect();
+        chance.shuffle(&mut users);
+        let (by, user) = (users[0], users[1]);
+        let (fact, value, call) = match chance.below(4) {
+            0 => (Fact::Blocks(by), 1, Call::command(&BlockerId(by), &Block { user })),
+            1 => (Fact::Blocks(by), 0, Call::command(&BlockerId(by), &Unblock { user })),
+            2 => (Fact::Mutes(by), 1, Call::command(&BlockerId(by), &Mute { user })),
+            _ => (Fact::Mutes(by), 0, Call::command(&BlockerId(by), &Unmute { user })),
+        };
+        self.facts.begin((ConversationId::direct(by, user), fact), value, self.calls);
+        call
+    }
+
     fn check_conversation(
         &self,
         conversation: ConversationId,
@@ -197,7 +217,8 @@ impl Chatting {
         let (roster, limit) = (Roster::Members, PageLimit::MAX);
         let members = ConversationMembers { conversation, roster, cursor: None, limit };
         let members = view.perform(&Caller::Account(user(0).0), &members)?.members;
-        for user in (0..self.users).map(user) {
+        let users: Vec<UserId> = (0..self.users).map(user).collect();
+        for user in users.iter().copied() {
             let list = view.perform(
                 &Caller::Account(user.0),
                 &MyConversations { is_request: None, cursor: None, limit },
@@ -205,8 +226,16 @@ impl Chatting {
             let listed = list.conversations.into_iter().find(|it| it.conversation == conversation);
             let is_member = members.iter().any(|it| it.profile.user == user);
             holds(listed.is_some() == is_member, || format!("{user} lists {listed:?}"))?;
+            let hidden = self.facts.hidden_from(user, &users, view)?;
             self.facts.check_reader(
-                &Reader { conversation, user, is_member, messages: &messages },
+                &Reader {
+                    conversation,
+                    user,
+                    is_member,
+                    users: &users,
+                    hidden,
+                    messages: &messages,
+                },
                 view,
             )?;
             let has_receipt = members.iter().any(|it| it.profile.user == user && it.read.is_some());

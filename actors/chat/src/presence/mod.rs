@@ -6,9 +6,11 @@
 //! - `user`: the devices of one user, united
 //! - [`watch`]: who may see it, as an operation and as a live channel
 //! - [`service`]: service definition
-//! - `workload`: simulation workload
+//! - `workload`: simulation workload, with its access `oracle`
 
 pub mod api;
+#[cfg(feature = "simulated")]
+mod oracle;
 mod service;
 mod user;
 pub mod watch;

@@ -82,7 +82,8 @@ fn visible(users: &[UserId], cx: &mut Operating<'_>) -> Result<Vec<UserId>, Stop
             PresenceAudience::OnlyMe => false,
         };
         let is_blocked = hidden.users.iter().any(|it| it.is_blocked || it.is_blocking);
-        Some(own.presence.user).filter(|it| *it == caller || is_among && !is_blocked)
+        let is_shown = is_among && !is_blocked || probe::mutant!(PresenceUnchecked);
+        Some(own.presence.user).filter(|it| *it == caller || is_shown)
     });
     Ok(visible.collect())
 }

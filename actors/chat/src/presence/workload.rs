@@ -1,15 +1,19 @@
 //! Simulation workload: devices that come, go and flap. Presence converges: every user ends offline.
+//!
+//! Who sees whose presence is checked by the `oracle`.
 
 use std::collections::BTreeMap;
 
-use base::accounts::api::UserId;
+use base::accounts::api::{Open, PasswordHash, UserId};
 use entity::Id;
 use entity::setting::Settings;
 use workload::{Call, Chance, Done, Fate, PendingOperations, Under, View, Workload, Wrong, holds};
 
 use crate::presence::api::{
-    MyPresence, OwnPresence, PresenceId, PresenceStatus, SendHeartbeat, SignOffDevice, UserPresence,
+    MyPresence, OwnPresence, PresenceId, PresenceStatus, SendHeartbeat, SetPresenceAudience,
+    SignOffDevice, UserPresence,
 };
+use crate::presence::oracle::{Facts, Tie};
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 45_000_000;
@@ -19,7 +23,12 @@ pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> 
     let clients = chance.index(5) + 1;
     let (users, devices) = (chance.within(1..=4), chance.within(1..=20));
     let (pending, heard, seen) = Default::default();
-    Box::new(Flapping { clients, users, devices, pending, heard, seen })
+    let facts = Facts::draw(&(0..users).map(user).collect::<Vec<_>>(), chance);
+    Box::new(Flapping { clients, users, devices, pending, heard, seen, facts })
+}
+
+fn user(number: u64) -> UserId {
+    UserId(Id(USERS_FROM + u128::from(number)))
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -27,6 +36,7 @@ enum Doing {
     Beat(PresenceId),
     SignOff,
     Look,
+    Tie(Tie),
 }
 
 #[derive(Debug)]
@@ -39,6 +49,7 @@ struct Flapping {
     heard: BTreeMap<PresenceId, bool>,
     /// What clients saw, by user and version.
     seen: BTreeMap<(UserId, u64), PresenceStatus>,
+    facts: Facts,
 }
 
 impl Flapping {
@@ -59,8 +70,25 @@ impl Workload for Flapping {
         self.clients
     }
 
+    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+        let accounts = (0..self.users).map(|it| {
+            let handle = format!("presence_{it}").parse().expect("a handle");
+            Call::command(&user(it), &Open { handle, password_hash: PasswordHash("hash".into()) })
+        });
+        let audiences = self.facts.audiences.iter().map(|(user, audience)| {
+            Call::command(&PresenceId(*user), &SetPresenceAudience { audience: *audience })
+        });
+        accounts.chain(audiences).collect()
+    }
+
     fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
-        let user = PresenceId(UserId(Id(USERS_FROM + u128::from(chance.below(self.users)))));
+        if chance.flips()
+            && let Some(tie) = self.facts.begin()
+        {
+            self.pending.begin(client, Doing::Tie(tie));
+            return Some(tie.call());
+        }
+        let user = PresenceId(user(chance.below(self.users)));
         let device = chance.below(self.devices).to_string();
         let (doing, call) = match chance.below(4) {
             0 => (Doing::SignOff, Call::command(&user, &SignOffDevice { device })),
@@ -81,6 +109,11 @@ impl Workload for Flapping {
             Doing::Beat(user) => *self.heard.entry(user).or_default() |= fate == Fate::Done,
             Doing::Look => done.reply().map_or(Ok(()), |it: OwnPresence| self.see(it.presence))?,
             Doing::SignOff => {}
+            Doing::Tie(tie) => {
+                // A follow across a block is refused.
+                self.facts.end(tie, fate);
+                return Ok(());
+            }
         }
         holds(fate != Fate::Refused, || format!("{doing:?} is refused"))
     }
@@ -94,6 +127,9 @@ impl Workload for Flapping {
                 PresenceStatus::Away | PresenceStatus::Online => !view.is_at_rest(),
             };
             holds(is_right, || format!("it ends as {presence:?}")).under(&user)?;
+        }
+        for user in (0..self.users).map(user) {
+            self.facts.check(user, view).under(&PresenceId(user))?;
         }
         Ok(())
     }

@@ -33,6 +33,26 @@ async fn a_former_member_reads_no_edit() {
 }
 
 #[tokio::test]
+async fn a_former_member_gets_own_messages_without_what_others_add() {
+    let rig = rig().await;
+    let [ann, ben, _] = three(&rig).await;
+    let chat = ann.gathers("group", &[&ben]).await;
+    let mut device = ben.device().await;
+    ben.says(&chat, "sparrow").await;
+    device.gets("/message/body", json!("sparrow")).await;
+    ann.does(&format!("PUT {chat}/bans/{}", ben.id), NONE).await;
+    ann.does(&format!("PUT {chat}/messages/1/reactions"), json!({ "emoji": "👎" })).await;
+    let reply = json!({ "client_id": "a", "body": "Gone", "thread": 1 });
+    ann.does(&format!("POST {chat}/messages"), reply).await;
+
+    let export = ben.get("/v1/me/export?cursor=messages").await.to_string();
+    for shown in [export, ben.recalls(&format!("chat:{}", ben.id)).await] {
+        assert!(shown.contains("sparrow") && shown.contains(r#""replies":0"#), "{shown}");
+        assert!(!shown.contains('👎'), "{shown}");
+    }
+}
+
+#[tokio::test]
 async fn a_removal_revokes_the_invitations_of_the_removed_member() {
     let rig = rig().await;
     let [ann, ben, cho] = three(&rig).await;

@@ -1,6 +1,7 @@
 //! Chat and presence as clients use them: over HTTP, and live.
 
 mod access;
+mod blocks;
 mod features;
 mod members;
 mod messages;

@@ -139,6 +139,14 @@ impl<'a> Person<'a> {
         socket.hear().await.to_string()
     }
 
+    /// What a client gets that recovers a channel from its beginning, as text.
+    pub(crate) async fn recovers(&self, channel: &str) -> String {
+        let mut socket = Socket::connected(self.rig, &self.token).await;
+        let subscribe = json!({ "channel": channel, "recover": true, "offset": 0, "epoch": "" });
+        socket.say(&json!({ "id": 2, "subscribe": subscribe })).await;
+        socket.hear().await.to_string()
+    }
+
     pub(crate) async fn device(&self) -> Device {
         self.follows(&format!("chat:{}", self.id)).await.expect("it is the user's own")
     }

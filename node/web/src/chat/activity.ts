@@ -41,7 +41,10 @@ export function useActivity({ conversation: id, is_large, peer }: Conversation) 
     const stops = [
       conversations().listen({ id, onEvent, onGap: () => {} }),
       follow(`activity:${id}`, {
-        onNews: (news) => ('typing' in news ? beginTyping(news.typing) : noteRead(news.read.user, news.read.seq)),
+        onNews: (news) => {
+          if ('typing' in news) beginTyping(news.typing);
+          if ('read' in news) noteRead(news.read.user, news.read.seq);
+        },
         onGap: load,
       }),
     ];

@@ -4,7 +4,6 @@ import { go } from '../address';
 import { call, isPassing, pause, Refusal } from '../api/client';
 import { follow, followOnly } from '../api/live';
 import { me } from '../state';
-import { readHidden, screened } from './hidden';
 import { advance, badgeOf, hasRole, isOutdatedBy, mergeConversation } from './rules';
 import type { ChatEvent, Conversation } from './types';
 
@@ -33,7 +32,6 @@ class Conversations {
   private readonly followed = new Map<string, () => void>();
   private readonly stops: (() => void)[];
   private readonly outdated = new Set<string>();
-  private hidden: ReadonlySet<string> | null = null;
   private isListOutdated = false;
   private isReading = false;
   private isClosed = false;
@@ -111,7 +109,6 @@ class Conversations {
     // One that the list lacks was left, or joined a moment ago.
     const wanted = new Set([...ids, ...(list ? this.listed.value.map((it) => it.conversation) : [])]);
     await Promise.all([...wanted].filter((id) => !told.has(id)).map(async (id) => told.set(id, await readOne(id))));
-    if ((list || !this.hidden) && [...told.values()].some((it) => it?.is_large)) this.hidden = await readHidden();
 
     const known = new Map(this.known.value);
     for (const [id, it] of told) known.set(id, it && mergeConversation(known.get(id), it));
@@ -124,8 +121,7 @@ class Conversations {
     const wanted = large.filter((id, at) => at < FOLLOWED_MAX || this.listeners.value.some((it) => it.id === id));
     const begin = (id: string) =>
       follow(`conversation:${id}`, {
-        onNews: (event) =>
-          this.receive(event.message ? { ...event, message: screened(event.message, this.hidden) } : event),
+        onNews: this.receive,
         onGap: () => {
           this.refresh(id);
           for (const it of this.listeners.value) if (it.id === id) it.onGap();

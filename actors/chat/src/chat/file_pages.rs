@@ -1,0 +1,58 @@
+//! The files of all messages of a conversation, page by page, for the backfill after an upgrade.
+//!
+//! The query checks no membership: no route leads here.
+
+use base::accounts::api::UserId;
+use base::page::page;
+use entity::{Answer, Never, data};
+use files::media::api::FileId;
+
+use crate::chat::api::Seq;
+use crate::chat::conversation::{Conversation, Cx};
+use crate::chat::tables::{Messages, TakenDown};
+
+/// Most messages examined for one page.
+const PAGE: usize = 100;
+
+/// Asks which files the messages show, oldest first. Messages that are taken down count: they may be restored.
+#[data]
+pub struct PageMessageFiles {
+    /// The `next` of the page before.
+    pub after: Option<Seq>,
+}
+
+/// Some messages with files.
+#[data]
+pub struct MessageFilesPage {
+    /// At most 100. There may be none although more follow.
+    pub messages: Vec<MessageFiles>,
+    /// Where to go on, when there are more.
+    pub next: Option<Seq>,
+}
+
+/// The files of one message.
+#[data]
+pub struct MessageFiles {
+    /// Which message.
+    pub seq: Seq,
+    /// Who wrote it, and owns the files.
+    pub author: UserId,
+    /// Its files.
+    pub files: Vec<FileId>,
+}
+
+impl Answer<PageMessageFiles> for Conversation {
+    fn answer(&self, asked: PageMessageFiles, cx: &Cx<'_>) -> Result<MessageFilesPage, Never> {
+        let from = Seq(asked.after.map_or(0, |it| it.0.saturating_add(1)));
+        let (mut rows, next) = page(cx.scan::<Messages>(&from, PAGE + 1), PAGE);
+        let taken_down = cx.scan::<TakenDown>(&from, PAGE).into_iter();
+        rows.extend(taken_down.filter(|(seq, _)| next.is_none_or(|last| *seq <= last)));
+
+        let messages = rows.into_iter().filter_map(|(seq, message)| {
+            let author = message.author.filter(|_| !message.files.is_empty())?;
+            let files = message.files.iter().map(|it| it.file).collect();
+            Some(MessageFiles { seq, author, files })
+        });
+        Ok(MessageFilesPage { messages: messages.collect(), next })
+    }
+}

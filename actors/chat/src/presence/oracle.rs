@@ -1,0 +1,97 @@
+//! Access oracle of the workload: computes from the calls who may see whose presence, and compares both ways out with that.
+
+use std::collections::BTreeMap;
+
+use base::accounts::api::UserId;
+use entity::{Caller, Channel};
+use social::blocks::api::{Block, BlockerId};
+use social::follows::api::{Follow, FollowerId};
+use workload::{Call, Chance, Fate, View, holds};
+
+use crate::presence::api::{PresenceAudience, PresenceId};
+use crate::presence::watch::{PresenceChannel, PresenceOfUsers};
+
+/// What the first user does to the second. Each is called once at most, and never taken back.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) enum Tie {
+    Follows(UserId, UserId),
+    Blocks(UserId, UserId),
+}
+
+/// Audiences, follows and blocks.
+#[derive(Debug)]
+pub(super) struct Facts {
+    pub(super) audiences: BTreeMap<UserId, PresenceAudience>,
+    planned: Vec<Tie>,
+    called: BTreeMap<Tie, Fate>,
+}
+
+impl Tie {
+    pub(super) fn call(self) -> Call {
+        match self {
+            Self::Follows(by, user) => Call::command(&FollowerId(by), &Follow { user }),
+            Self::Blocks(by, user) => Call::command(&BlockerId(by), &Block { user }),
+        }
+    }
+}
+
+impl Facts {
+    pub(super) fn draw(users: &[UserId], chance: &mut Chance) -> Self {
+        let all =
+            [PresenceAudience::Everyone, PresenceAudience::Followed, PresenceAudience::OnlyMe];
+        let audiences = users.iter().map(|it| (*it, *chance.pick(&all))).collect();
+        let mut planned = Vec::new();
+        for by in users {
+            for user in users.iter().filter(|it| *it != by) {
+                planned.extend(chance.flips().then_some(Tie::Follows(*by, *user)));
+                planned.extend((chance.below(5) == 0).then_some(Tie::Blocks(*by, *user)));
+            }
+        }
+        chance.shuffle(&mut planned);
+        Self { audiences, planned, called: BTreeMap::new() }
+    }
+
+    /// The next tie to call, if one is left.
+    pub(super) fn begin(&mut self) -> Option<Tie> {
+        let tie = self.planned.pop()?;
+        self.called.insert(tie, Fate::Unknown);
+        Some(tie)
+    }
+
+    pub(super) fn end(&mut self, tie: Tie, fate: Fate) {
+        self.called.insert(tie, fate);
+    }
+
+    /// Checks who gets the presence of a user, from the route and from the channel.
+    pub(super) fn check(&self, user: UserId, view: &mut View<'_>) -> Result<(), String> {
+        let asked = PresenceOfUsers { ids: user.to_string().parse().expect("one id") };
+        for reader in self.audiences.keys() {
+            let caller = Caller::Account(reader.0);
+            let route = !view.perform(&caller, &asked)?.users.is_empty();
+            let channel =
+                view.run(&caller, |cx| PresenceChannel::authorizes(&PresenceId(user), cx))?;
+            holds(route == channel && self.allows(*reader, user, route), || {
+                format!("{reader} gets it from the route: {route}, from the channel: {channel}")
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Whether the calls can have led to a reader seeing a user, or to not seeing them.
+    fn allows(&self, reader: UserId, user: UserId, sees: bool) -> bool {
+        let may_be = |tie, is_there| {
+            self.called.get(&tie).unwrap_or(&Fate::Refused).allows(u64::from(is_there))
+        };
+        let by_audience = match self.audiences[&user] {
+            PresenceAudience::Everyone => sees,
+            PresenceAudience::Followed => may_be(Tie::Follows(user, reader), sees),
+            PresenceAudience::OnlyMe => !sees,
+        };
+        let blocks = [Tie::Blocks(reader, user), Tie::Blocks(user, reader)];
+        match (reader == user, sees) {
+            (true, _) => sees,
+            (false, true) => by_audience && blocks.iter().all(|it| may_be(*it, false)),
+            (false, false) => by_audience || blocks.iter().any(|it| may_be(*it, true)),
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! Chat with blocks and accounts: invitations of release 2, and who shares the rendering of live items.
+
+use std::time::Duration;
+
+use actors::accounts::api::{SetStanding, Standing};
+use actors::blocks::api::{BlockerId, Mute};
+use actors::chat::api::{
+    ChatActivity, ChatChange, ChatInboxId, ChatInboxes, ConversationId, Conversations,
+    DeliverChange, Invite, NoteRole, ReactionChange, Seq,
+};
+use actors::chat::channel::{ActivityChannel, ActivityEvent, ConversationChannel};
+use entity::{Address, Caller, Channel, Id, Key, Kind};
+use serde_json::{Value, json};
+
+use crate::feeds::{user, world};
+use crate::world::{Answered, World};
+
+const OWNER: u128 = 1;
+const MEMBER: u128 = 2;
+const INVITED: u128 = 3;
+const LATE: u128 = 4;
+
+/// Tables that release 2 did not write: `waiting` and `blocks` of an inbox, and `inviters` of a conversation.
+const LATER_OF_INBOX: [u8; 2] = [5, 6];
+const LATER_OF_CONVERSATION: [u8; 1] = [14];
+
+fn try_ask(world: &mut World, by: u128, line: &str, body: &Value) -> Answered {
+    let answered = world.request(&Caller::Account(Id(by)), line, &body.to_string());
+    world.pass(Duration::from_millis(1));
+    answered
+}
+
+fn tell(world: &mut World, by: u128, line: &str) -> Value {
+    try_ask(world, by, line, &json!({})).unwrap_or_else(|problem| panic!("{line}: {problem:?}"))
+}
+
+fn block(world: &mut World, method: &str, (by, other): (u128, u128)) {
+    tell(world, by, &format!("{method} /v1/me/blocks/{}", user(other)));
+}
+
+fn join(world: &mut World, by: u128, chat: ConversationId) -> Answered {
+    try_ask(world, by, &format!("POST /v1/conversations/{chat}/members"), &json!({}))
+}
+
+/// A conversation of the owner and the member.
+fn create(world: &mut World, kind: &str) -> ConversationId {
+    let new = json!({ "kind": kind, "name": "Tea", "invited": [user(MEMBER)] });
+    let created = try_ask(world, OWNER, "POST /v1/conversations", &new).expect("it is valid");
+    let chat = created["conversation"].as_str().expect("a text").parse().expect("an id");
+    join(world, MEMBER, chat).expect("it is invited");
+    chat
+}
+
+/// Leaves an invitation by the member, and all blocks so far, as release 2 stored them.
+fn invite_in_release_2(world: &mut World, chat: ConversationId) {
+    let inbox = Address { kind: ChatInboxes::TAG, key: user(INVITED).to_bytes() };
+    let (member, invite) = (Caller::Account(Id(MEMBER)), Invite { user: user(INVITED) });
+    // Creates the inbox, unless a block has.
+    world
+        .call(&ChatInboxId(user(INVITED)), &NoteRole { conversation: chat, role: None })
+        .expect("it takes no room");
+    world.remove_rows(&inbox, &LATER_OF_INBOX);
+    world.call_as(&member, &chat, &invite).expect("members invite");
+    world.settle();
+    world.remove_rows(&inbox, &LATER_OF_INBOX);
+    let conversation = Address { kind: Conversations::TAG, key: chat.to_bytes() };
+    world.remove_rows(&conversation, &LATER_OF_CONVERSATION);
+}
+
+fn is_listed(world: &mut World) -> bool {
+    tell(world, INVITED, "GET /v1/me/conversations")["conversations"] != json!([])
+}
+
+fn is_on_roster(world: &mut World, chat: ConversationId) -> bool {
+    let line = format!("GET /v1/conversations/{chat}/members");
+    let roster = try_ask(world, OWNER, &line, &json!({ "roster": "invited" }));
+    roster.expect("members read it")["members"] != json!([])
+}
+
+const UNKNOWN: Answered = Err((404, "conversation_unknown"));
+
+#[test]
+fn a_block_ends_an_invitation_of_release_2() {
+    for sides in [(INVITED, MEMBER), (MEMBER, INVITED)] {
+        let mut world = world(0, 1..5);
+        let chat = create(&mut world, "group");
+        invite_in_release_2(&mut world, chat);
+        tell(
+            &mut world,
+            OWNER,
+            &format!("PUT /v1/conversations/{chat}/invitations/{}", user(LATE)),
+        );
+        join(&mut world, LATE, chat).unwrap();
+        block(&mut world, "PUT", (INVITED, LATE));
+        assert!(is_listed(&mut world), "a later member has not made it");
+
+        block(&mut world, "PUT", sides);
+        assert!(!is_on_roster(&mut world, chat));
+        block(&mut world, "DELETE", sides);
+        assert!(!is_listed(&mut world));
+        assert_eq!(join(&mut world, INVITED, chat), UNKNOWN);
+    }
+}
+
+#[test]
+fn a_block_of_release_2_holds_against_an_invitation() {
+    for sides in [(INVITED, MEMBER), (MEMBER, INVITED)] {
+        for is_taken_back in [false, true] {
+            let mut world = world(0, 1..4);
+            let (group, channel) = (create(&mut world, "group"), create(&mut world, "channel"));
+            block(&mut world, "PUT", sides);
+            invite_in_release_2(&mut world, group);
+            invite_in_release_2(&mut world, channel);
+            if is_taken_back {
+                block(&mut world, "DELETE", sides);
+            }
+
+            let read = format!("GET /v1/conversations/{channel}");
+            assert_eq!(tell(&mut world, INVITED, &read)["role"], Value::Null);
+            assert!(!is_listed(&mut world));
+            let read = format!("GET /v1/conversations/{group}");
+            assert_eq!(try_ask(&mut world, INVITED, &read, &json!({})), UNKNOWN);
+            assert_eq!(join(&mut world, INVITED, group), UNKNOWN);
+            assert!(!is_on_roster(&mut world, group));
+            assert!(join(&mut world, INVITED, channel).is_ok(), "it needs no invitation");
+        }
+    }
+}
+
+#[test]
+fn another_member_invites_anew_after_a_block_of_release_2() {
+    let mut world = world(0, 1..4);
+    let chat = create(&mut world, "group");
+    block(&mut world, "PUT", (INVITED, MEMBER));
+    invite_in_release_2(&mut world, chat);
+    tell(&mut world, OWNER, &format!("PUT /v1/conversations/{chat}/invitations/{}", user(INVITED)));
+    assert!(is_listed(&mut world));
+    assert!(join(&mut world, INVITED, chat).is_ok());
+}
+
+#[test]
+fn only_readers_across_a_block_or_mute_get_a_rendering_of_their_own() {
+    let mut world = world(0, 1..9);
+    let conversation = create(&mut world, "channel");
+    let message = json!({ "client_id": "a", "body": "Tea?" });
+    let send = format!("POST /v1/conversations/{conversation}/messages");
+    try_ask(&mut world, OWNER, &send, &message).unwrap();
+    for sides in [(3, OWNER), (OWNER, 4), (8, 3)] {
+        block(&mut world, "PUT", sides);
+    }
+    // User 1,100 is behind the first page of the mutes of reader 7.
+    let many = (1_000..1_101).map(|it| (7, it));
+    for (by, muted) in [(5, OWNER), (OWNER, 6), (6, 3)].into_iter().chain(many) {
+        world.call(&BlockerId(user(by)), &Mute { user: user(muted) }).unwrap();
+    }
+
+    let readers: Vec<Id> = (1..=1_000).map(Id).collect();
+    let mut differing = |change| {
+        let item =
+            [DeliverChange { conversation, change, reader: None, counts: None, message: None }];
+        world.operate(&Caller::Anyone, |cx| ConversationChannel::differing(&item, &readers, cx))
+    };
+    assert_eq!(differing(ChatChange::Settings), []);
+    assert_eq!(differing(ChatChange::Sent(Seq(1))), [3, 4, 5].map(Id));
+    let reaction =
+        ReactionChange { seq: Seq(1), user: user(1_100), emoji: "👍".into(), is_given: true };
+    assert_eq!(differing(ChatChange::Reacted(reaction)), [3, 4, 5, 7].map(Id));
+}
+
+#[test]
+fn the_activity_of_a_suspended_member_is_hidden() {
+    let mut world = world(0, 1..3);
+    world.call(&user(MEMBER), &SetStanding { standing: Standing::Suspended }).unwrap();
+    let items = [OWNER, MEMBER].map(|it| ChatActivity::Typing(user(it)));
+    let shown = world.operate(&Caller::Anyone, |cx| ActivityChannel::show(&items, cx));
+    assert_eq!(shown, [ActivityEvent::Typing(user(OWNER)), ActivityEvent::Hidden {}]);
+}
