@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use cluster::executor::{Input, Output, Setup};
 use cluster::slots::{Directory, META, ShardId};
+use entity::Release;
 use raft::group::Group;
 
 use crate::host::Parts;
@@ -31,12 +32,13 @@ impl Leadership<'_> {
     pub(crate) async fn run(&self) -> Result<(), String> {
         let (router, shard) = (&self.parts.router, self.shard);
         let (inbox, mut items) = Inbox::new();
-        router.host(shard, |it| it.inbox = Some(inbox.clone()));
+        let release = router.roster().release();
+        router.host(shard, |it| (it.inbox, it.release) = (Some(inbox.clone()), Some(release)));
         let open = OpenInbox { router: router.clone(), shard };
         tracing::info!(shard = shard.0, term = self.term, "became leader of shard");
         let ended = {
             let living = pin!(self.life().live(&mut items));
-            self.hold(&open, living).await
+            self.hold(&open, release, living).await
         };
         drop((open, inbox));
         reject_all(items);
@@ -49,6 +51,7 @@ impl Leadership<'_> {
     async fn hold(
         &self,
         open: &OpenInbox,
+        release: Release,
         mut living: Pin<&mut impl Future<Output = ()>>,
     ) -> Result<(), String> {
         let Self { parts, shard, group, term } = *self;
@@ -63,6 +66,7 @@ impl Leadership<'_> {
             heirs = leave::successors(router, &parts.leave, shard, group) => heirs,
             heirs = leave::superseded(router, shard, group) => heirs,
             () = driver::drive(router, health, parts.replace_after), if shard == META => return Ok(()),
+            () = finalized(router, release), if shard != META && release < Release::NEWEST => return Ok(()),
         };
         // No request comes in any more. Those that are here have an answer before another node leads, or are
         // sent there under the same name.
@@ -108,7 +112,7 @@ struct OpenInbox {
 
 impl OpenInbox {
     fn close(&self) {
-        self.router.host(self.shard, |it| it.inbox = None);
+        self.router.host(self.shard, |it| (it.inbox, it.release) = (None, None));
     }
 }
 
@@ -116,6 +120,12 @@ impl Drop for OpenInbox {
     fn drop(&mut self) {
         self.close();
     }
+}
+
+/// Waits until the cluster is finalized for a later release. An activation writes one release, so the next has to begin.
+async fn finalized(router: &Router, release: Release) {
+    // Its sender is there as long as the node is.
+    router.rosters().wait_for(|it| it.release() > release).await.map(drop).ok();
 }
 
 /// Forwards a shard's output to other shards.

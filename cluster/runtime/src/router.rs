@@ -46,6 +46,8 @@ pub struct Hosted {
     pub questions: Option<mpsc::Sender<(Question, Bytes)>>,
     /// The way to the shard, while this node leads it.
     pub inbox: Option<Inbox>,
+    /// The release whose layouts the shard writes, while this node leads it.
+    pub release: Option<entity::Release>,
 }
 
 /// The way to every shard. Clones share state.

@@ -43,9 +43,7 @@ impl Finalize {
         let text = if self.asking.json {
             format!("{}\n", json!({ "release": release }))
         } else {
-            format!(
-                "The release of the cluster is {release}; each shard writes it from its next leader on.\n"
-            )
+            format!("The release of the cluster is {release}.\n")
         };
         // A closed output is no failure.
         io::stdout().write_all(text.as_bytes()).ok();
