@@ -1,6 +1,7 @@
 //! Services from outside: operations and messages, in every order that chance comes up with.
 
 mod accounts;
+mod backfill;
 mod changes;
 mod feeds;
 mod home;

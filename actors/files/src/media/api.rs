@@ -15,8 +15,8 @@ pub use crate::media::sign_picture::{PictureAddress, SignPicture};
 pub use crate::media::size::{NoSize, Size, Stored, is_picture_key};
 pub use crate::media::take_down::{InspectFile, InspectedFile, RestoreFile, TakeDownFile};
 pub use crate::media::uses::{
-    AttachFiles, DetachFiles, FileAudience, FileUse, FileUses, ReadUses, USES_MAX, attach_files,
-    detach_files,
+    AttachFiles, BackfillUse, DetachFiles, FileAudience, FileUse, FileUses, ReadUses, USES_MAX,
+    attach_files, detach_files,
 };
 pub use crate::media::viewer_key::ViewerKey;
 
@@ -37,6 +37,7 @@ contract! {
             8: AttachFiles -> (),
             #[frees_space]
             9: DetachFiles -> (),
+            10: BackfillUse -> (),
         }
         queries {
             1: CheckUpload -> () | AddFileError,

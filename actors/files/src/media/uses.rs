@@ -12,7 +12,7 @@ pub const USES_MAX: usize = 500;
 /// The first release in which all nodes report uses.
 const TRACKED_SINCE: Release = Release(3);
 
-/// The uses of files. A file without a row was uploaded before [`TRACKED_SINCE`].
+/// The uses of files. A file without a row was uploaded before [`TRACKED_SINCE`], and no use of it was found.
 pub enum Uses {}
 
 impl Table for Uses {
@@ -40,12 +40,14 @@ pub enum FileUse {
 /// The known uses of a file.
 #[data]
 pub enum FileUses {
-    /// It was uploaded before uses were recorded, so any post or message may show it.
+    /// It was uploaded before uses were recorded, and none is known.
     Untracked,
     /// It was never attached.
     Unattached,
     /// It was attached, and these show it now: at most [`USES_MAX`], the oldest first.
     Attached(Vec<FileUse>),
+    /// As `Attached`, but it was uploaded before uses were recorded: some are missing until the backfill is complete.
+    Backfilled(Vec<FileUse>),
 }
 
 /// The audience of a file that the caller may fetch.
@@ -53,6 +55,8 @@ pub enum FileUses {
 pub enum FileAudience {
     /// Everyone: a public post or a profile shows it.
     Public,
+    /// As `Public`, for a file that was uploaded before uses were recorded.
+    PublicBackfilled,
     /// Everyone who has its address: it was never attached.
     Unlisted,
     /// Everyone who has its address: its uses are not known.
@@ -77,6 +81,18 @@ pub struct DetachFiles {
     pub files: Vec<FileId>,
     /// What showed them.
     pub by: FileUse,
+}
+
+/// Records a use that the backfill has found. One whose post or message was deleted meanwhile grants no access. A repeat
+/// changes nothing.
+#[data]
+pub struct BackfillUse {
+    /// The files of one post or message.
+    pub files: Vec<FileId>,
+    /// What shows them.
+    pub by: FileUse,
+    /// Whether that is a public post. Of more than [`USES_MAX`] uses, the others are forgotten first.
+    pub is_public: bool,
 }
 
 /// Asks for the uses of a file. Refuses a file that is taken down.
@@ -122,32 +138,53 @@ fn is_tracking(release: Release) -> bool {
     release >= TRACKED_SINCE
 }
 
+/// Changes the uses of those `files` that still exist.
+fn update(files: &[FileId], change: impl Fn(&mut Vec<FileUse>), cx: &mut Cx<'_>) {
+    for file in files {
+        let before = cx.get::<Uses>(file);
+        let (mut uses, row): (_, fn(_) -> _) = match before.clone() {
+            None if cx.get::<Files>(file).is_none() => continue,
+            None | Some(FileUses::Untracked) => (Vec::new(), FileUses::Backfilled),
+            Some(FileUses::Backfilled(uses)) => (uses, FileUses::Backfilled),
+            Some(FileUses::Unattached) => (Vec::new(), FileUses::Attached),
+            Some(FileUses::Attached(uses)) => (uses, FileUses::Attached),
+        };
+        change(&mut uses);
+        uses.drain(..uses.len().saturating_sub(USES_MAX));
+        let after = row(uses);
+        if before.as_ref() != Some(&after) {
+            cx.put::<Uses>(file, &after);
+        }
+    }
+}
+
 impl Handle<AttachFiles> for Library {
     fn handle(&mut self, attach: AttachFiles, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for file in attach.files {
-            let mut uses = match cx.get::<Uses>(&file) {
-                None | Some(FileUses::Untracked) => continue,
-                Some(FileUses::Unattached) => Vec::new(),
-                Some(FileUses::Attached(uses)) => uses,
-            };
+        let add = |uses: &mut Vec<FileUse>| {
             if !uses.contains(&attach.by) {
                 uses.push(attach.by);
-                uses.drain(..uses.len().saturating_sub(USES_MAX));
-                cx.put::<Uses>(&file, &FileUses::Attached(uses));
             }
-        }
+        };
+        update(&attach.files, add, cx);
         Ok(())
     }
 }
 
 impl Handle<DetachFiles> for Library {
     fn handle(&mut self, detach: DetachFiles, cx: &mut Cx<'_>) -> Result<(), Never> {
-        for file in detach.files {
-            if let Some(FileUses::Attached(mut uses)) = cx.get::<Uses>(&file) {
-                uses.retain(|it| *it != detach.by);
-                cx.put::<Uses>(&file, &FileUses::Attached(uses));
+        update(&detach.files, |uses| uses.retain(|it| *it != detach.by), cx);
+        Ok(())
+    }
+}
+
+impl Handle<BackfillUse> for Library {
+    fn handle(&mut self, found: BackfillUse, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let add = |uses: &mut Vec<FileUse>| {
+            if !uses.contains(&found.by) {
+                uses.insert(if found.is_public { uses.len() } else { 0 }, found.by);
             }
-        }
+        };
+        update(&found.files, add, cx);
         Ok(())
     }
 }

@@ -54,6 +54,17 @@ contract! {
             2: IsBackfilled -> bool,
         }
     }
+
+    /// The family of the one entity that tracks the scan for attachments of earlier releases.
+    pub AttachmentBackfills(AttachmentBackfillId) "moderation.attachment_backfill" {
+        commands {
+            1: NoteScanProgress -> (),
+        }
+        queries {
+            1: ReadScanProgress -> ScanProgress,
+            2: AreAttachmentsBackfilled -> bool,
+        }
+    }
 }
 
 /// Longest comment of a report or note of an action, in characters: a few sentences.
@@ -307,6 +318,38 @@ pub struct IsBackfilled {
     /// Number of the shard.
     pub shard: u32,
 }
+
+/// How far a shard was scanned for attachments of earlier releases. Greater is further.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub enum ScanProgress {
+    /// The attachments in all slots before this one are recorded.
+    NextSlot(u16),
+    /// All its attachments are recorded.
+    Done,
+}
+
+/// Notes how far a shard was scanned. A repeat changes nothing, nor does a late note of a former leader.
+#[data]
+pub struct NoteScanProgress {
+    /// Number of the shard.
+    pub shard: u32,
+    /// How many shards the cluster has.
+    pub shard_count: u32,
+    /// How far it was scanned.
+    pub progress: ScanProgress,
+}
+
+/// Asks how far a shard was scanned.
+#[data]
+pub struct ReadScanProgress {
+    /// Number of the shard.
+    pub shard: u32,
+}
+
+/// Asks whether all shards were scanned for attachments of earlier releases.
+#[data]
+pub struct AreAttachmentsBackfilled {}
 
 /// Asks for accounts, newest first.
 #[data]

@@ -17,7 +17,9 @@ use social::blocks::api::check_blocked;
 use social::posts::api::{PostId, PostRef, Visibility, look_up};
 
 use crate::moderation::access::may_moderate;
-use crate::moderation::api::{DeskId, IsFileReported};
+use crate::moderation::api::{
+    AreAttachmentsBackfilled, AttachmentBackfillId, DeskId, IsFileReported,
+};
 
 /// Decides whether the caller may fetch a file now, in any size or form. Every way to its bytes asks this.
 ///
@@ -44,6 +46,7 @@ pub fn file_audience(
             FileUses::Untracked => Some(FileAudience::Untracked),
             FileUses::Unattached => Some(FileAudience::Unlisted),
             FileUses::Attached(uses) => audience_of_uses(owner, file, &uses, cx)?,
+            FileUses::Backfilled(uses) => audience_of_backfilled(owner, file, &uses, cx)?,
         };
         if let Some(audience) = audience {
             return Ok(Ok(audience));
@@ -77,6 +80,31 @@ fn audience_of_uses(
         || !posts.is_empty()
         || (reads_a_message(file, uses, cx)? && !is_blocked(owner, cx)?);
     Ok(is_reader.then_some(FileAudience::Readers))
+}
+
+/// As [`audience_of_uses`], for a file of an earlier release. It stays open until all its uses are known.
+fn audience_of_backfilled(
+    owner: UserId,
+    file: FileId,
+    uses: &[FileUse],
+    cx: &mut Operating<'_>,
+) -> Result<Option<FileAudience>, Stop> {
+    let mut audience = audience_of_uses(owner, file, uses, cx)?;
+    if audience != Some(FileAudience::Public) {
+        let asked = [(AttachmentBackfillId::ONLY, AreAttachmentsBackfilled {})];
+        if !cx.ask_many_recent(asked)?.remove(0)? {
+            return Ok(Some(FileAudience::Untracked));
+        }
+    }
+    // `uses` came from the read cache, and may lack what the backfill has found last.
+    if audience.is_none()
+        && let Ok(FileUses::Backfilled(latest)) = cx.ask(&LibraryId(owner), &ReadUses { file })?
+        && latest != uses
+    {
+        audience = audience_of_uses(owner, file, &latest, cx)?;
+    }
+    let is_public = audience == Some(FileAudience::Public);
+    Ok(if is_public { Some(FileAudience::PublicBackfilled) } else { audience })
 }
 
 /// Whether there is a block between the caller and a user. It hides their messages in groups too.

@@ -5,7 +5,7 @@
 //! each subject from its service.
 //!
 //! - [`api`]: contract of moderation, with its `values` and all `refusals`
-//! - `desk`, with `cases`, `actions` and `invitations`; `account_list`: the entities
+//! - `desk`, with `cases`, `actions` and `invitations`; `account_list`; `attachment_backfill`: the entities
 //! - `access`: the rule for who may moderate; `file_access`: the rule for who may fetch a file, which `video_channel` asks too
 //! - [`inspect`]: reads subjects and accounts from their services
 //! - [`report`], [`moderate`], [`lists`], [`roles`], [`invite`], [`registration`]: operations
@@ -16,6 +16,7 @@ mod access;
 mod account_list;
 mod actions;
 pub mod api;
+mod attachment_backfill;
 mod cases;
 mod desk;
 mod file_access;

@@ -8,6 +8,7 @@ use crate::moderation::api::{
     AccountListId, AddAccounts, DeskId, ForgetModerator, ListSiteInvitations, NoteStanding,
     RemoveAccount, RevokeSiteInvitation,
 };
+use crate::moderation::attachment_backfill::AttachmentBackfill;
 use crate::moderation::desk::Desk;
 use crate::moderation::file_access::{picture_route, video_route};
 use crate::moderation::invite::CreateSiteInvitation;
@@ -25,6 +26,7 @@ pub fn service() -> Service {
     let mut service = Service::new("moderation")
         .entity::<Desk>()
         .entity::<AccountList>()
+        .entity::<AttachmentBackfill>()
         .on(|it: &AccountOpened| vec![(AccountListId::ONLY, AddAccounts { users: vec![it.user] })])
         .on(|it: &StandingChanged| {
             vec![(AccountListId::ONLY, NoteStanding { user: it.user, standing: it.standing })]

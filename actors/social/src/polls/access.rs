@@ -5,7 +5,7 @@ use entity::{Answer, Context, Handle, Never, Operating, Stop, Table, data};
 
 use crate::polls::api::{PollId, Results, UnknownPollError};
 use crate::polls::poll::Poll;
-use crate::posts::api::{PostRef, Reader, Visibility};
+use crate::posts::api::{PostId, PostRef, Reader, Visibility};
 
 /// Most posts that a poll remembers. Readers of earlier ones lose it.
 pub const POSTS_MAX: usize = 16;
@@ -17,6 +17,15 @@ pub struct NoteAttached {
     pub to: PostRef,
 }
 
+/// Tells a poll of an earlier release its owner, and adds posts that show it. A repeat changes nothing.
+#[data]
+pub struct BackfillOrigin {
+    /// Who has opened it.
+    pub owner: UserId,
+    /// Posts of the owner, at most [`POSTS_MAX`].
+    pub posts: Vec<PostId>,
+}
+
 /// Asks whose the poll is, and which posts show it.
 #[data]
 pub struct ReadOrigin {}
@@ -25,7 +34,7 @@ pub struct ReadOrigin {}
 #[data]
 #[derive(Default)]
 pub struct PollOrigin {
-    /// Who has opened it. Polls of release 2 do not know, and are for every account.
+    /// Who has opened it. Polls of release 2 do not know until the backfill, and are for every account.
     pub owner: Option<UserId>,
     /// Posts of the owner, the latest last, at most [`POSTS_MAX`]. Deleted ones stay, and grant no access.
     pub posts: Vec<PostRef>,
@@ -49,6 +58,23 @@ impl Handle<NoteAttached> for Poll {
         origin.posts.push(note.to);
         origin.posts.drain(..origin.posts.len().saturating_sub(POSTS_MAX));
         cx.put::<Origin>(&(), &origin);
+        Ok(())
+    }
+}
+
+impl Handle<BackfillOrigin> for Poll {
+    fn handle(&mut self, found: BackfillOrigin, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        // It was erased with its owner's account.
+        if self.choices.is_empty() {
+            return Ok(());
+        }
+
+        let mut posts = self.answer(ReadOrigin {}, cx)?.posts;
+        posts.extend(found.posts.into_iter().map(|post| PostRef { author: found.owner, post }));
+        posts.sort_unstable_by_key(|it| it.post);
+        posts.dedup();
+        posts.drain(..posts.len().saturating_sub(POSTS_MAX));
+        cx.put::<Origin>(&(), &PollOrigin { owner: Some(found.owner), posts });
         Ok(())
     }
 }

@@ -3,7 +3,9 @@
 use base::accounts::api::UserId;
 use entity::{Id, Time, contract, data};
 
-pub use crate::polls::access::{NoteAttached, POSTS_MAX, PollOrigin, ReadOrigin, check_attachable};
+pub use crate::polls::access::{
+    BackfillOrigin, NoteAttached, POSTS_MAX, PollOrigin, ReadOrigin, check_attachable,
+};
 pub use crate::polls::ending::{AnnounceEnd, ENDED_VOTERS_MAX, PollEnded};
 use crate::polls::open_poll::OpenPoll;
 pub use crate::polls::poll_pages::{PagePolls, PollsPage};
@@ -22,6 +24,7 @@ contract! {
             5: EraseVote -> (),
             6: NoteAttached -> (),
             7: AnnounceEnd -> (),
+            8: BackfillOrigin -> (),
         }
         queries {
             1: Results -> PollView | UnknownPollError,

@@ -11,6 +11,7 @@ pub use crate::posts::access::{
 };
 pub use crate::posts::attach::NewAttachment;
 pub use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
+pub use crate::posts::attachment_pages::{AttachmentsPage, PageAttachments, PostAttachments};
 pub use crate::posts::backfill::{MeasureGap, PostIds, PostIdsPage};
 pub use crate::posts::card::{PostCard, cards, look_up_for_feed};
 pub use crate::posts::events::{
@@ -70,6 +71,7 @@ contract! {
             9: IsFollowedBy -> IsFollowed,
             30: PostIds -> PostIdsPage,
             40: InspectPost -> InspectedPost | UnknownPostError,
+            50: PageAttachments -> AttachmentsPage,
         }
     }
 

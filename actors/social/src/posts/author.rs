@@ -9,7 +9,6 @@ use crate::feeds::api::{
     AnnouncePulled, AuthorPulled, BODY_DELIVERED_MAX, Deliver, FanOutId, FanOuts, FeedId, Feeds,
     FollowersPage, Spread, SpreadWithdrawn, Withdraw,
 };
-use crate::polls::api::NoteAttached;
 use crate::posts::api::{
     AddFollower, Authors, Delete, FOLLOWERS_INLINE_MAX, FOLLOWERS_PAGE_MAX, ListFollowers,
     POSTED_MAX, PostCommented, PostDeleted, PostId, PostRef, PublicFeed, Publish, PublishError,
@@ -242,7 +241,6 @@ impl Author {
             cx.append::<Posted>(&PostChange::Published { author, post });
         }
 
-        cx.send_many(row.polls(), &NoteAttached { to: PostRef { author, post } });
         file_uses::published(post, &row, cx);
         cx.publish(&row.published(PostRef { author, post }));
         notify_mentioned(PostRef { author, post }, row.mentioned(), &row, cx);

@@ -1,14 +1,21 @@
-//! Reports to the author's library which files a post shows, so that they are served to its readers only.
+//! Reports which files and polls a post shows, so that they are served to its readers only.
 
-use entity::Context;
+use entity::{Context, Release};
 use files::media::api::{FileId, FileUse, attach_files, detach_files};
 
-use crate::posts::api::{Attachment, PostId};
+use crate::polls::api::NoteAttached;
+use crate::posts::api::{Attachment, PostId, PostRef};
 use crate::posts::author::Author;
 use crate::posts::post::Post;
 
-/// Reports the files of a new post.
+/// The first release in which all nodes know [`NoteAttached`]. The backfill reports earlier posts.
+const POLLS_NOTED_SINCE: Release = Release(3);
+
+/// Reports the files and polls of a new post.
 pub(super) fn published(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
+    if cx.release() >= POLLS_NOTED_SINCE {
+        cx.send_many(row.polls(), &NoteAttached { to: PostRef { author: cx.key().0, post } });
+    }
     attach_files(cx.key().0, files(row), FileUse::Post(post.0), cx);
 }
 
@@ -17,7 +24,8 @@ pub(super) fn deleted(post: PostId, row: &Post, cx: &mut Context<'_, Author>) {
     detach_files(cx.key().0, files(row), FileUse::Post(post.0), cx);
 }
 
-fn files(row: &Post) -> Vec<FileId> {
+/// The pictures and videos of a post.
+pub(super) fn files(row: &Post) -> Vec<FileId> {
     let pictures = row.details.iter().flat_map(|it| &it.attachments).flat_map(|it| match it {
         Attachment::Poll(_) => &[],
         Attachment::Files(pictures) => &pictures[..],

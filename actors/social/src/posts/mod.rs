@@ -8,6 +8,7 @@
 //! - `author`: one author, with its queries in `read` and its rows in `post`
 //! - `access`: who may read which post; `pages`: lists of what a reader may read
 //! - `attachment`: visibility of a post, and what is attached to it; `attach`: what authors attach; `file_uses`: its report
+//! - `attachment_pages`: the attachments of all posts, for the backfill after an upgrade
 //! - `edit`: edits and their history; `pins`: pinned posts; `markup`: mentions and hashtags in texts
 //! - `followers`: list of followers
 //! - `backfill`: posts from before the author knew a follower; `closing`: removal of all posts
@@ -27,6 +28,7 @@ mod access;
 pub mod api;
 mod attach;
 mod attachment;
+mod attachment_pages;
 #[cfg(feature = "simulated")]
 mod audience_workload;
 mod author;

@@ -67,7 +67,10 @@ pub fn restrict(mut response: Response, audience: FileAudience, asked: &HeaderMa
         FileAudience::Unlisted | FileAudience::Untracked if has_credentials(asked) => {
             *control = ascii(&control.to_str().unwrap_or_default().replace("public", "private"));
         }
-        FileAudience::Public | FileAudience::Unlisted | FileAudience::Untracked => {}
+        FileAudience::Public
+        | FileAudience::PublicBackfilled
+        | FileAudience::Unlisted
+        | FileAudience::Untracked => {}
     }
     response
 }

@@ -77,7 +77,8 @@ pub(crate) async fn may_hold_location(
     if !is_picture_or_video(&read(storage, found, 0..START_BYTES).await?) {
         return Ok(false);
     }
-    Ok(audience != FileAudience::Untracked || !is_bare_mp4(storage, found).await?)
+    let is_promised = matches!(audience, FileAudience::Untracked | FileAudience::PublicBackfilled);
+    Ok(!is_promised || !is_bare_mp4(storage, found).await?)
 }
 
 fn is_picture_or_video(start: &[u8]) -> bool {

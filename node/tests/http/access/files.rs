@@ -14,45 +14,50 @@ use crate::rig::{Answer, Rig, User, ask, rig};
 use crate::socket::Socket;
 use crate::videos::{ended, until, with_worker};
 
-const PUBLIC: Option<&str> = Some("public, max-age=31536000, immutable");
-const PRIVATE: Option<&str> = Some("private, no-cache");
+pub(super) const PUBLIC: Option<&str> = Some("public, max-age=31536000, immutable");
+pub(super) const PRIVATE: Option<&str> = Some("private, no-cache");
 
-async fn send(rig: &Rig, user: &User, line: &str, body: Value) -> Answer {
+pub(super) async fn send(rig: &Rig, user: &User, line: &str, body: Value) -> Answer {
     let request = ask(line).token(&user.token);
     rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
 }
 
-async fn does(rig: &Rig, user: &User, line: &str, body: Value) -> Answer {
+pub(super) async fn does(rig: &Rig, user: &User, line: &str, body: Value) -> Answer {
     let answer = send(rig, user, line, body).await;
     assert!(answer.status < 300, "{line}: {answer:?}");
     answer
 }
 
 /// Fetches an address as a browser does: with the session cookie, if there is a user.
-async fn get(rig: &Rig, user: Option<&User>, address: &str) -> Served {
+pub(super) async fn get(rig: &Rig, user: Option<&User>, address: &str) -> Served {
     let cookie = user.map(|it| format!("Cookie: roost_session={}", it.token));
     fetch(rig, &format!("GET {address}"), cookie.as_deref().as_slice()).await
 }
 
 /// Waits until each address has this status for a user.
-async fn becomes(rig: &Rig, user: Option<&User>, addresses: &[String], status: u16) {
+pub(super) async fn becomes(rig: &Rig, user: Option<&User>, addresses: &[String], status: u16) {
     for address in addresses {
         let what = format!("{address} has status {status} for {user:?}");
         until(&what, async || get(rig, user, address).await.status == status).await;
     }
 }
 
-async fn picture(rig: &Rig, user: &User) -> String {
+pub(super) async fn picture(rig: &Rig, user: &User) -> String {
     let file = processed(rig, user, "a.jpg", &photo(500, 300)).await;
     file["file"].as_str().expect("an id").to_owned()
 }
 
-async fn video(rig: &Rig, user: &User) -> String {
+pub(super) async fn video(rig: &Rig, user: &User) -> String {
     ended(rig, user, "good").await["video"].as_str().expect("an id").to_owned()
 }
 
 /// The addresses of a picture and a video of `owner`, as `viewer` gets them. The first two are never signed.
-async fn addresses(rig: &Rig, owner: &User, viewer: &User, files: [&str; 2]) -> Vec<String> {
+pub(super) async fn addresses(
+    rig: &Rig,
+    owner: &User,
+    viewer: &User,
+    files: [&str; 2],
+) -> Vec<String> {
     let [picture, video] = files;
     let sign = format!("GET /v1/users/{}/files/{picture}/address?width=100", owner.id);
     let signed = does(rig, viewer, &sign, Value::Null).await.field("address");
@@ -65,13 +70,13 @@ async fn addresses(rig: &Rig, owner: &User, viewer: &User, files: [&str; 2]) -> 
 }
 
 /// Publishes a post, and yields the request that deletes it.
-async fn publish(rig: &Rig, user: &User, visibility: &str, files: &[&str]) -> String {
+pub(super) async fn publish(rig: &Rig, user: &User, visibility: &str, files: &[&str]) -> String {
     let post = json!({ "body": "", "visibility": visibility, "attachments": [{ "files": files }] });
     let published = does(rig, user, "POST /v1/me/feed", post).await;
     format!("DELETE /v1/me/posts/{}", published.field("post"))
 }
 
-async fn three(rig: &Rig) -> [User; 3] {
+pub(super) async fn three(rig: &Rig) -> [User; 3] {
     [rig.register("ann").await, rig.register("ben").await, rig.register("cho").await]
 }
 

@@ -1,7 +1,8 @@
-//! Who sees what: posts, files, originals, previews of links, and the rule of each route.
+//! Who sees what: posts, files, originals, previews of links, attachments after an upgrade, and the rule of each route.
 
 mod files;
 mod originals;
 mod posts;
 mod previews;
 mod rules;
+mod upgrade;

@@ -1,11 +1,12 @@
 //! A node that is a cluster alone, on ports and in a folder of its own.
 
 use gateway::part::{Part, PartType};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::{Builder, JoinHandle};
 
 use ::runtime::client::Client;
+use boot::assembly::{Founder, Founding, Stamp};
 use boot::secret::Secret;
 use config::Config;
 use entity::Service;
@@ -81,10 +82,23 @@ impl Rig {
         Self::assembled(config, services, [PARTS, &[PartType::of::<P>()]].concat()).await
     }
 
+    /// An upgraded node of a cluster that release 2 has founded. It stores what that release does, until it is finalized.
+    pub(crate) async fn of_release_2(config: &Config) -> Self {
+        let bind = UdpSocket::bind(config.bind).and_then(|it| it.local_addr());
+        let config = Config { bind: bind.expect("a port is free"), ..with_folder(config) };
+        let Config { data, cluster, name, zone, weight, shards, copies, .. } = config.clone();
+        let mut stamp = Stamp::check(&data, &cluster, &name, 1).expect("the folder is new");
+        let (disk, address) = (stamp.disk.clone(), config.bind.to_string());
+        let founders = vec![Founder { name, disk, zone, weight, address, release: 2 }];
+        stamp.settle(&data, 1, Some(Founding { shards, copies, founders })).expect("it is ours");
+        Self::in_folder(config, actors::services(), PARTS.to_vec()).await
+    }
+
     async fn assembled(config: &Config, services: Vec<Service>, parts: Vec<PartType>) -> Self {
-        let number = STARTED.fetch_add(1, Ordering::Relaxed);
-        let data = folder(&format!("node-{}-{number}", std::process::id()));
-        let config = Config { data, ..config.clone() };
+        Self::in_folder(with_folder(config), services, parts).await
+    }
+
+    async fn in_folder(config: Config, services: Vec<Service>, parts: Vec<PartType>) -> Self {
         let ((stop, stopped), (started, starting)) = (oneshot::channel(), oneshot::channel());
         let thread = Builder::new().name("rig".to_owned());
         let thread = thread.spawn(move || run(&config, services, &parts, started, stopped));
@@ -146,6 +160,12 @@ impl Drop for Rig {
             thread.join().ok();
         }
     }
+}
+
+/// The settings with a new data folder.
+fn with_folder(config: &Config) -> Config {
+    let number = STARTED.fetch_add(1, Ordering::Relaxed);
+    Config { data: folder(&format!("node-{}-{number}", std::process::id())), ..config.clone() }
 }
 
 /// Runs a node on this thread until it is to stop, and removes what it has stored.

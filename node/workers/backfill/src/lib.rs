@@ -1,11 +1,16 @@
-//! Backfill of the list of accounts. Events keep that list up to date, but none announces an account of an earlier
-//! release again. So after an upgrade is finalized, the leader of each shard scans its rows once.
+//! Backfill of what earlier releases did not record. After an upgrade is finalized, the leader of each shard scans its
+//! rows once.
 //!
 //! - `part`: the task that finds shards to scan
-//! - `scan`: the scan of one shard
+//! - `scan`: finds the entities of some kinds in a shard
+//! - `accounts`: adds accounts to the moderators' list
+//! - `attachments`: records which posts and messages show each file and poll
 
+mod accounts;
+mod attachments;
 mod part;
 mod scan;
 
+pub use accounts::list_accounts;
 pub use part::Backfill;
-pub use scan::{ScanError, list_accounts};
+pub use scan::ScanError;

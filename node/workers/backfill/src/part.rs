@@ -12,12 +12,14 @@ use runtime::calls::{ask, call};
 use runtime::client::Client;
 use tokio::time::sleep;
 
-use crate::scan::{ScanError, list_accounts};
+use crate::accounts::list_accounts;
+use crate::attachments::record_attachments;
+use crate::scan::ScanError;
 
 /// Poll interval for the shards that this node leads. It reads memory only.
 const PERIOD: Duration = Duration::from_secs(5);
 
-/// Lists the accounts of earlier releases for moderators.
+/// Lists the accounts of earlier releases for moderators, and records their attachments.
 #[derive(Debug)]
 pub struct Backfill;
 
@@ -37,18 +39,15 @@ async fn watch(client: Client) {
     let mut done = BTreeSet::from([META]);
     loop {
         sleep(PERIOD).await;
-        // Until then, nodes of an earlier release may open accounts without an entry in the list.
-        if client.router().roster().release() < Release::NEWEST {
-            continue;
-        }
         for (shard, hosted) in client.router().all_hosted() {
-            if hosted.inbox.is_none() || done.contains(&shard) {
+            // While it writes an earlier release, a shard may store accounts and attachments without a report.
+            if hosted.release != Some(Release::NEWEST) || done.contains(&shard) {
                 continue;
             }
             match backfill(&client, shard).await {
                 Ok(()) => done.extend([shard]),
                 Err(error) => {
-                    tracing::info!(shard = shard.0, %error, "account backfill will be retried");
+                    tracing::info!(shard = shard.0, %error, "backfill will be retried");
                 }
             }
         }
@@ -61,5 +60,5 @@ async fn backfill(client: &Client, shard: ShardId) -> Result<(), ScanError> {
         list_accounts(client, shard).await?;
         let Ok(()) = call(client, &AccountListId::ONLY, &NoteBackfilled { shard: shard.0 }).await?;
     }
-    Ok(())
+    record_attachments(client, shard).await
 }

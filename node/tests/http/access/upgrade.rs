@@ -1,0 +1,202 @@
+//! Attachments from before an upgrade follow their posts and messages once it is finalized.
+//!
+//! Covers: `backfill`, `chat`, `media`, `moderation`, `polls`, `posts`, `streaming`, `uploads`, `videos`.
+
+use actors::accounts::api::UserId;
+use actors::chat::api::{Append, ConversationId};
+use actors::media::api::{BackfillUse, FileId, FileUse, FileUses, LibraryId, ReadUses};
+use actors::moderation::api::{
+    AreAttachmentsBackfilled, AttachmentBackfillId, NoteScanProgress, ScanProgress,
+};
+use actors::posts::api::{AuthorId, Publish};
+use cluster::slots::{META, Slot};
+use config::Config;
+use entity::{Caller, Id, Key, Release};
+use runtime::calls::{self, call, call_as};
+use serde_json::{Value, json};
+
+use super::files::{PRIVATE, PUBLIC, addresses, becomes, does, get, picture, publish, send};
+use super::files::{three, video};
+use crate::files::processed;
+use crate::rig::{Rig, User, ask, quick};
+use crate::videos::{until, with_worker};
+
+/// As many posts or messages as the backfill examines at once.
+const PAGE: usize = 100;
+
+fn id(text: &str) -> Id {
+    text.parse().expect("an id")
+}
+
+fn small(owner: &User, file: &str) -> String {
+    format!("/media/{}/{file}/small", owner.id)
+}
+
+/// Finalizes the upgrade, and waits until all shards write the new release.
+async fn finalize(rig: &Rig) {
+    let body = json!({ "release": Release::NEWEST.0 }).to_string();
+    let request = || ask("PUT /v1/operator/release").token(&rig.operator).json(&body);
+    until("it is finalized", async || rig.send(request()).await.status == 204).await;
+    let are_new = async || {
+        let mut shards = rig.client.router().all_hosted().into_iter().filter(|it| it.0 != META);
+        shards.all(|(_, it)| it.release == Some(Release::NEWEST))
+    };
+    until("all shards write the new release", are_new).await;
+}
+
+async fn is_backfilled(rig: &Rig) -> bool {
+    let asked = calls::ask(&rig.client, &AttachmentBackfillId::ONLY, &AreAttachmentsBackfilled {});
+    asked.await == Ok(Ok(true))
+}
+
+/// A group of `owner` and `member` whose first page of messages has no files.
+async fn group(rig: &Rig, owner: &User, member: &User) -> String {
+    let new = json!({ "name": "Birds", "invited": [member.id] });
+    let group = does(rig, owner, "POST /v1/conversations", new).await.field("conversation");
+    does(rig, member, &format!("POST /v1/conversations/{group}/members"), Value::Null).await;
+    let (writer, conversation) = (Caller::Account(id(&owner.id)), ConversationId(id(&group)));
+    for number in 0..PAGE {
+        let (mentions, files, reply_to, thread) = Default::default();
+        let (client_id, body) = (number.to_string(), "Hi".to_owned());
+        let append = Append { client_id, body, mentions, files, reply_to, thread };
+        let sent = call_as(&rig.client, writer.clone(), &conversation, &append).await;
+        assert!(matches!(sent, Ok(Ok(_))), "{sent:?}");
+    }
+    format!("/v1/conversations/{group}")
+}
+
+/// Sends a message with a file, and yields the request that deletes it.
+async fn write(rig: &Rig, user: &User, group: &str, file: &str) -> String {
+    let message = json!({ "client_id": file, "body": "", "files": [file] });
+    let sent = does(rig, user, &format!("POST {group}/messages"), message).await.json();
+    format!("DELETE {group}/messages/{}", sent["seq"])
+}
+
+#[tokio::test]
+async fn old_files_follow_their_posts_and_messages() {
+    let rig = Rig::of_release_2(&quick()).await;
+    let [ann, ben, cho] = three(&rig).await;
+    does(&rig, &ben, &format!("PUT /v1/me/following/{}", ann.id), Value::Null).await;
+    let (group, author) = (group(&rig, &ann, &ben).await, UserId(id(&ann.id)));
+    for _ in 0..PAGE {
+        let publish = Publish { body: "Hi".to_owned() };
+        call(&rig.client, &AuthorId(author), &publish).await.unwrap().unwrap();
+    }
+    let mut files = Vec::new();
+    for _ in 0..7 {
+        files.push(picture(&rig, &ann).await);
+    }
+    let [public, avatar, unused, posted, sent, deleted, reused] = &files[..] else { panic!() };
+    let delete_post = publish(&rig, &ann, "followers", &[public, avatar, posted]).await;
+    let delete_public = publish(&rig, &ann, "public", &[public]).await;
+    let delete_early = publish(&rig, &ann, "followers", &[deleted]).await;
+    write(&rig, &ann, &group, public).await;
+    let delete_message = write(&rig, &ann, &group, sent).await;
+    does(&rig, &ann, "PUT /v1/me/profile", json!({ "avatar": avatar, "is_locked": false })).await;
+    let [open, closed] = [[public, avatar, unused], [posted, sent, reused]]
+        .map(|files| files.map(|it| small(&ann, it)));
+    let (library, file) = (LibraryId(author), FileId(id(public)));
+    let uses = calls::ask(&rig.client, &library, &ReadUses { file }).await;
+    assert_eq!(uses, Ok(Ok(FileUses::Untracked)), "release 2 records nothing");
+    becomes(&rig, None, &closed, 200).await;
+
+    // As in the middle of the backfill: a use that is not public is found first.
+    let found = BackfillUse { files: vec![file], by: FileUse::Post(Id(1)), is_public: false };
+    assert_eq!(call(&rig.client, &library, &found).await, Ok(Ok(())));
+    let are_open = async || {
+        for address in &open {
+            assert_eq!(get(&rig, None, address).await.status, 200, "{address}");
+        }
+    };
+    are_open().await;
+
+    finalize(&rig).await;
+    does(&rig, &ann, &delete_early, Value::Null).await;
+    write(&rig, &ann, &group, reused).await;
+    let is_complete = async || {
+        are_open().await;
+        is_backfilled(&rig).await
+    };
+    until("the backfill is complete", is_complete).await;
+    becomes(&rig, None, &closed, 404).await;
+    becomes(&rig, Some(&cho), &closed, 404).await;
+    becomes(&rig, Some(&ben), &closed, 200).await;
+    becomes(&rig, Some(&ben), &[small(&ann, deleted)], 404).await;
+    are_open().await;
+    assert_eq!(get(&rig, Some(&ben), &open[0]).await.header("cache-control"), PUBLIC);
+    assert_eq!(get(&rig, Some(&ben), &closed[0]).await.header("cache-control"), PRIVATE);
+
+    for delete in [delete_post, delete_message, delete_public] {
+        does(&rig, &ann, &delete, Value::Null).await;
+    }
+    becomes(&rig, Some(&ben), &closed[..2], 404).await;
+    becomes(&rig, Some(&ann), &closed, 200).await;
+    becomes(&rig, None, &open[..1], 404).await;
+    becomes(&rig, Some(&ben), &open, 200).await;
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn old_videos_and_polls_follow_their_posts() {
+    let rig = Rig::of_release_2(&with_worker()).await;
+    let [ann, ben, cho] = three(&rig).await;
+    does(&rig, &ben, &format!("PUT /v1/me/following/{}", ann.id), Value::Null).await;
+    let files = [&*picture(&rig, &ann).await, &*video(&rig, &ann).await];
+    let plain = addresses(&rig, &ann, &ann, files).await;
+    let delete_files = publish(&rig, &ann, "followers", &files).await;
+    let poll = json!({ "question": "Tea?", "choices": ["Yes", "No"], "lasting_seconds": 3600 });
+    let poll = does(&rig, &ann, "POST /v1/polls", poll).await.field("poll");
+    let attach = async |user, visibility| {
+        let post =
+            json!({ "body": "?", "visibility": visibility, "attachments": [{ "poll": poll }] });
+        does(&rig, user, "POST /v1/me/feed", post).await.field("post")
+    };
+    let delete_poll = format!("DELETE /v1/me/posts/{}", attach(&ann, "followers").await);
+    // Posts of others do not count.
+    attach(&cho, "public").await;
+    let read = format!("GET /v1/polls/{poll}");
+    let status = async |user| send(&rig, user, &read, Value::Null).await.status;
+    becomes(&rig, None, &plain, 200).await;
+    assert_eq!(status(&cho).await, 200);
+
+    finalize(&rig).await;
+    becomes(&rig, None, &plain, 404).await;
+    becomes(&rig, Some(&ben), &plain, 200).await;
+    until("the poll is closed to strangers", async || status(&cho).await == 404).await;
+    assert_eq!(status(&ben).await, 200);
+
+    for delete in [delete_files, delete_poll] {
+        does(&rig, &ann, &delete, Value::Null).await;
+    }
+    becomes(&rig, Some(&ben), &plain, 404).await;
+    until("the poll goes with its post", async || status(&ben).await == 404).await;
+    rig.stop().await;
+}
+
+#[tokio::test]
+async fn backfill_resumes_at_the_noted_slot() {
+    let rig = Rig::of_release_2(&Config { shards: 1, ..quick() }).await;
+    let mut sent = Vec::new();
+    for user in three(&rig).await {
+        let file = processed(&rig, &user, "a.txt", b"Hi").await;
+        let file = file["file"].as_str().expect("an id");
+        let new = json!({ "name": "Notes", "invited": [] });
+        let group = does(&rig, &user, "POST /v1/conversations", new).await.field("conversation");
+        write(&rig, &user, &format!("/v1/conversations/{group}"), file).await;
+        let slot = Slot::of(&ConversationId(id(&group)).to_bytes()).0;
+        sent.push((slot, LibraryId(UserId(id(&user.id))), FileId(id(file))));
+    }
+    sent.sort_unstable();
+    let noted = sent[1].0;
+    let note =
+        NoteScanProgress { shard: 0, shard_count: 1, progress: ScanProgress::NextSlot(noted) };
+    assert_eq!(call(&rig.client, &AttachmentBackfillId::ONLY, &note).await, Ok(Ok(())));
+
+    finalize(&rig).await;
+    until("the backfill is complete", async || is_backfilled(&rig).await).await;
+    for (slot, library, file) in sent {
+        let uses = calls::ask(&rig.client, &library, &ReadUses { file }).await.unwrap().unwrap();
+        assert_eq!(uses == FileUses::Untracked, slot < noted, "{slot} {noted}");
+    }
+    rig.stop().await;
+}

@@ -1,0 +1,134 @@
+//! Backfill of attachments: tells files and polls of earlier releases which posts and messages show them.
+//!
+//! The shard reports new posts, messages and deletions itself, so one pass is enough. A use that is recorded after its
+//! deletion is harmless: the access rules read the post or message.
+
+use std::collections::BTreeMap;
+
+use base::accounts::api::{Accounts, UserId};
+use base::page::PageLimit;
+use chat::chat::api::{ConversationId, Conversations, MessageFiles, PageMessageFiles};
+use cluster::request::Failure;
+use cluster::slots::ShardId;
+use entity::Kind;
+use files::media::api::{BackfillUse, FileUse, LibraryId};
+use futures::future::try_join_all;
+use moderation::moderation::api::{
+    AreAttachmentsBackfilled, AttachmentBackfillId, NoteScanProgress, ReadScanProgress,
+    ScanProgress,
+};
+use runtime::calls::{ask, call};
+use runtime::client::Client;
+use social::polls::api::{BackfillOrigin, POSTS_MAX, PagePolls, PollId, PollsterId};
+use social::posts::api::{AuthorId, PageAttachments, PostAttachments, PostId};
+
+use crate::scan::{Scan, ScanError};
+
+/// Records the attachments of all posts and messages of a shard that this node leads. It resumes at the slot where an
+/// earlier attempt, of any node, has stopped.
+///
+/// # Errors
+///
+/// [`ScanError`]; some attachments may have been recorded.
+pub(crate) async fn record_attachments(client: &Client, shard: ShardId) -> Result<(), ScanError> {
+    let backfill = AttachmentBackfillId::ONLY;
+    let Ok(progress) = ask(client, &backfill, &ReadScanProgress { shard: shard.0 }).await?;
+    let ScanProgress::NextSlot(mut noted) = progress else { return Ok(()) };
+    let shard_count = client.router().roster().cluster.shards;
+    let note = |progress| NoteScanProgress { shard: shard.0, shard_count, progress };
+
+    let mut scan = Scan::open(client, shard, &[Accounts::TAG, Conversations::TAG], noted).await?;
+    while let Some(heads) = scan.read().await? {
+        for head in &heads {
+            if let Some(user) = head.key::<Accounts>() {
+                record_posts(client, user).await?;
+            } else if let Some(conversation) = head.key::<Conversations>() {
+                record_messages(client, conversation).await?;
+            }
+        }
+        if let Some(slot) = scan.slot().filter(|it| *it > noted && !heads.is_empty()) {
+            let Ok(()) = call(client, &backfill, &note(ScanProgress::NextSlot(slot))).await?;
+            noted = slot;
+        }
+    }
+    let Ok(()) = call(client, &backfill, &note(ScanProgress::Done)).await?;
+    let Ok(is_complete) = ask(client, &backfill, &AreAttachmentsBackfilled {}).await?;
+    if is_complete {
+        tracing::info!("attachment backfill complete");
+    }
+    Ok(())
+}
+
+async fn record_posts(client: &Client, owner: UserId) -> Result<(), Failure> {
+    let (mut polls, mut after) = (claim_polls(client, owner).await?, None);
+    loop {
+        let Ok(page) = ask(client, &AuthorId(owner), &PageAttachments { after }).await?;
+        let mut uses = Vec::new();
+        for PostAttachments { post, is_public, files, polls: shown } in page.posts {
+            for poll in shown {
+                if let Some(posts) = polls.get_mut(&poll) {
+                    posts.push(post);
+                    posts.drain(..posts.len().saturating_sub(POSTS_MAX));
+                }
+            }
+            if !files.is_empty() {
+                uses.push((owner, BackfillUse { files, by: FileUse::Post(post.0), is_public }));
+            }
+        }
+        record_uses(client, &uses).await?;
+        after = page.next;
+        if after.is_none() {
+            break;
+        }
+    }
+    // All posts of a poll at once: with a private one alone, it would be closed to the readers of the others.
+    for (poll, posts) in polls.into_iter().filter(|(_, posts)| !posts.is_empty()) {
+        let Ok(()) = call(client, &poll, &BackfillOrigin { owner, posts }).await?;
+    }
+    Ok(())
+}
+
+/// Tells the polls of a user their owner, so that they note new posts from now on. Returns them, each without posts.
+async fn claim_polls(
+    client: &Client,
+    owner: UserId,
+) -> Result<BTreeMap<PollId, Vec<PostId>>, Failure> {
+    let (mut polls, mut before) = (BTreeMap::new(), None);
+    let claim = BackfillOrigin { owner, posts: Vec::new() };
+    loop {
+        let asked = PagePolls { before, limit: PageLimit::MAX };
+        let Ok(page) = ask(client, &PollsterId(owner), &asked).await?;
+        try_join_all(page.polls.iter().map(|poll| call(client, poll, &claim))).await?;
+        polls.extend(page.polls.into_iter().map(|poll| (poll, Vec::new())));
+        before = page.next;
+        if before.is_none() {
+            return Ok(polls);
+        }
+    }
+}
+
+async fn record_messages(client: &Client, conversation: ConversationId) -> Result<(), Failure> {
+    let mut after = None;
+    loop {
+        let Ok(page) = ask(client, &conversation, &PageMessageFiles { after }).await?;
+        let uses = page.messages.into_iter().map(|MessageFiles { seq, author, files }| {
+            let by = FileUse::Message { conversation: conversation.0, seq: seq.0 };
+            (author, BackfillUse { files, by, is_public: false })
+        });
+        let uses: Vec<_> = uses.collect();
+        record_uses(client, &uses).await?;
+        after = page.next;
+        if after.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+/// Records the uses of one page. These are calls, not messages: none is under way when a shard is noted as done.
+async fn record_uses(client: &Client, uses: &[(UserId, BackfillUse)]) -> Result<(), Failure> {
+    let mut calls = Vec::new();
+    for (owner, found) in uses {
+        calls.push(async move { call(client, &LibraryId(*owner), found).await });
+    }
+    try_join_all(calls).await.map(drop)
+}
