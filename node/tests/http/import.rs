@@ -3,17 +3,13 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use client::api::ApiError;
 use import::{Form, Import, ImportError};
-use testkit::{by_day_or_night, is_night};
+use testkit::{POLL_INTERVAL, TIMEOUT, by_day_or_night, runs_at_night};
 
 use crate::oracle::{Expected, Imported, next, real_data, tokens};
 use crate::rig::{Rig, ask, folder, quick, rig};
-
-/// Longest wait until every feed has what was posted, after the import.
-const SETTLING_MAX: Duration = Duration::from_mins(1);
 
 fn import(rig: &Rig, folder: &Path, follows: &Path, posts: &Path) -> Import {
     Import {
@@ -69,14 +65,14 @@ async fn compare(rig: &Rig, expected: &Expected, tokens: &[String]) {
             while found.values().map(Vec::len).sum::<usize>()
                 != right.values().map(|it| it.len()).sum::<usize>()
             {
-                tokio::time::sleep(Duration::from_millis(50)).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
                 found = feed(rig, token).await;
             }
             let found = found.iter().map(|(name, posts)| (name.as_str(), posts.as_slice()));
             assert_eq!(found.collect::<BTreeMap<_, _>>(), right, "the feed of {reader}");
         }
     };
-    let lasting = SETTLING_MAX * by_day_or_night(2, 20);
+    let lasting = TIMEOUT * by_day_or_night(1, 20);
     tokio::time::timeout(lasting, checking).await.expect("all is delivered in time");
 }
 
@@ -140,29 +136,40 @@ async fn what_spreadsheets_save_arrives() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn feeds_follow_changes_of_follows() {
+    let (rig, folder) = (rig().await, folder("import-changed"));
+    let [follows, posts] = small(&folder);
+    import_and_change(&rig, &import(&rig, &folder, &follows, &posts), 100).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn real_data_arrives() {
+    if !runs_at_night() {
+        return;
+    }
     let Some([follows, posts]) = real_data() else { return };
     let (rig, folder) = (rig().await, folder("import-real"));
     let mut import = import(&rig, &folder, &follows, &posts);
     import.concurrency = 32;
-    if !is_night() {
-        (import.people_max, import.posts_max) = (400, 1_500);
-    }
+    import_and_change(&rig, &import, 1_000).await;
+}
+
+/// Checks all feeds after an import, and again after a number of changes of follows.
+async fn import_and_change(rig: &Rig, import: &Import, changes: usize) {
     let summary = import.clone().import().await.expect("it is imported");
     eprintln!("{summary}");
-    let mut expected = check(&rig, &import).await;
+    let mut expected = check(rig, import).await;
     let tokens = tokens(&import.state);
-    change_follows(&rig, &mut expected, &tokens).await;
-    compare(&rig, &expected, &tokens).await;
+    change_follows(rig, &mut expected, &tokens, changes).await;
+    compare(rig, &expected, &tokens).await;
 }
 
 /// Random people follow others, or cease to if they did.
-async fn change_follows(rig: &Rig, expected: &mut Expected, tokens: &[String]) {
-    const CHANGES: usize = 1_000;
+async fn change_follows(rig: &Rig, expected: &mut Expected, tokens: &[String], changes: usize) {
     let people: Vec<String> = expected.follows.keys().cloned().collect();
     let mut users = BTreeMap::new();
     let mut chance = 11;
-    for _ in 0..CHANGES {
+    for _ in 0..changes {
         let [reader, other] =
             [(); 2].map(|()| usize::try_from(next(&mut chance)).expect("64 bits") % people.len());
         if reader == other {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use chaos::faults::FAULTS;
 use chaos::run::{Plan, run};
 use chaos::wires;
-use testkit::{is_due, skip};
+use testkit::skip;
 use tokio::sync::watch;
 
 /// The faults of `./dev test`, which take turns.
@@ -58,11 +58,7 @@ fn nodes_are_cut_off() {
 
 /// Whether a fault runs with this commit. Skips the test if not.
 fn has_turn(fault: &str) -> bool {
-    let has_turn = is_due(ROTATING.iter().position(|it| *it == fault).expect("it is listed"));
-    if !has_turn {
-        skip("runs with another commit");
-    }
-    has_turn
+    testkit::has_turn(ROTATING.iter().position(|it| *it == fault).expect("it is listed"))
 }
 
 /// Injects a fault into a cluster, and checks what is left.

@@ -9,5 +9,5 @@ mod sample;
 mod skips;
 
 pub use polling::{POLL_INTERVAL, POLLS_MAX, TIMEOUT, wait_until};
-pub use sample::{by_day_or_night, is_due, is_night, runs_at_night};
+pub use sample::{by_day_or_night, due, has_turn, is_due, is_night, runs_at_night};
 pub use skips::{skip, tool, variable};

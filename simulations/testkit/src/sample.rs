@@ -31,6 +31,19 @@ pub fn is_due(index: usize) -> bool {
     is_night() || commits.is_none_or(|it| is_due_with(index, it))
 }
 
+/// The cases of a list that run with this commit: a third by day, all at night.
+pub fn due<T>(cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
+    cases.into_iter().enumerate().filter_map(|(index, case)| is_due(index).then_some(case))
+}
+
+/// Whether a whole test [is due](is_due). Otherwise it is [skipped](skip).
+pub fn has_turn(index: usize) -> bool {
+    if !is_due(index) {
+        skip("runs with another commit");
+    }
+    is_due(index)
+}
+
 fn is_due_with(index: usize, commits: usize) -> bool {
     index % ROTATION_COMMITS == commits % ROTATION_COMMITS
 }

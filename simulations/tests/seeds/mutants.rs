@@ -6,15 +6,10 @@ use std::process::Command;
 use simulations::mutants::list::GAMES;
 use simulations::sweep::first_to_find;
 use simulations::world::sabotage::Sabotage;
-use testkit::is_due;
+use testkit::due;
 
 /// The rarest sabotage is found in about one of a hundred seeds.
 const SEEDS: Range<u64> = 0..1_500;
-
-/// The cases of a list that run with this commit: a third by day, all at night.
-fn due<T>(cases: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
-    cases.into_iter().enumerate().filter_map(|(index, case)| is_due(index).then_some(case))
-}
 
 #[test]
 fn every_sabotage_is_found() {

@@ -1,6 +1,7 @@
 //! What a few seeds of whole nodes find: `cargo sim run --world nodes --minutes 10 --jobs 2` finds more.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::time::Duration;
 
 use cluster::executor::Knobs;
@@ -9,7 +10,7 @@ use simulations::nodes::plan::Plan;
 use simulations::nodes::run::run;
 use simulations::scenario::Scenario;
 use simulations::workloads::catalogue::FIRST;
-use testkit::by_day_or_night;
+use testkit::{by_day_or_night, due};
 
 use crate::services::sweep_case;
 
@@ -25,33 +26,51 @@ const FAULTS_DURATION: Duration = Duration::from_mins(1);
 /// Where cases go that find something.
 const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
 
+/// The seeds of the sweep. By day they rotate.
+fn seeds() -> Range<u64> {
+    1_000..1_000 + by_day_or_night(30, 100)
+}
+
+fn scenario_of(seed: u64) -> Scenario {
+    let lasting = u64::try_from(FAULTS_DURATION.as_millis()).ok();
+    Scenario { lasting, ..sweep_case(Realm::Nodes, seed).scenario }
+}
+
 #[test]
 fn nothing_is_wrong_in_some_seeds() {
-    let count = by_day_or_night(30, 100);
-    let seeds = 1_000..1_000 + count;
-    let (mut kills, mut faults, mut unknown) = (0, 0, 0);
-    let (mut nodes, mut copies, mut workloads) =
-        <(BTreeSet<_>, BTreeSet<_>, BTreeSet<_>)>::default();
-    for number in seeds {
-        let lasting = u64::try_from(FAULTS_DURATION.as_millis()).ok();
-        let scenario = Scenario { lasting, ..sweep_case(Realm::Nodes, number).scenario };
+    let (mut count, mut kills, mut faults, mut unknown) = (0, 0, 0, 0);
+    for number in due(seeds()) {
+        let scenario = scenario_of(number);
         let report = run(Plan::of(number, &scenario), Look::default());
         let case = Case { scenario, ..Case::new(Realm::Nodes, number) };
         assert!(report.violation.is_none(), "{report}\n  repeat: {}", case.repeat(FOUND));
+        assert!(report.seconds >= FAULTS_DURATION.as_secs(), "{report}");
+        count += 1;
         kills += report.kills;
         faults += report.faults;
         unknown += report.unknown;
-        assert!(report.seconds >= FAULTS_DURATION.as_secs(), "{report}");
-        nodes.insert(report.shape.0);
-        copies.insert(report.shape.2);
-        workloads.extend(report.workloads);
     }
-    assert!(kills > count && faults > 10 * count && unknown > 10, "{kills} {faults} {unknown}");
+    assert!(kills > 0 && faults > count, "{kills} {faults}");
+    // Seeds differ so much that only all of them together have a dependable average.
+    if count == seeds().end - seeds().start {
+        assert!(kills > count && faults > 10 * count && unknown > 10, "{kills} {faults} {unknown}");
+    }
+}
+
+#[test]
+fn the_seeds_cover_every_cluster_size_and_core_workload() {
+    let (mut nodes, mut copies, mut workloads) =
+        <(BTreeSet<_>, BTreeSet<_>, BTreeSet<_>)>::default();
+    for plan in seeds().map(|it| Plan::of(it, &scenario_of(it))) {
+        nodes.insert(plan.nodes);
+        copies.insert(plan.copies);
+        workloads.extend(plan.names());
+    }
     assert_eq!(nodes, (1..=7).collect());
     assert_eq!(copies, BTreeSet::from([1, 3, 5]));
     // What only sleeps for a minute is left to the other world.
     let mut expected = FIRST.into_iter().filter(|it| *it != "wakes").chain(["sockets"]);
-    assert!(expected.all(|it| workloads.contains(it)), "every workload has run: {workloads:?}");
+    assert!(expected.all(|it| workloads.contains(it)), "{workloads:?}");
 }
 
 /// Nodes are to hold nothing any more, or their share again: leaders hand over what they lead, and nobody is
@@ -59,7 +78,7 @@ fn nothing_is_wrong_in_some_seeds() {
 #[test]
 fn planned_shard_moves_delay_no_request() {
     let scenario = calm(&["weigh"]);
-    for number in 0..by_day_or_night(2, 4) {
+    for number in due(0..by_day_or_night(3, 4)) {
         let plan = Plan::usual(number, &scenario);
         let report = run(Plan { knobs: Knobs::default(), ..plan }, Look::default());
         assert!(report.violation.is_none() && report.faults > 3, "{report}");
@@ -71,7 +90,7 @@ fn planned_shard_moves_delay_no_request() {
 #[test]
 fn planned_shutdowns_delay_no_request() {
     let mut late = Vec::new();
-    for number in 0..by_day_or_night(6, 24) {
+    for number in due(0..by_day_or_night(6, 24)) {
         let plan = Plan::usual(number, &calm(&["kill", "announced"]));
         let faults = plan.faults.clone().announcing();
         let report = run(Plan { faults, knobs: Knobs::default(), ..plan }, Look::default());

@@ -9,20 +9,20 @@ use simulations::case::{Case, Realm};
 use simulations::regressions;
 use simulations::scenario::Scenario;
 use simulations::{nodes, workloads, world};
-use testkit::by_day_or_night;
+use testkit::{by_day_or_night, due};
 
 /// Where cases go that find something.
 const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
 
-/// Seeds of each scenario by day.
-const SEEDS: u64 = 2;
+/// Seeds of each scenario by day, of which each commit runs one.
+const SEEDS: u64 = 3;
 
 /// Seeds of each scenario at night.
 const SEEDS_AT_NIGHT: u64 = 6;
 
 #[test]
 fn what_was_found_once_stays_mended() {
-    for regression in regressions::read().unwrap() {
+    for regression in due(regressions::read().unwrap()) {
         let what = regression.what.clone().unwrap();
         let realm = Realm::of(regression.world.as_deref().unwrap()).unwrap();
         let seed = regression.seed.unwrap();
@@ -52,7 +52,7 @@ fn every_scenario_holds() {
     assert!(scenarios.len() >= 5);
     for (name, scenario) in scenarios {
         let realm = Realm::of(scenario.world.as_deref().unwrap()).unwrap();
-        for seed in 0..by_day_or_night(SEEDS, SEEDS_AT_NIGHT) {
+        for seed in due(0..by_day_or_night(SEEDS, SEEDS_AT_NIGHT)) {
             let case = Case { scenario: scenario.clone(), ..Case::new(realm, seed) };
             let ran = case.run();
             let line = ran.line;
@@ -65,7 +65,7 @@ fn every_scenario_holds() {
 #[test]
 fn a_seed_that_is_written_out_is_the_same_world() {
     for realm in Realm::ALL {
-        for seed in 20_000..20_006 {
+        for seed in due(20_000..20_006) {
             let case = Case::new(realm, seed);
             assert_eq!(case.explicit().run().line, case.run().line);
         }

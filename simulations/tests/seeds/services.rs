@@ -4,9 +4,9 @@
 use simulations::case::{Case, Realm};
 use simulations::nodes::plan::SOCKETS;
 use simulations::workloads::catalogue::{FIRST, names};
-use testkit::is_night;
+use testkit::{is_due, is_night};
 
-/// The seeds of each service.
+/// The seeds of each service, of which each commit runs one.
 const SEEDS: [(Realm, u64); 3] = [(Realm::Executors, 0), (Realm::Executors, 1), (Realm::Nodes, 0)];
 
 /// A seed of a sweep: with its core workloads by day, with all of its workloads at night.
@@ -22,8 +22,9 @@ pub(crate) fn sweep_case(realm: Realm, seed: u64) -> Case {
 
 #[test]
 fn every_service_holds_in_a_few_seeds() {
-    for workload in names().into_iter().filter(|it| !FIRST.contains(it)) {
-        for (realm, seed) in SEEDS {
+    for (place, workload) in names().into_iter().filter(|it| !FIRST.contains(it)).enumerate() {
+        // Seeds of whole nodes cost most, so services have them with different commits.
+        for (_, (realm, seed)) in (place..).zip(SEEDS).filter(|(turn, _)| is_due(*turn)) {
             let mut case = Case::new(realm, seed);
             case.scenario.choose(Some(workload));
             let ran = case.run();
