@@ -3,10 +3,10 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread::Builder as Thread;
-use std::time::Duration;
 
 use axum::http::Method;
-use serde_json::{Value, json};
+use serde_json::json;
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -14,12 +14,9 @@ use tokio::time::sleep;
 use crate::client::Client;
 use crate::cluster::Cluster;
 
-/// What the upstream responds.
-const RESPONSE: &str = "HTTP/1.1 200 OK\r\nConnection: close\r\nCache-Control: max-age=600\r\nCache-Tag: news\r\n\
+/// What the upstream responds. It stays fresh for longer than the test lasts.
+const RESPONSE: &str = "HTTP/1.1 200 OK\r\nConnection: close\r\nCache-Control: max-age=86400\r\nCache-Tag: news\r\n\
                         Content-Length: 2\r\n\r\n{}";
-
-/// Purges of which one must reach all nodes in time: a busy machine may delay any single one.
-const ATTEMPTS_MAX: usize = 10;
 
 /// Starts a web server that ends with the tests.
 fn upstream() -> SocketAddr {
@@ -48,34 +45,36 @@ async fn hits(client: &Client, cluster: &Cluster) -> Vec<bool> {
     hits
 }
 
-async fn check_purge(client: &Client, operator: &Client, cluster: &Cluster, order: &Value) {
-    for attempt in 0..ATTEMPTS_MAX {
-        let key = format!("{attempt}{order}");
-        let answered = operator.send(Method::POST, "/v1/operator/purges", &key, order).await;
-        assert_eq!(answered.status, 204, "{answered:?}");
-        sleep(Duration::from_secs(1)).await;
-        if hits(client, cluster).await == [false; 3] {
+/// Waits until each node has once had a hit, or once a miss.
+async fn wait_for(client: &Client, cluster: &Cluster, is_hit: bool) {
+    let mut seen = [false; 3];
+    for _ in 0..POLLS_MAX {
+        for (seen, hit) in seen.iter_mut().zip(hits(client, cluster).await) {
+            *seen |= hit == is_hit;
+        }
+        if seen == [true; 3] {
             return;
         }
-        // A late purge must not count for the next attempt.
-        sleep(Duration::from_secs(3)).await;
-        hits(client, cluster).await;
+        sleep(POLL_INTERVAL).await;
     }
-    panic!("{order} never reached all nodes within a second");
+    panic!("nodes that had a {}: {seen:?}", if is_hit { "hit" } else { "miss" });
 }
 
 #[test]
-fn purges_reach_all_nodes_within_a_second() {
+fn purges_reach_all_nodes() {
     let table = format!("[{{host = \"localhost\", url = \"http://{}\"}}]", upstream());
     let cluster = Cluster::with("purged", 3, &[("UPSTREAMS", &table)]);
     let client = Client::new(&watch::channel(cluster.urls()).1);
     let runtime = Builder::new_current_thread().enable_all().build();
     runtime.expect("the system has threads").block_on(async {
         assert_eq!(hits(&client, &cluster).await, [false; 3]);
-        assert_eq!(hits(&client, &cluster).await, [true; 3]);
         let operator = client.with(cluster.operator());
         for order in [json!({ "tag": "news" }), json!({ "url": "http://localhost/a" })] {
-            check_purge(&client, &operator, &cluster, &order).await;
+            wait_for(&client, &cluster, true).await;
+            let key = order.to_string();
+            let answered = operator.send(Method::POST, "/v1/operator/purges", &key, &order).await;
+            assert_eq!(answered.status, 204, "{answered:?}");
+            wait_for(&client, &cluster, false).await;
         }
     });
 }

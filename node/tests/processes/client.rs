@@ -93,7 +93,7 @@ impl Client {
         let mut request = self.request(&Method::GET, uri, "", &Value::Null);
         let traceparent = HeaderValue::from_str(traceparent).expect("visible ASCII");
         request.headers_mut().insert("traceparent", traceparent);
-        let asked = timeout(ATTEMPT_MAX, self.attempt(request)).await;
+        let asked = timeout(TIMEOUT, self.attempt(request)).await;
         asked.expect("it answers in time").expect("it answers")
     }
 

@@ -241,10 +241,14 @@ impl Cluster {
     pub(crate) fn retire(&self, node: &str) {
         send(&self.dev.id().to_string(), "STOP");
         self.signal(node, "TERM");
-        // Its parent is stopped, so it stays as a zombie.
+        self.wait_until_ended(node);
+    }
+
+    /// Waits until all threads of a node have ended. Its parent is stopped, so it stays as a zombie.
+    fn wait_until_ended(&self, node: &str) {
         let has_ended = || {
-            let told = fs::read_to_string(format!("/proc/{}/stat", self.nodes[node].pid));
-            told.is_ok_and(|it| it.rsplit(')').next().is_some_and(|it| it.starts_with(" Z")))
+            let status = fs::read_to_string(format!("/proc/{}/status", self.nodes[node].pid));
+            status.is_ok_and(|it| it.contains("State:\tZ") && it.contains("Threads:\t1\n"))
         };
         wait_until(&format!("{node} ends"), has_ended);
     }
@@ -257,9 +261,10 @@ impl Cluster {
 
     /// Kills a node at once, takes its data away, and waits until it is back.
     pub(crate) fn wipe(&mut self, node: &str) {
-        self.end(node);
+        self.strike(node);
+        self.wait_until_ended(node);
         fs::remove_dir_all(self.data.join(node)).expect("it has data");
-        self.wait_for(&[node]);
+        self.revive(&[node]);
     }
 
     /// Tells a node to end, and waits until it is back.

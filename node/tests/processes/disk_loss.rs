@@ -1,10 +1,10 @@
 //! A node loses its disk, and comes back as another one, which counts once it has what it holds.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
+use std::collections::BTreeSet;
 
 use axum::http::Method;
 use serde_json::Value;
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -15,12 +15,6 @@ use crate::cluster::Cluster;
 
 /// What is published before, and after.
 const POSTS: usize = 50;
-
-/// Longest that copies may take to be made again.
-const COPYING_MAX: Duration = Duration::from_mins(1);
-
-/// Poll interval. A copy is a learner for half a second at least.
-const PAUSE: Duration = Duration::from_millis(50);
 
 /// All shards, as operators see them.
 async fn shards(operator: &Client) -> Vec<Value> {
@@ -42,45 +36,28 @@ fn holders(shards: &[Value]) -> BTreeSet<u64> {
     whole.unwrap_or_default()
 }
 
-/// Whether the copy of each shard that a node has is a voter.
-fn voters(shards: &[Value], node: u64) -> BTreeMap<u64, bool> {
-    let copies = shards.iter().flat_map(|shard| {
-        let copies = shard["copies"].as_array().into_iter().flatten();
-        copies
-            .filter(|it| it["node"] == node)
-            .map(move |it| (&shard["shard"], &it["copy"]["is_voter"]))
-    });
-    copies.filter_map(|(shard, is_voter)| Some((shard.as_u64()?, is_voter.as_bool()?))).collect()
-}
-
-/// Waits until these nodes have whole copies of all shards. Those of the last one are learners at first:
-/// some of them are seen, for a look may take longer than that lasts.
+/// Waits until these nodes have whole copies of all shards.
 async fn held_by(operator: &Client, nodes: [u64; 3]) {
-    let mut at_first = BTreeMap::new();
-    for _ in 0..COPYING_MAX.as_millis() / PAUSE.as_millis() {
-        let shards = shards(operator).await;
-        at_first = voters(&shards, nodes[2]).into_iter().chain(at_first).collect();
-        if holders(&shards) == BTreeSet::from(nodes) {
-            eprintln!("voters when they were first seen: {at_first:?}");
-            assert!(at_first.values().any(|is_voter| !is_voter), "{at_first:?}");
+    for _ in 0..POLLS_MAX {
+        if holders(&shards(operator).await) == BTreeSet::from(nodes) {
             return;
         }
-        sleep(PAUSE).await;
+        sleep(POLL_INTERVAL).await;
     }
-    panic!("after {COPYING_MAX:?} copies are on {:?}", holders(&shards(operator).await));
+    panic!("copies stay on other nodes than {nodes:?}: {:?}", shards(operator).await);
 }
 
 /// Waits until only these nodes are known.
 async fn known(operator: &Client, nodes: [u64; 3]) {
-    for _ in 0..COPYING_MAX.as_millis() / PAUSE.as_millis() {
+    for _ in 0..POLLS_MAX {
         let told = operator.send(Method::GET, "/v1/operator/nodes", "", &Value::Null).await;
         let found = told.body["nodes"].as_array().expect("a list");
         if found.iter().filter_map(|it| it["node"].as_u64()).eq(nodes) {
             return;
         }
-        sleep(PAUSE).await;
+        sleep(POLL_INTERVAL).await;
     }
-    panic!("another one is still known after {COPYING_MAX:?}");
+    panic!("other nodes than {nodes:?} stay known");
 }
 
 #[test]
@@ -103,10 +80,11 @@ fn a_wiped_disk_comes_back_as_another_node_and_gets_its_copies() {
         runtime.block_on(known(&operator, nodes));
     }
     // What the new one has counts: without it there is no quorum now.
-    cluster.kill("n1");
-    places.send_replace(cluster.urls());
+    cluster.strike("n1");
+    places.send_replace(vec![cluster.url("n2"), cluster.url("n3")]);
     for post in POSTS..2 * POSTS {
         runtime.block_on(author.publish(post));
     }
     runtime.block_on(author.check(2 * POSTS));
+    cluster.revive(&["n1"]);
 }

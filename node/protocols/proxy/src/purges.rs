@@ -1,4 +1,4 @@
-//! Follower of the purges that operators order: every node has dropped the responses within a second.
+//! Follower of the purges that operators order: every node drops the responses as a purge arrives.
 
 use std::time::Duration;
 

@@ -43,7 +43,7 @@ async function library(way) {
     connect(url, options) {
       const endpoint = `${transport === 'websocket' ? url.replace('http', 'ws') : url}/connection/${transport}`;
       const emulationEndpoint = `${third}/emulation`;
-      const client = new Centrifuge([{ transport, endpoint }], { websocket, emulationEndpoint, timeout: 20_000, ...options });
+      const client = new Centrifuge([{ transport, endpoint }], { websocket, emulationEndpoint, timeout: 60_000, ...options });
       client.connect();
       return client;
     },

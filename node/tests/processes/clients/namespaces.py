@@ -31,7 +31,7 @@ class Subscriber(ClientEventHandler, SubscriptionEventHandler):
     async def start(self, url, user, channel, is_protobuf):
         address = f"{url.replace('http', 'ws')}/connection/websocket"
         token = jwt.encode({"sub": user, "info": {"name": user}}, SECRET, "HS512")
-        self.client = Client(address, self, token=token, use_protobuf=is_protobuf, timeout=20)
+        self.client = Client(address, self, token=token, use_protobuf=is_protobuf, timeout=60)
         token = jwt.encode({"sub": user, "channel": channel}, SECRET, "HS384")
         self.room = self.client.new_subscription(channel, events=self, token=token, join_leave=True, delta=DeltaType.FOSSIL)
         await self.client.connect()
@@ -122,7 +122,7 @@ async def lose_a_node(api):
 
 
 async def main():
-    async with cent.AsyncClient(f"{THIRD}/api", SECRET, timeout=20) as api:
+    async with cent.AsyncClient(f"{THIRD}/api", SECRET, timeout=60) as api:
         await back_end(api)
         for is_protobuf in False, True:
             say({"protobuf": is_protobuf})

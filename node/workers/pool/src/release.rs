@@ -36,6 +36,7 @@ pub(crate) async fn release(
         let nodes: Vec<_> = client.router().roster().nodes.keys().copied().collect();
         for node in nodes.into_iter().filter(|it| it.0 != me.node) {
             let is_down = client.node().silence(node).is_some();
+            let mut count = 0;
             for partition in &partitions {
                 let pair = (partition.id.clone(), node);
                 if !is_down || !is_led_here(&client, &partition.id) {
@@ -44,8 +45,16 @@ pub(crate) async fn release(
                     let release = Release { node: node.0, living: None, cursor: None };
                     if call(&client, &partition.id, &release).await.is_ok() {
                         released.insert(pair);
+                        count += 1;
                     }
                 }
+            }
+            if count > 0 {
+                tracing::info!(
+                    down = node.0,
+                    partitions = count,
+                    "released the job leases of a node that is down"
+                );
             }
         }
         context.sleep(PERIOD).await;
