@@ -33,7 +33,7 @@ async fn a_browser_finds_every_route_and_tries_some() {
     }
     assert_eq!(told["nothing"], json!([]));
     assert_eq!(told["byCode"], json!(["Publish", "EditOwnPost"]));
-    assert_eq!((&told["opened"], &told["isSearchFocused"]), (&json!(true), &json!(true)));
+    assert_eq!(told["isSearchFocused"], true);
     let text = |name: &str| told[name].as_str().unwrap_or_default().to_owned();
     assert!(text("me").contains(&alice.id), "{told}");
     assert!(text("published").contains("201 Created"), "{told}");

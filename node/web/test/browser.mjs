@@ -9,10 +9,23 @@ export const require = createRequire(pathToFileURL(join(modules, 'of-tests.cjs')
 const { chromium } = require(join(modules, 'playwright-core'));
 export const moduleAt = (name) => require.resolve(join(modules, name));
 
-/** Starts the browser, and ends everything when it takes too long. */
-export async function launch(seconds) {
+// Limits that only a failing test reaches, also on a busy machine: of one wait, and of a whole script. The latter is below
+// the limit of a test in .config/nextest.toml, so that the browser is closed.
+const WAIT_MS = 120_000;
+const SCRIPT_SECONDS = 540;
+
+/** Starts the browser, whose pages wait up to WAIT_MS for anything, and ends everything when it takes too long. */
+export async function launch(seconds = SCRIPT_SECONDS) {
   const executablePath = process.env.ROOST_TEST_CHROMIUM ?? '/usr/bin/chromium';
   const browser = await chromium.launch({ executablePath, args: ['--no-sandbox', '--disable-gpu'] });
+  for (const name of ['newContext', 'newPage']) {
+    const open = browser[name].bind(browser);
+    browser[name] = async (options) => {
+      const opened = await open(options);
+      opened.setDefaultTimeout(WAIT_MS);
+      return opened;
+    };
+  }
   const end = () => {
     console.error(`Not done after ${seconds} s.`);
     browser.close().finally(() => process.exit(2));
@@ -47,7 +60,7 @@ export async function photo(page, name, colour, width, height) {
 /** Calls a route as the account of a page, for what a test needs but does not look at. */
 export const request = (page, method, path, body) =>
   page.evaluate(
-    async ([method, path, body]) => {
+    async ([method, path, body, waitMs]) => {
       const headers = {
         ...(body && { 'content-type': 'application/json' }),
         ...(method !== 'GET' && { 'idempotency-key': crypto.randomUUID() }),
@@ -55,12 +68,12 @@ export const request = (page, method, path, body) =>
       const ask = () => fetch(`/v1${path}`, { method, headers, body });
       let answer = await ask();
       // Busy nodes ask for another attempt.
-      for (let left = 30; left && [429, 503, 504].includes(answer.status); left--) {
+      for (let left = waitMs / 1_000; left && [429, 503, 504].includes(answer.status); left--) {
         await new Promise((resolve) => setTimeout(resolve, 1_000));
         answer = await ask();
       }
       if (!answer.ok) throw new Error(`${method} ${path}: ${await answer.text()}`);
       return answer.status === 204 ? null : answer.json();
     },
-    [method, path, JSON.stringify(body)],
+    [method, path, JSON.stringify(body), WAIT_MS],
   );

@@ -3,11 +3,12 @@
 //
 // node console.mjs MODULES BROWSER URL TOKEN
 
-const [modules, executablePath, url, token] = process.argv.slice(2);
-const { chromium } = (await import(`${modules}/playwright-core/index.mjs`)).default;
+import { launch } from './browser.mjs';
+
+const [, , url, token] = process.argv.slice(2);
 const say = (what) => process.stdout.write(`${JSON.stringify(what)}\n`);
 
-const browser = await chromium.launch({ executablePath, args: ['--no-sandbox'] });
+const browser = await launch();
 let isOver = false;
 const end = (code) => {
   isOver = true;
@@ -15,9 +16,7 @@ const end = (code) => {
 };
 // Whoever has started it is gone, or has had enough.
 process.stdin.on('end', () => end(0)).resume();
-setTimeout(() => end(1), 300_000);
 const page = await browser.newPage({ locale: 'en-US' });
-page.setDefaultTimeout(20_000);
 page.on('pageerror', (error) => say({ error: error.message }));
 let last = '';
 const look = async () => {

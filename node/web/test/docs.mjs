@@ -2,15 +2,12 @@
 //
 // node docs.mjs MODULES BROWSER URL HANDLE PASSWORD
 
-const [modules, executablePath, url, handle, password] = process.argv.slice(2);
-const { chromium } = (await import(`${modules}/playwright-core/index.mjs`)).default;
+import { launch } from './browser.mjs';
 
-const browser = await chromium.launch({ executablePath, args: ['--no-sandbox'] });
-// A browser that hangs would keep whoever waits for the answer.
-setTimeout(() => browser.close().finally(() => process.exit(1)), 240_000).unref();
+const [, , url, handle, password] = process.argv.slice(2);
+
+const browser = await launch();
 const page = await browser.newPage({ locale: 'en-US' });
-// Laying out all entries at once takes many seconds on a busy machine.
-page.setDefaultTimeout(90_000);
 const errors = [];
 page.on('pageerror', (error) => errors.push(error.message));
 // A refusal is no defect of the page, but browsers report it as if it were one.
@@ -41,14 +38,14 @@ await page.$$eval('.docs-entry > summary', (summaries) => {
 await page.waitForFunction((count) => document.querySelectorAll('.docs-entry .try').length === count, all.length);
 
 // An address opens its entry, also when a search has hidden it, and a key leads to the search.
-const opened = await page.evaluate(async (id) => {
-  document.getElementById(id).open = false;
-  location.hash = '';
-  await new Promise((resolve) => setTimeout(resolve, 50));
+await page.evaluate(async (id) => {
+  const entry = document.getElementById(id);
+  entry.open = false;
+  await new Promise((resolve) => entry.addEventListener('toggle', resolve, { once: true }));
+  history.replaceState(null, '', location.pathname);
   location.hash = id;
-  await new Promise((resolve) => setTimeout(resolve, 200));
-  return document.getElementById(id).open;
 }, 'Publish');
+await page.waitForSelector('#Publish[open]');
 await page.evaluate(() => document.activeElement.blur());
 await page.keyboard.press('/');
 const isSearchFocused = await page.evaluate(() => document.activeElement.id === 'search');
@@ -91,7 +88,6 @@ process.stdout.write(
     found,
     nothing,
     byCode,
-    opened,
     isSearchFocused,
     curl,
     me,

@@ -3,15 +3,13 @@
 //
 // node jobs.mjs MODULES BROWSER URL TOKEN
 
-const [modules, executablePath, url, token] = process.argv.slice(2);
-const { chromium } = (await import(`${modules}/playwright-core/index.mjs`)).default;
+import { launch } from './browser.mjs';
+
+const [, , url, token] = process.argv.slice(2);
 const QUEUE = 'jobs.probe';
 
-const browser = await chromium.launch({ executablePath, args: ['--no-sandbox'] });
-// A browser that hangs would keep whoever waits for the answer.
-setTimeout(() => browser.close().finally(() => process.exit(1)), 90_000).unref();
+const browser = await launch();
 const page = await browser.newPage({ locale: 'en-US', viewport: { width: 390, height: 844 } });
-page.setDefaultTimeout(20_000);
 const errors = [];
 page.on('pageerror', (error) => errors.push(error.message));
 

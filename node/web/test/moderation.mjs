@@ -4,7 +4,7 @@ import { enter, launch, request } from './browser.mjs';
 
 const [base, folder] = process.argv.slice(4);
 const PASSWORD = 'correct horse';
-const browser = await launch(180);
+const browser = await launch();
 const told = { errors: [] };
 
 async function open() {

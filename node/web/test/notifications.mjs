@@ -7,7 +7,7 @@ import { enter, launch } from './browser.mjs';
 const [, , base] = process.argv.slice(2);
 const PASSWORD = 'correct horse';
 const errors = [];
-const browser = await launch(240);
+const browser = await launch();
 
 // The browser's push service is on the Internet, so subscriptions are made here, with keys as browsers have them.
 const subscribeHere = () => {
@@ -38,7 +38,6 @@ const subscribeHere = () => {
 
 async function open(handle) {
   const context = await browser.newContext({ locale: 'en-GB', permissions: ['notifications'] });
-  context.setDefaultTimeout(60_000);
   context.on('page', (page) => page.on('pageerror', (error) => errors.push(error.message)));
   await context.addInitScript(subscribeHere);
   await context.route('**/v1/notifications/web-push-key', (route) => route.fulfill({ json: { key: 'BAAA' } }));

@@ -3,14 +3,12 @@
 //
 // node origins.mjs MODULES BROWSER URL TOKEN PAGE...
 
-const [modules, executablePath, url, token, ...others] = process.argv.slice(2);
-const { chromium } = (await import(`${modules}/playwright-core/index.mjs`)).default;
+import { launch } from './browser.mjs';
 
-const browser = await chromium.launch({ executablePath, args: ['--no-sandbox'] });
-// A browser that hangs would keep whoever waits for the answer.
-setTimeout(() => browser.close().finally(() => process.exit(1)), 60_000).unref();
+const [, , url, token, ...others] = process.argv.slice(2);
+
+const browser = await launch();
 const page = await browser.newPage();
-page.setDefaultTimeout(20_000);
 
 // Runs in the page. Null is what the browser does not let it have.
 const use = async ([to, bearer]) => {

@@ -8,11 +8,10 @@ import { enter, launch } from './browser.mjs';
 const [, , base] = process.argv.slice(2);
 const PASSWORD = 'correct horse';
 const errors = [];
-const browser = await launch(240);
+const browser = await launch();
 
 async function open(handle) {
   const context = await browser.newContext({ locale: 'en-GB' });
-  context.setDefaultTimeout(60_000);
   const page = await context.newPage();
   page.on('pageerror', (error) => errors.push(error.message));
   await enter(page, base, 'join', handle, PASSWORD);

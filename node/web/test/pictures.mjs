@@ -6,11 +6,10 @@ import { enter, launch, photo } from './browser.mjs';
 const [, , base] = process.argv.slice(2);
 const PASSWORD = 'correct horse';
 const errors = [];
-const browser = await launch(120);
+const browser = await launch();
 
 async function open(handle) {
   const context = await browser.newContext({ locale: 'en-GB', viewport: { width: 390, height: 844 } });
-  context.setDefaultTimeout(30_000);
   const page = await context.newPage();
   page.on('pageerror', (error) => errors.push(error.message));
   await enter(page, base, 'join', handle, PASSWORD);

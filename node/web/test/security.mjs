@@ -5,12 +5,11 @@ import { enter, launch } from './browser.mjs';
 
 const [, , base, token] = process.argv.slice(2);
 const PASSWORD = 'battery staple';
-const browser = await launch(240);
+const browser = await launch();
 const told = { errors: [] };
 
 async function open() {
   const page = await (await browser.newContext({ locale: 'en' })).newPage();
-  page.setDefaultTimeout(60_000);
   page.on('pageerror', (error) => told.errors.push(String(error)));
   return page;
 }

@@ -7,12 +7,9 @@ export const [PHONE, DESKTOP] = [
   { width: 390, height: 844 },
   { width: 1_280, height: 800 },
 ];
-// Bounds for a very busy machine: nothing waits for them.
-const WAIT_MS = 120_000;
-const ALL_SECONDS = 900;
 const ALIVE_EVERY_MS = 10_000;
 
-const browser = await launch(ALL_SECONDS);
+const browser = await launch();
 const errors = [];
 const say = (what) => process.stdout.write(`${JSON.stringify(what)}\n`);
 const suffix = Date.now().toString(36).slice(-6);
@@ -23,7 +20,6 @@ export const handleFor = (name) => `${name}_${suffix}`;
 /** A device on which a user has joined or logged in. */
 export async function device(way, handle, viewport) {
   const page = await browser.newPage({ locale: 'en-GB', viewport, reducedMotion: 'reduce' });
-  page.setDefaultTimeout(WAIT_MS);
   page.on('pageerror', (error) => errors.push(error.message));
   await enter(page, base, way, handle, 'correct horse');
   return page;

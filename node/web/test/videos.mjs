@@ -11,11 +11,10 @@ const [, , base] = process.argv.slice(2);
 const PASSWORD = 'correct horse';
 const SECONDS = 20;
 const errors = [];
-const browser = await launch(150);
+const browser = await launch();
 
 async function open(handle, way) {
   const context = await browser.newContext({ locale: 'en-GB', viewport: { width: 390, height: 844 } });
-  context.setDefaultTimeout(60_000);
   const page = await context.newPage();
   page.on('pageerror', (error) => errors.push(error.message));
   await enter(page, base, way, handle, PASSWORD);

@@ -5,11 +5,10 @@ import { enter, launch, photo, request } from './browser.mjs';
 
 const [, , base, operator] = process.argv.slice(2);
 const errors = [];
-const browser = await launch(300);
+const browser = await launch();
 
 async function open() {
   const page = await browser.newPage({ locale: 'en-GB', viewport: { width: 390, height: 844 } });
-  page.setDefaultTimeout(60_000);
   page.on('pageerror', (error) => errors.push(error.message));
   return page;
 }
