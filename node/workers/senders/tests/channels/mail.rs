@@ -1,20 +1,17 @@
 //! Mails against a real mail server.
 
-use std::time::Duration;
-
+use futures::FutureExt;
 use rcgen::generate_simple_self_signed;
-use senders::{Message, NotSent, Ports, Senders, Sent, Settings};
+use senders::{Message, NotSent, Senders, Sent, Settings};
 use serde_json::{Value, json};
 use social::notifications::api::Address;
+use testkit::TIMEOUT;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::net::TcpListener;
 use tokio::process::{Child, ChildStdout};
 use tokio::time::timeout;
 
-use crate::rig::{file, message, outcome, ports, python};
-
-/// How long the server may take where nothing is wrong: other tests run beside it.
-const TIMEOUT: Duration = Duration::from_secs(30);
+use crate::rig::{file, message, outcome, ports, python, unanswered};
 
 /// A mail server, and channels that use it.
 struct Post {
@@ -35,21 +32,12 @@ fn settings(port: u16) -> Settings {
 impl Post {
     /// None where there is no mail server.
     async fn open(arguments: &[String], set: impl FnOnce(Settings) -> Settings) -> Option<Self> {
-        let ports = Ports { deadline: TIMEOUT, ..ports() };
-        Self::open_with(arguments, set, &ports).await
-    }
-
-    async fn open_with(
-        arguments: &[String],
-        set: impl FnOnce(Settings) -> Settings,
-        ports: &Ports,
-    ) -> Option<Self> {
         let mut server =
             python("mail_server.py")?.args(arguments).spawn().expect("it can be started");
         let mut mails = BufReader::new(server.stdout.take().expect("it is piped")).lines();
         let port = mails.next_line().await.expect("well-formed").expect("it says its port");
         let settings = set(settings(port.parse().expect("well-formed")));
-        let senders = Senders::open(&settings, b"a secret", ports).expect("sound settings");
+        let senders = Senders::open(&settings, b"a secret", &ports()).expect("sound settings");
         Some(Self { senders, mails, _server: server })
     }
 
@@ -124,17 +112,23 @@ async fn line_breaks_add_neither_headers_nor_recipients() {
 
 #[tokio::test]
 async fn each_reply_has_its_consequence() {
-    let Some(mut post) = Post::open_with(&[], |it| it, &ports()).await else { return };
+    let Some(mut post) = Post::open(&[], |it| it).await else { return };
     let cases = [
-        ("gone", "gone"),
-        ("full", "later"),
-        ("blocked", "refused"),
+        ("gone", true, "gone"),
+        ("full", true, "later"),
+        ("blocked", true, "refused"),
         // The relay has not accepted the recipient, or it may have got the mail.
-        ("slow", "later"),
-        ("silent", "unknown"),
+        ("slow", false, "later"),
+        ("silent", false, "unknown"),
     ];
-    for (name, expected) in cases {
-        let sent = post.send(&format!("{name}@example.com")).await;
+    for (name, is_answered, expected) in cases {
+        let (to, message) = (Address::Mail { address: format!("{name}@example.com") }, message());
+        let sending = post.senders.send(&to, &message, "job-1");
+        let sent = if is_answered {
+            sending.await
+        } else {
+            unanswered(sending, post.mails.next_line()).await
+        };
         assert_eq!(outcome(&sent).0, expected, "{name}: {sent:?}");
         // What went wrong with one mail does not harm the next.
         post.send("ann@example.com").await.expect("well-formed");
@@ -145,8 +139,8 @@ async fn each_reply_has_its_consequence() {
 #[tokio::test]
 async fn a_mail_is_finished_when_its_sender_is_gone() {
     let Some(mut post) = Post::open(&[], |it| it).await else { return };
-    let sending = timeout(Duration::from_millis(1), post.send("ann@example.com")).await;
-    assert!(sending.is_err(), "{sending:?}");
+    let sending = post.send("ann@example.com").now_or_never();
+    assert!(sending.is_none(), "{sending:?}");
     assert_eq!(post.mail().await["to"], json!(["ann@example.com"]));
 }
 
@@ -192,7 +186,7 @@ async fn a_relay_that_is_silent_or_away_is_tried_again() {
     let port = listener.local_addr().expect("well-formed").port();
     let senders = Senders::open(&settings(port), b"a secret", &ports()).expect("well-formed");
     let address = Address::Mail { address: "ann@example.com".to_owned() };
-    let silent = senders.send(&address, &message(), "job-1").await;
+    let silent = unanswered(senders.send(&address, &message(), "job-1"), listener.accept()).await;
     assert_eq!(outcome(&silent).0, "later", "{silent:?}");
     drop(listener);
     let away = senders.send(&address, &message(), "job-1").await;

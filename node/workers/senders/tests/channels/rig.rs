@@ -1,6 +1,8 @@
 //! Channels that send to a service on this machine.
 
+use std::fmt::Debug;
 use std::path::PathBuf;
+use std::pin::pin;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -12,11 +14,10 @@ use senders::{Message, NotSent, Ports, Senders, Sent, Settings};
 use serde_json::Value;
 use social::notifications::api::{Address, Urgency};
 use tasks::{Drift, NodeContext, Shared};
+use testkit::TIMEOUT;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
-
-/// How long services may take to answer in tests.
-const DEADLINE: Duration = Duration::from_secs(1);
+use tokio::time::{pause, resume};
 
 /// Files that were written, for their names.
 static WRITTEN: AtomicU32 = AtomicU32::new(0);
@@ -30,7 +31,23 @@ pub(crate) struct Rig {
 
 pub(crate) fn ports() -> Ports {
     let ports = Ports::machine(NodeContext::new(1, Drift::default()), now);
-    Ports { deadline: DEADLINE, ..ports }
+    Ports { deadline: TIMEOUT, ..ports }
+}
+
+/// Awaits something that a service never answers. Once it has `arrived` there, the clock jumps to the deadline.
+pub(crate) async fn unanswered<T: Debug>(
+    sending: impl Future<Output = T>,
+    arrived: impl Future,
+) -> T {
+    let mut sending = pin!(sending);
+    let _held = tokio::select! {
+        early = &mut sending => panic!("it ends before it has arrived: {early:?}"),
+        held = arrived => held,
+    };
+    pause();
+    let sent = sending.await;
+    resume();
+    sent
 }
 
 /// Services compare what they get with their own clocks.
@@ -67,7 +84,7 @@ pub(crate) fn file(text: &str) -> String {
 pub(crate) fn trusting(sink: &Sink) -> Settings {
     Settings {
         public_url: "https://roost.example".to_owned(),
-        allowed_networks: "127.0.0.0/8".to_owned(),
+        allowed_networks: "127.0.0.1/32".to_owned(),
         root_cert_file: file(&sink.certificate),
         ..Settings::default()
     }

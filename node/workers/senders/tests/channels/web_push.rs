@@ -9,14 +9,21 @@ use senders::sink::{Received, Reply, Sink};
 use senders::{NotSent, Ports, Senders};
 use serde_json::json;
 use social::notifications::api::Address;
+use tokio::net::TcpListener;
+use tokio::sync::Notify;
 
-use crate::rig::{Rig, answer_of, file, message, outcome, ports, python, read_by_others, trusting};
+use crate::rig::{
+    Rig, answer_of, file, message, outcome, ports, python, read_by_others, trusting, unanswered,
+};
 
 /// The keys of the browser in the example of RFC 8291, 5.
 const P256DH: &str =
     "BCVxsr7N_eNgVRqvHtD0zTZsEc6-VV-JvLexhqUzORcxaOzi6-AYWXvTBHm4bjyPjs7Vd8pZGH6SRpkNtoIAiw4";
 const PRIVATE_KEY: &str = "q1dXpw3UpT5VOmu_cf_v6ih07Aems3njxI-JWgLcM94";
 const AUTH: &str = "BTBZMqHH6r4Tts7J_aSIgg";
+
+/// An address of this machine that the settings of the tests do not allow.
+const FORBIDDEN: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 
 fn browser(endpoint: String) -> Address {
     Address::WebPush { endpoint, p256dh: P256DH.to_owned(), auth: AUTH.to_owned() }
@@ -71,7 +78,7 @@ async fn each_answer_has_its_consequence() {
         (201, vec![], ("sent", None)),
         (404, vec![], ("gone", None)),
         (410, vec![], ("gone", None)),
-        (301, vec![("location", "https://127.0.0.1/")], ("refused", None)),
+        (301, vec![("location", "/b")], ("refused", None)),
         (400, vec![], ("refused", None)),
         (403, vec![], ("refused", None)),
         (413, vec![], ("refused", None)),
@@ -97,16 +104,26 @@ async fn each_answer_has_its_consequence() {
 
 #[tokio::test]
 async fn what_cannot_be_sent_says_why() {
-    let rig = rig(|_| None).await;
+    let arrived = Arc::new(Notify::new());
+    let notifying = Arc::clone(&arrived);
+    let silent = move |_: &Received| {
+        notifying.notify_one();
+        None
+    };
+    let rig = rig(silent).await;
     let url = rig.sink.url();
+    let late = unanswered(rig.send(&browser(url.clone())), arrived.notified()).await;
+    assert_eq!(outcome(&late).0, "later", "{late:?}");
+    assert!(late.unwrap_err().to_string().ends_with("no answer in time"));
+    let forbidden = TcpListener::bind((FORBIDDEN, 0)).await.unwrap();
+    let forbidden_url = format!("https://{}/a", forbidden.local_addr().unwrap());
     let keys = |p256dh: &str, auth: &str| {
         let (p256dh, auth) = (p256dh.to_owned(), auth.to_owned());
         Address::WebPush { endpoint: url.clone(), p256dh, auth }
     };
     let cases = [
-        (browser(url.clone()), "later", "no answer in time"),
         (browser(url.replace("https", "http")), "refused", "does not begin with https://"),
-        (browser("https://10.0.0.1/a".to_owned()), "refused", "special address"),
+        (browser(forbidden_url), "refused", "special address"),
         (keys(P256DH, "AAAA"), "gone", "keys of the subscription are broken"),
         (keys("AAAA", AUTH), "gone", "keys of the subscription are broken"),
     ];
@@ -121,15 +138,15 @@ async fn what_cannot_be_sent_says_why() {
 #[tokio::test]
 async fn names_are_checked_before_each_connection() {
     let ports = ports();
-    // It answers nothing, so that the connection is given up.
+    // Its certificate is not for the name, so that the connection is given up.
     let sink = Sink::start(&ports.context, |_| None).await.unwrap();
+    let _forbidden = TcpListener::bind((FORBIDDEN, sink.address.port())).await.unwrap();
     let asked = Arc::new(AtomicU32::new(0));
     let lookup = {
         let asked = Arc::clone(&asked);
         move |_host| {
             let is_first = asked.fetch_add(1, Ordering::Relaxed) == 0;
-            let private = Ipv4Addr::new(10, 0, 0, 1);
-            let found = if is_first { Ipv4Addr::LOCALHOST } else { private };
+            let found = if is_first { Ipv4Addr::LOCALHOST } else { FORBIDDEN };
             async move { Ok(vec![IpAddr::V4(found)]) }.boxed()
         }
     };

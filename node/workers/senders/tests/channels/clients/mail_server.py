@@ -1,4 +1,4 @@
-"""Mail server on this machine. Prints its port, then each mail as a line of JSON.
+"""Mail server on this machine. Prints its port, then each mail as a line of JSON, and "hangs" when it stops answering.
 
 python mail_server.py [CERTIFICATE KEY]: with both it wants STARTTLS and the password "correct horse".
 What it does with a mail depends on the name before the @ of the recipient.
@@ -19,11 +19,16 @@ def say(what):
     print(json.dumps(what), flush=True)
 
 
+async def hang():
+    say("hangs")
+    await asyncio.Event().wait()
+
+
 class Handler:
     async def handle_RCPT(self, server, session, envelope, address, options):
         name = address.split("@")[0]
         if name == "slow":
-            await asyncio.sleep(60)
+            await hang()
         refused = {
             "gone": "550 5.1.1 No such user",
             "full": "452 4.2.2 Mailbox full",
@@ -36,7 +41,7 @@ class Handler:
 
     async def handle_DATA(self, server, session, envelope):
         if envelope.rcpt_tos[0].startswith("silent"):
-            await asyncio.sleep(60)
+            await hang()
         mail = message_from_bytes(envelope.content, policy=policy.default)
         parts = {it.get_content_type(): it.get_content() for it in mail.iter_parts()}
         headers = {name.lower(): str(value) for name, value in mail.items()}
