@@ -2,15 +2,15 @@
 //!
 //! Covers: `centrifugo`, `feeds`.
 
-use std::time::Duration;
-
+use config::Config;
 use futures::future::join_all;
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::timeout;
+use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
+use tokio::sync::{Barrier, Semaphore};
+use tokio::task::unconstrained;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::rig::{Rig, User, ask, rig};
+use crate::rig::{Rig, User, ask, quick, rig};
 use crate::socket::Socket;
 
 /// A user who follows another, and a connection of hers that follows her feed.
@@ -371,27 +371,39 @@ async fn a_slow_reader_is_disconnected_recovers_and_blocks_no_others() {
 #[tokio::test]
 async fn two_thousand_come_back_at_once() {
     const CLIENTS: usize = 2_000;
-    let rig = rig().await;
+    /// Clients that connect at the same time. With all of them, this one thread could miss the deadline for `connect`.
+    const CONNECTING_MAX: usize = 50;
+    let rig = Rig::start(&Config { request_timeout: TIMEOUT, ..quick() }).await;
     let (alice, mut bob) = (rig.register("alice").await, Reader::new(&rig, "bob").await);
     follow(&rig, &bob.user, &alice).await;
     let epoch = bob.subscribe(None).await["epoch"].as_str().expect("a text").to_owned();
     publish(&rig, &alice, "while they were away").await;
     bob.pushed().await;
+    let (connecting, connected) = (Semaphore::new(CONNECTING_MAX), Barrier::new(CLIENTS));
+    let recovered = Barrier::new(CLIENTS);
+    // Clients read while they wait for each other, and so answer pings.
+    let meet = async |all: &Barrier, socket: &mut Socket| {
+        tokio::select! {
+            biased;
+            met = all.wait() => met.is_leader(),
+            early = socket.hear() => panic!("{early}"),
+        }
+    };
     let return_of_one = || async {
+        let permit = connecting.acquire().await.expect("it is never closed");
         let mut socket = Socket::connected(&rig, &bob.user.token).await;
+        drop(permit);
+        meet(&connected, &mut socket).await;
         let since = json!({ "channel": bob.channel, "recover": true, "offset": 0, "epoch": epoch });
         socket.say(&json!({ "id": 2, "subscribe": since })).await;
         let begun = socket.hear().await["subscribe"].clone();
         assert_eq!(begun["recovered"], true, "{begun}");
         assert_eq!(begun["publications"].as_array().map(Vec::len), Some(1), "{begun}");
-        socket
+        if meet(&recovered, &mut socket).await {
+            publish(&rig, &alice, "for all of them").await;
+        }
+        assert_eq!(socket.hear().await["push"]["pub"]["offset"], 2);
     };
-    let coming = (0..CLIENTS).map(|_| return_of_one());
-    let sockets = timeout(Duration::from_mins(1), join_all(coming)).await.expect("in time");
-    publish(&rig, &alice, "for all of them").await;
-    let heard = sockets.into_iter().map(|mut socket| async move {
-        let push = socket.hear().await;
-        push["push"]["pub"]["offset"] == 2
-    });
-    assert!(join_all(heard).await.into_iter().all(|it| it));
+    // With the budget of one task, most clients would be polled in vain in each round.
+    unconstrained(join_all((0..CLIENTS).map(|_| return_of_one()))).await;
 }

@@ -11,13 +11,11 @@ use actors::objects::api::{BlobId, FindReads, ForgetReads, StorageId};
 use entity::Id;
 use runtime::calls;
 use serde_json::{Value, json};
+use testkit::{POLL_INTERVAL, TIMEOUT};
 use tokio::time::{sleep, timeout};
 
 use crate::files::processed;
 use crate::rig::{Rig, ask, folder, quick};
-
-/// Longest time until something is done in the background.
-const DONE_MAX: Duration = Duration::from_mins(1);
 
 const MONTH: Duration = Duration::from_hours(30 * 24);
 
@@ -55,10 +53,10 @@ async fn run(rig: &Rig, queue: &str, is_done: impl AsyncFn() -> bool) {
 async fn wait(is_done: impl AsyncFn() -> bool) {
     let waiting = async {
         while !is_done().await {
-            sleep(Duration::from_millis(100)).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
-    timeout(DONE_MAX, waiting).await.expect("it is done in time");
+    timeout(TIMEOUT, waiting).await.expect("it is done in time");
 }
 
 #[tokio::test]

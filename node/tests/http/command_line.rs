@@ -7,7 +7,6 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
 
 use clap::CommandFactory;
 use node::cli::Cli;
@@ -16,6 +15,7 @@ use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
+use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_rustls::TlsConnector;
 
@@ -184,22 +184,22 @@ fn alone(name: &str) -> (Child, SocketAddr) {
 #[tokio::test]
 async fn a_node_says_what_it_waits_for() {
     let (mut child, address) = alone("waits");
-    for _ in 0..200 {
+    for _ in 0..POLLS_MAX {
         if TcpStream::connect(address).is_ok() {
             break;
         }
-        tokio::time::sleep(Duration::from_millis(50)).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     assert_eq!(ask("GET /livez").send(address).await.json()["status"], "alive");
     let mut detail = String::new();
-    for _ in 0..200 {
+    for _ in 0..POLLS_MAX {
         let answer = ask("GET /readyz").send(address).await;
         assert_eq!((answer.status, &*answer.code()), (503, "not_ready"));
         detail = answer.field("detail");
         if detail.contains("peers") {
             break;
         }
-        tokio::time::sleep(Duration::from_millis(50)).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     assert!(detail.contains("not all peers are reachable: 127.0.0.1:"), "{detail}");
     signal(&child, "-TERM");

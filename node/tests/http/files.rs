@@ -3,20 +3,16 @@
 //! Covers: `images`, `media`, `pictures`, `storage`, `uploads`.
 
 use std::io::Cursor;
-use std::time::Duration;
 
 use config::Config;
 use image::{DynamicImage, GenericImageView, ImageFormat, Rgb, RgbImage};
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
+use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use crate::rig::{Answer, Rig, User, ask, quick, rig};
-
-/// Longest time until a small file is processed.
-const PROCESSED_MAX: Duration = Duration::from_secs(30);
 
 /// An answer whose body is no text.
 pub(crate) struct Served {
@@ -70,10 +66,10 @@ pub(crate) async fn processed(rig: &Rig, user: &User, name: &str, bytes: &[u8]) 
             if file.field("state") != "waiting" {
                 return file.json();
             }
-            sleep(Duration::from_millis(50)).await;
+            sleep(POLL_INTERVAL).await;
         }
     };
-    timeout(PROCESSED_MAX, wait).await.expect("it is processed")
+    timeout(TIMEOUT, wait).await.expect("it is processed")
 }
 
 pub(crate) fn address(file: &Value, size: &str) -> String {

@@ -9,8 +9,9 @@ use axum::http::header::{HeaderValue, ORIGIN, SEC_WEBSOCKET_PROTOCOL};
 use config::Config;
 use futures::{SinkExt, StreamExt};
 use serde_json::json;
+use testkit::TIMEOUT;
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
@@ -18,8 +19,8 @@ use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
 use crate::rig::{Rig, Wire, ask, frame, quick, rig};
 use crate::socket::Socket;
 
-/// Far above what the end of a connection takes, and below what a silent one gets.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long a client may take to send `connect`.
+const CONNECT_MAX: Duration = Duration::from_secs(10);
 
 /// Says who it is, which is nobody: as JSON, and as Protobuf.
 const CONNECT: &str = r#"{"id":1,"connect":{}}"#;
@@ -31,7 +32,7 @@ async fn open(rig: &Rig) -> Wire<TcpStream> {
 
 /// Says something of which nobody waits for the end. Yields how the connection ends.
 async fn say(rig: &Rig, name: &str, bytes: Vec<u8>) -> Option<u16> {
-    let ended = timeout(CLOSE_TIMEOUT, open(rig).await.drip([bytes], Duration::ZERO)).await;
+    let ended = timeout(TIMEOUT, open(rig).await.drip([bytes], Duration::ZERO)).await;
     ended.unwrap_or_else(|_late| panic!("{name} is waited for"))
 }
 
@@ -83,19 +84,27 @@ async fn unfinished_frames_do_not_block_other_clients() {
     let rig = rig().await;
     let mut other = Socket::connected(&rig, "").await;
     // Pieces of nothing never come to be too large.
-    let pieces = once(frame(0x01, b"x")).chain(repeat(frame(0x00, b"").repeat(10_000)));
-    let flood = open(&rig).await.drip(pieces, Duration::ZERO);
+    let pieces = || once(frame(0x01, b"x")).chain(repeat(frame(0x00, b"").repeat(10_000)));
+    // On a slow machine the test outlasts a connection that never sends `connect`.
+    let flood = async {
+        loop {
+            let began = Instant::now();
+            let ended = open(&rig).await.drip(pieces(), Duration::ZERO).await;
+            if began.elapsed() < CONNECT_MAX {
+                return ended;
+            }
+        }
+    };
     let talk = async {
         for id in 2..=50 {
             other.say(&json!({ "id": id, "ping": {} })).await;
-            let answer = timeout(CLOSE_TIMEOUT, other.hear()).await;
-            assert_eq!(answer.expect("it is not held up")["id"], id);
+            assert_eq!(other.hear().await["id"], id);
             sleep(Duration::from_millis(10)).await;
         }
     };
     tokio::select! {
         ended = flood => panic!("it ends early: {ended:?}"),
-        () = talk => {}
+        talked = timeout(TIMEOUT, talk) => talked.expect("it is not held up"),
     }
 }
 
@@ -129,7 +138,7 @@ async fn clients_choose_json_or_protobuf() {
         assert_eq!(found.as_ref().map(HeaderValue::as_bytes), chosen.map(str::as_bytes), "{query}");
         let connect = if is_protobuf { Message::binary(PROTOBUF) } else { Message::text(CONNECT) };
         wire.send(connect).await.expect("it is open");
-        let heard = timeout(CLOSE_TIMEOUT, wire.next()).await.expect("it answers");
+        let heard = timeout(TIMEOUT, wire.next()).await.expect("it answers");
         match heard.expect("it says something").expect("it is sound") {
             // Its length, the id 1, and a `ConnectResult`.
             Message::Binary(reply) if is_protobuf => assert_eq!(reply[1..4], [0x08, 1, 0x2A]),
@@ -159,7 +168,7 @@ async fn what_is_no_protobuf_ends_the_connection() {
         let (mut wire, _) = offer(&rig, "?format=protobuf", None).await;
         // A server that has had enough already does not take it.
         wire.send(message).await.ok();
-        let heard = timeout(CLOSE_TIMEOUT, wire.next()).await.expect("it ends");
+        let heard = timeout(TIMEOUT, wire.next()).await.expect("it ends");
         let Some(Ok(Message::Close(Some(end)))) = heard else { panic!("{name}: {heard:?}") };
         assert_eq!(u16::from(end.code), expected, "{name}");
     }

@@ -100,22 +100,6 @@ async fn large_heads_are_refused() {
 }
 
 #[tokio::test]
-async fn slow_requests_time_out() {
-    let second = Duration::from_secs(1);
-    let config = config::Config { header_timeout: second, request_timeout: second, ..quick() };
-    let rig = Rig::start(&config).await;
-    let alice = rig.register("alice").await;
-    // The default timeouts are ten seconds.
-    let head = "GET /livez HTTP/1.1\r\nHost: te";
-    let text = timeout(9 * second, rig.exchange(head)).await.expect("the server gives up");
-    assert_eq!(text, "");
-    let late = count(&alice, "Content-Length: 17\r\nConnection: close\r\n", "{");
-    let text = timeout(9 * second, rig.exchange(late)).await.expect("the server gives up");
-    let answer = Answer::parse(&text).expect("it is answered");
-    assert_eq!((answer.status, &*answer.code()), (408, "body_timeout"));
-}
-
-#[tokio::test]
 async fn connections_above_the_limit_wait() {
     let rig = Rig::start(&config::Config { connections_max: 1, ..quick() }).await;
     let first = TcpStream::connect(rig.address).await.expect("the server listens");

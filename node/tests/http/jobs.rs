@@ -7,13 +7,15 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use actors::jobs::api::{
     Backoff, CHECKPOINT_BYTES_MAX, ERROR_BYTES_MAX, PAYLOAD_BYTES_MAX, Partitions, QueueId,
-    QueueOwnerId, QueueOwners, QueueSettings,
+    QueueOwnerId, QueueOwners, QueueSettings, Take, WorkerId,
 };
 use entity::{Address, Key, Kind};
 use pool::{Failure, Job, JobHandle, Pool, Worker};
+use runtime::calls::call;
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
 
 use crate::rig::{Answer, Rig, ask, browse, rig};
 
@@ -125,21 +127,51 @@ async fn panics_and_hangs_cost_an_attempt_and_the_next_one_has_the_checkpoint() 
 }
 
 #[tokio::test]
+async fn a_job_of_a_worker_that_is_gone_goes_on_before_its_lease_ends() {
+    let rig = rig().await;
+    let queue = QueueId::system("tests.it");
+    let worker = || Worker::new(queue.clone(), |_: Job, _: JobHandle| async { Ok(()) });
+    // The first pool creates the queue.
+    let first = pool(&rig, worker());
+    enqueue(&rig, "tests.it", "").await;
+    counts(&rig, "tests.it", "done", 1).await;
+    first.drain().await;
+    first.stop();
+    enqueue(&rig, "tests.it", "").await;
+    let gone = WorkerId { node: rig.client.router().peers().me().0, life: 0 };
+    let take =
+        Take { limit: 1, lease_seconds: Some(3_600), worker: Some(gone), is_group_whole: false };
+    for partition in queue.partitions() {
+        call(&rig.client, &partition, &take).await.expect("it answers").expect("it is sound");
+    }
+    counts(&rig, "tests.it", "running", 1).await;
+    let second = pool(&rig, worker());
+    counts(&rig, "tests.it", "done", 2).await;
+    second.drain().await;
+    second.stop();
+}
+
+#[tokio::test]
 async fn a_drained_pool_gives_jobs_back_at_once() {
     let rig = rig().await;
+    let saved = Arc::new(Notify::new());
     let worker = || {
-        Worker::new(QueueId::system("tests.it"), |job: Job, handle: JobHandle| async move {
-            if job.checkpoint.is_some() {
-                return Ok(());
+        let saved = Arc::clone(&saved);
+        Worker::new(QueueId::system("tests.it"), move |job: Job, handle: JobHandle| {
+            let saved = Arc::clone(&saved);
+            async move {
+                if job.checkpoint.is_some() {
+                    return Ok(());
+                }
+                handle.checkpoint("half").await?;
+                saved.notify_one();
+                std::future::pending().await
             }
-            handle.checkpoint("half").await?;
-            std::future::pending().await
         })
     };
     let first = pool(&rig, worker());
     enqueue(&rig, "tests.it", "").await;
-    counts(&rig, "tests.it", "running", 1).await;
-    sleep(5 * POLL_INTERVAL).await;
+    timeout(TIMEOUT, saved.notified()).await.expect("the job runs");
     first.drain().await;
     first.stop();
     counts(&rig, "tests.it", "ready", 1).await;

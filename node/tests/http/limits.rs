@@ -176,7 +176,7 @@ async fn requests_are_held_back_and_counted_while_they_run() {
         routes = [\"POST /v1/test/sleep\"]";
     let config = config::Config { request_timeout: Duration::from_secs(2), ..quick() };
     let rig = Rig::start(&config.with_table("limits", rule)).await;
-    let alice = rig.register("alice").await;
+    let alice = rig.register_with_retries("alice").await;
     let sleeping = || ask("POST /v1/test/sleep").token(&alice.token).json("{\"counts\": false}");
     let (first, second) = tokio::join!(rig.send(sleeping()), rig.send(sleeping()));
     let statuses = (first.status, second.status);

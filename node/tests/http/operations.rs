@@ -4,12 +4,12 @@
 
 use std::time::Duration;
 
-use testkit::POLL_INTERVAL;
-use tokio::io::AsyncReadExt;
+use testkit::TIMEOUT;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
-use crate::rig::{Rig, ask, quick, rig};
+use crate::rig::{Answer, Rig, ask, quick, rig};
 
 #[tokio::test]
 async fn a_panic_tells_nothing_and_leaves_the_server_running() {
@@ -36,38 +36,51 @@ async fn a_loop_ends_at_the_limit_of_steps() {
 async fn a_timeout_says_whether_something_may_have_happened() {
     let config = config::Config { request_timeout: Duration::from_secs(2), ..quick() };
     let rig = Rig::start(&config).await;
-    let alice = rig.register("alice").await;
-    let cases = [("false", 504, "timeout", 0), ("true", 503, "outcome_unknown", 1)];
-    for (counts, status, code, counted) in cases {
-        let body = format!("{{\"counts\": {counts}}}");
-        let answer = rig.send(ask("POST /v1/test/sleep").token(&alice.token).json(body)).await;
-        assert_eq!((answer.status, &*answer.code()), (status, code));
-        // A client would repeat it by itself, without a key.
-        assert_eq!(answer.header("retry-after"), None, "{answer:?}");
-        assert_eq!(rig.count(&alice).await, counted);
-    }
+    let alice = rig.register_with_retries("alice").await;
+    let sleeping = |counts: bool| {
+        ask("POST /v1/test/sleep").token(&alice.token).json(format!("{{\"counts\": {counts}}}"))
+    };
+    let idle = rig.send(sleeping(false)).await;
+    assert_eq!((idle.status, &*idle.code()), (504, "timeout"));
+    assert_eq!(rig.count(&alice).await, 0);
+    // On a slow machine the time may be over before the command is sent.
+    let counting = rig.retry(sleeping(true), &["timeout"]).await;
+    assert_eq!((counting.status, &*counting.code()), (503, "outcome_unknown"));
+    assert_eq!(rig.count(&alice).await, 1);
+    // A client would repeat it by itself, without a key.
+    assert_eq!([idle.header("retry-after"), counting.header("retry-after")], [None; 2]);
 }
 
 #[tokio::test]
 async fn requests_in_flight_end_before_the_server_stops() {
-    let config = config::Config { request_timeout: Duration::from_secs(2), ..quick() };
+    let long = 5 * TIMEOUT;
+    let config = config::Config { header_timeout: long, request_timeout: long, ..quick() };
     let rig = Rig::start(&config).await;
     let (alice, address) = (rig.register("alice").await, rig.address);
-    let slow = ask("POST /v1/test/sleep").token(&alice.token).json("{\"counts\": true}");
     let mut idle = TcpStream::connect(address).await.expect("the server listens");
-    let stop = async {
-        // The request counts before it sleeps.
-        while rig.count(&alice).await == 0 {
-            sleep(POLL_INTERVAL).await;
-        }
-        rig.stop().await;
+    let mut slow = TcpStream::connect(address).await.expect("the server listens");
+    let body = "{\"what\": \"sheep\"}";
+    let head = format!(
+        "POST /v1/test/count HTTP/1.1\r\nHost: test\r\nAuthorization: Bearer {}\r\nExpect: 100-continue\r\n\
+         Content-Type: application/json\r\nContent-Length: {}\r\n\r\n",
+        alice.token,
+        body.len()
+    );
+    slow.write_all(head.as_bytes()).await.expect("it is open");
+    // The request is in flight once the server asks for its body.
+    let mut interim = *b"HTTP/1.1 100 Continue\r\n\r\n";
+    slow.read_exact(&mut interim).await.expect("it answers");
+    assert!(interim.starts_with(b"HTTP/1.1 100 "));
+    let finish = async {
+        assert_eq!(idle.read(&mut [0]).await.expect("it is closed in order"), 0);
+        slow.write_all(body.as_bytes()).await.expect("it is still open");
+        let mut text = String::new();
+        slow.read_to_string(&mut text).await.expect("it is closed in order");
+        text
     };
-    // The idle connection would time out after ten seconds.
-    let stopping = timeout(Duration::from_secs(8), stop);
-    let (answer, stopped) = tokio::join!(slow.send(address), stopping);
-    stopped.expect("it does not wait for what is idle");
-    assert_eq!((answer.status, &*answer.code()), (503, "outcome_unknown"));
-    assert_eq!(idle.read(&mut [0]).await.expect("it is closed in order"), 0);
+    let stopping = timeout(TIMEOUT, async { tokio::join!(rig.stop(), finish) });
+    let ((), text) = stopping.await.expect("it does not wait for what is idle");
+    assert!(Answer::parse(&text).is_some_and(|it| it.status < 300), "{text}");
     TcpStream::connect(address).await.expect_err("nobody listens any more");
 }
 

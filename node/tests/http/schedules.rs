@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use entity::Time;
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
+use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
 use tokio::time::sleep;
 
 use crate::rig::{Answer, Rig, ask, rig};
@@ -27,9 +27,14 @@ async fn a_schedule_runs_a_job() {
     assert_eq!(answer.json()["next"][0]["at"], "2060-12-31T08:00:00.000000Z");
 
     let now: Time = answer.field("created_at").parse().expect("a time");
-    let soon = now + Duration::from_secs(1);
-    let answer = send(&rig, token, &put, &set(&soon.to_string())).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
+    // On a slow machine a start may be past when it arrives, and is refused.
+    for lead in (1..).map(Duration::from_secs) {
+        let answer = send(&rig, token, &put, &set(&(now + lead).to_string())).await;
+        if answer.status == 200 {
+            break;
+        }
+        assert!(answer.code() == "schedule_past" && lead < TIMEOUT, "{answer:?}");
+    }
     let mut queues = Value::Null;
     for _ in 0..POLLS_MAX {
         queues = send(&rig, token, "GET /v1/operator/queues", &Value::Null).await.json();

@@ -16,6 +16,7 @@ use std::time::Duration;
 use axum::Router;
 use boot::secret::Secret;
 use centrifugo::Centrifugo;
+use config::Config;
 use futures::{SinkExt, StreamExt};
 use gateway::part::Configured;
 use gateway::{ConnectionTracker, Gateway, Ports, Remote, Setup};
@@ -26,7 +27,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::client_async;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::rig::{Rig, Wire, frame, quick, rig};
+use crate::rig::{Answer, Rig, Wire, frame, quick, rig};
 use crate::streams::Stream;
 
 /// Far above what the end of any connection takes.
@@ -52,16 +53,20 @@ struct Door {
 
 impl Door {
     fn open(rig: &Rig) -> Self {
-        let (config, connections) = (quick(), JoinSet::new());
+        Self::with(rig, &quick())
+    }
+
+    fn with(rig: &Rig, config: &Config) -> Self {
+        let connections = JoinSet::new();
         let setup = Setup {
             services: actors::services(),
             parts: vec![Configured::of(Centrifugo::default()), Configured::of(operator::Operator)],
-            limits: gateway::limits(&config).expect("the defaults are sound"),
+            limits: gateway::limits(config).expect("the defaults are sound"),
             client: rig.client.clone(),
             ports: Ports::machine(),
         };
-        let router = Gateway::open(setup, &config, &Secret::random()).expect("it opens").router;
-        Self { tracker: ConnectionTracker::new(&config), router, connections }
+        let router = Gateway::open(setup, config, &Secret::random()).expect("it opens").router;
+        Self { tracker: ConnectionTracker::new(config), router, connections }
     }
 
     /// The end of a connection that a client holds.
@@ -98,6 +103,27 @@ async fn a_client_that_sends_no_complete_request_times_out() {
             let took = began.elapsed().as_secs();
             assert!((seconds..=seconds + 1).contains(&took), "{name} took {took} s");
         }
+    }
+    rig.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_requests_time_out_as_configured() {
+    let rig = rig().await;
+    let config = Config { header_timeout: SECOND, request_timeout: 2 * SECOND, ..quick() };
+    let mut door = Door::with(&rig, &config);
+    let late_body = "POST /v1/accounts HTTP/1.1\r\nHost: test\r\nContent-Type: application/json\r\n\
+        Content-Length: 17\r\nConnection: close\r\n\r\n{";
+    let cases = [
+        ("GET /livez HTTP/1.1\r\nHost: te", 1, None),
+        (late_body, 2, Some((408, "body_timeout".to_owned()))),
+    ];
+    for (request, seconds, expected) in cases {
+        let (mut wire, began, mut text) = (door.connect().await, Instant::now(), String::new());
+        wire.write_all(request.as_bytes()).await.unwrap();
+        timeout(TIMEOUT, wire.read_to_string(&mut text)).await.expect("it ends").unwrap();
+        let answer = Answer::parse(&text).map(|it| (it.status, it.code()));
+        assert_eq!((began.elapsed().as_secs(), answer), (seconds, expected), "{text}");
     }
     rig.stop().await;
 }

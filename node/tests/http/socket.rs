@@ -10,12 +10,16 @@ use testkit::TIMEOUT;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
-use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, client_async, connect_async};
+use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
+use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, client_async, connect_async_with_config};
 
 use crate::rig::{Rig, ask, quick, rig};
 
 /// What the system keeps for a narrow connection that does not read, in bytes: next to nothing.
 const NARROW_BYTES: u32 = 16 * 1024;
+
+/// What is read at once, in bytes. The buffer is cleared at each poll, which is slow with the default of 128 KiB.
+const READ_BYTES: usize = 4 * 1024;
 
 /// A client of the protocol.
 pub(crate) struct Socket {
@@ -27,7 +31,9 @@ pub(crate) struct Socket {
 impl Socket {
     pub(crate) async fn open(rig: &Rig) -> Self {
         let url = rig.url().replace("http://", "ws://");
-        let (wire, _) = connect_async(format!("{url}/connection/websocket")).await.expect("open");
+        let url = format!("{url}/connection/websocket");
+        let config = WebSocketConfig::default().read_buffer_size(READ_BYTES);
+        let (wire, _) = connect_async_with_config(url, Some(config), false).await.expect("open");
         Self { wire, heard: Vec::new() }
     }
 

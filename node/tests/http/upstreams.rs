@@ -6,20 +6,16 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
-use std::time::Duration;
 
 use config::Config;
 use serde_json::json;
-use testkit::{POLL_INTERVAL, tool};
+use testkit::{POLL_INTERVAL, TIMEOUT, tool};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{sleep, timeout};
 
 use crate::rig::{Answer, Ask, Rig, ask, quick};
-
-/// Far above what a purge takes, and below the lifetime of the stored response.
-const PURGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Tests that contradict the standard or our rule for cookies, each with the reason.
 const CONTRADICTING: [(&str, &str); 15] = [
@@ -129,7 +125,7 @@ async fn requests_to_the_host_of_an_upstream_are_served_out_of_the_cache() {
 
 #[tokio::test]
 async fn operators_purge_responses() {
-    let head = "HTTP/1.1 200 OK\r\nCache-Control: max-age=60\r\nCache-Tag: news\r\n";
+    let head = "HTTP/1.1 200 OK\r\nCache-Control: max-age=86400\r\nCache-Tag: news\r\n";
     let upstream = Upstream::start(head).await;
     let node = upstream.node().await;
     let order = ask("POST /v1/operator/purges").json("{\"all\": true}");
@@ -146,7 +142,7 @@ async fn operators_purge_responses() {
                 sleep(POLL_INTERVAL).await;
             }
         };
-        timeout(PURGE_TIMEOUT, purged).await.expect("the response is purged");
+        timeout(TIMEOUT, purged).await.expect("the response is purged");
     }
     let list = node.send(ask("GET /v1/operator/purges").token(&node.operator)).await.json();
     assert_eq!(list["purges"][2]["target"], json!({"tag": "news"}));

@@ -4,7 +4,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use actors::accounts::api::UserId;
 use actors::jobs::api::{Enqueue, JobId, NewJob};
@@ -17,7 +16,7 @@ use config::Config;
 use entity::Id;
 use runtime::calls;
 use serde_json::{Value, json};
-use testkit::POLL_INTERVAL;
+use testkit::{POLL_INTERVAL, TIMEOUT};
 use tokio::time::{sleep, timeout};
 
 use crate::files::processed;
@@ -25,9 +24,6 @@ use crate::rig::{Rig, User, ask, folder, quick};
 
 /// The program; its first lines say what it does.
 const WORKER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/workers/video/tests/media-worker.sh");
-
-/// Longest time until nothing more is made of a video.
-const ENDED_MAX: Duration = Duration::from_mins(1);
 
 async fn videos() -> Rig {
     Rig::start(&with_worker()).await
@@ -61,7 +57,7 @@ async fn wait_for_end(rig: &Rig, user: &User, video: &str) -> Value {
             sleep(POLL_INTERVAL).await;
         }
     };
-    timeout(ENDED_MAX, wait).await.expect("it ends")
+    timeout(TIMEOUT, wait).await.expect("it ends")
 }
 
 pub(crate) async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
@@ -70,7 +66,7 @@ pub(crate) async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
             sleep(POLL_INTERVAL).await;
         }
     };
-    timeout(ENDED_MAX, wait).await.expect(what);
+    timeout(TIMEOUT, wait).await.expect(what);
 }
 
 /// Cancels or retries a video.

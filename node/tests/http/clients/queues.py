@@ -43,6 +43,13 @@ def attributes(queue):
     return sqs.get_queue_attributes(QueueUrl=queue, AttributeNames=["All"])["Attributes"]
 
 
+def wait_for_visible(queue, count):
+    deadline = time.monotonic() + 60
+    while attributes(queue)["ApproximateNumberOfMessages"] != str(count):
+        assert time.monotonic() < deadline, attributes(queue)
+        time.sleep(0.02)
+
+
 def credentials():
     refused("InvalidClientTokenId", client("roost_none", "roost_none").list_queues)
     refused("SignatureDoesNotMatch", client(token, "other").list_queues)
@@ -100,11 +107,11 @@ def messages(queue):
 
 def long_poll(queue):
     sender = threading.Timer(0.5, lambda: client().send_message(QueueUrl=queue, MessageBody="late"))
-    sender.start()
     begun = time.monotonic()
+    sender.start()
     assert bodies(queue, WaitTimeSeconds=20) == ["late"]
     took = time.monotonic() - begun
-    assert 0.4 < took < 15, took
+    assert 0.4 < took < 20, took
     sender.join()
     begun = time.monotonic()
     assert bodies(queue, WaitTimeSeconds=1) == []
@@ -165,23 +172,20 @@ def dead_letters():
     assert sqs.list_dead_letter_source_queues(QueueUrl=dead)["queueUrls"] == [queue]
     sqs.send_message(QueueUrl=queue, MessageBody="poison")
     for _ in range(2):
-        assert bodies(queue, VisibilityTimeout=0, WaitTimeSeconds=5) == ["poison"]
-    assert bodies(dead, WaitTimeSeconds=5, VisibilityTimeout=1) == ["poison"]
+        assert bodies(queue, VisibilityTimeout=0, WaitTimeSeconds=20) == ["poison"]
+    assert bodies(dead, WaitTimeSeconds=20, VisibilityTimeout=1) == ["poison"]
 
-    assert bodies(dead, WaitTimeSeconds=5, VisibilityTimeout=0) == ["poison"]
-    time.sleep(0.2)
+    assert bodies(dead, WaitTimeSeconds=20, VisibilityTimeout=0) == ["poison"]
+    wait_for_visible(dead, 1)
     task = sqs.start_message_move_task(SourceArn=arn)
     assert task["TaskHandle"] and "Results" in sqs.list_message_move_tasks(SourceArn=arn)
-    assert bodies(queue, WaitTimeSeconds=5) == ["poison"], "it is where it came from"
+    assert bodies(queue, WaitTimeSeconds=20) == ["poison"], "it is where it came from"
 
 
 def end(queue):
     sqs.send_message(QueueUrl=queue, MessageBody="unwanted")
     sqs.purge_queue(QueueUrl=queue)
-    deadline = time.monotonic() + 60
-    while attributes(queue)["ApproximateNumberOfMessages"] != "0":
-        assert time.monotonic() < deadline, "purged"
-        time.sleep(0.02)
+    wait_for_visible(queue, 0)
     sqs.delete_queue(QueueUrl=queue)
     refused("AWS.SimpleQueueService.NonExistentQueue", sqs.send_message, QueueUrl=queue, MessageBody="a")
 

@@ -14,13 +14,18 @@ use gateway::Server;
 use serde_json::json;
 use server::launch::Serving;
 use server::parts::PARTS;
+use testkit::TIMEOUT;
 use tokio::runtime;
 use tokio::sync::{oneshot, watch};
 use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 
 use super::http::{Answer, Ask, ask, exchange};
 use super::machine::folder;
 use super::probe;
+
+/// The codes of a request that took too long.
+const TIMED_OUT: [&str; 3] = ["body_timeout", "outcome_unknown", "timeout"];
 
 /// Nodes that were started, for names of folders.
 static STARTED: AtomicU32 = AtomicU32::new(0);
@@ -129,22 +134,47 @@ impl Rig {
         exchange(self.address, bytes.as_ref()).await
     }
 
+    /// Sends a request until it ends with none of these codes.
+    pub(crate) async fn retry(&self, request: Ask, codes: &[&str]) -> Answer {
+        let attempts = async {
+            loop {
+                let answer = self.send(request.clone()).await;
+                if answer.status < 400 || !codes.contains(&&*answer.code()) {
+                    return answer;
+                }
+            }
+        };
+        timeout(TIMEOUT, attempts).await.expect("an attempt is answered in time")
+    }
+
     /// Registers somebody.
     pub(crate) async fn register(&self, handle: &str) -> User {
-        let body = json!({ "handle": handle, "password": "correct horse" }).to_string();
-        let answer = self.send(ask("POST /v1/accounts").json(body)).await;
-        assert_eq!(answer.status, 201, "{answer:?}");
-        User { id: answer.field("user"), token: answer.field("token") }
+        User::of(&self.send(registration(handle)).await)
+    }
+
+    /// Registers somebody at a node whose request timeout is so short that a slow machine may exceed it.
+    pub(crate) async fn register_with_retries(&self, handle: &str) -> User {
+        User::of(&self.retry(registration(handle).key(handle), &TIMED_OUT).await)
     }
 
     /// How often the probe of a user was counted.
     pub(crate) async fn count(&self, user: &User) -> u64 {
-        let answer = self.send(ask("GET /v1/test/count").token(&user.token)).await;
+        let answer = self.retry(ask("GET /v1/test/count").token(&user.token), &TIMED_OUT).await;
         answer.json().as_u64().unwrap_or_else(|| panic!("{answer:?}"))
     }
 }
 
+fn registration(handle: &str) -> Ask {
+    let body = json!({ "handle": handle, "password": "correct horse" });
+    ask("POST /v1/accounts").json(body.to_string())
+}
+
 impl User {
+    fn of(registered: &Answer) -> Self {
+        assert_eq!(registered.status, 201, "{registered:?}");
+        Self { id: registered.field("user"), token: registered.field("token") }
+    }
+
     /// The token that a session of 1970 would have.
     pub(crate) fn expired(&self) -> String {
         let (user, session) = self.token.split_at("roost_".len() + 26);
