@@ -78,6 +78,7 @@ fn audience_of_uses(
     let Caller::Account(account) = *cx.caller() else { return Ok(None) };
     let is_reader = account == owner.0
         || !posts.is_empty()
+        || probe::mutant!(FileUnchecked)
         || (reads_a_message(file, uses, cx)? && !is_blocked(owner, cx)?);
     Ok(is_reader.then_some(FileAudience::Readers))
 }

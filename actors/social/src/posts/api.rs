@@ -7,7 +7,8 @@ use entity::{Id, Time, contract, data};
 use files::media::api::DESCRIPTION_CHARS_MAX;
 
 pub use crate::posts::access::{
-    IsFollowed, IsFollowedBy, Reader, differing_readers, has_private, look_up, read_post,
+    IsFollowed, IsFollowedBy, Reader, blocked_answers, differing_readers, has_private, look_up,
+    read_post,
 };
 pub use crate::posts::attach::NewAttachment;
 pub use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
