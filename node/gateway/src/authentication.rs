@@ -92,11 +92,11 @@ impl Authenticator {
     }
 
     /// Refuses the access key of an account that is pending, suspended or deleted: such an account has no profile.
-    pub(crate) async fn verify_key_owner(
-        &self,
-        caller: &Caller,
-        trace: Trace,
-    ) -> Result<(), Problem> {
+    ///
+    /// # Errors
+    ///
+    /// The account is not active, or cannot be asked now.
+    pub async fn verify_key_owner(&self, caller: &Caller, trace: Trace) -> Result<(), Problem> {
         let Caller::Account(account) = caller else { return Ok(()) };
         self.ask_account(UserId(*account), Profile {}, trace).await
     }

@@ -152,6 +152,8 @@ impl Bulk {
         let (target, access) = (endpoint.target(&input), endpoint.route.access);
         let entry = Entry { arrival: *arrival, visitor, target, access, scope };
         let mut pass = gateway.enter(entry, Credentials::Authenticated(caller.clone())).await?;
+        // The body may stream for longer than its session lasts.
+        pass.authenticate_anew(&head.headers).await?;
         if let Some(key) = key {
             let fingerprint = fingerprint(&head.method, &head.uri, line);
             pass.set_key(Some(key.line(number)?.of(&gateway.driver, caller, fingerprint).await?));

@@ -31,7 +31,21 @@ pub(crate) struct Admitted {
     owner: StorageId,
     /// Acts as the account.
     pub(crate) backend: Backend,
-    _pass: Pass,
+    gate: Gate,
+    access_key: String,
+    pass: Pass,
+}
+
+impl Admitted {
+    /// Refuses a key that was deleted, or whose account was suspended, while the body of the request arrived.
+    pub(crate) async fn verify_anew(&self) -> Result<(), Problem> {
+        let (authenticator, trace) = (&self.gate.gateway.authenticator, self.pass.trace());
+        let Ok(id) = self.access_key.parse() else {
+            return authenticator.identify(&self.access_key, trace).await.map(drop);
+        };
+        self.gate.find(id).await?;
+        authenticator.verify_key_owner(self.pass.caller(), trace).await
+    }
 }
 
 /// Operations that change nothing begin so.
@@ -92,7 +106,8 @@ impl S3Access for Gate {
         };
         let objects = self.objects.on_behalf(pass.caller(), pass.trace());
         let owner = StorageId(UserId(owner));
-        extensions.insert(Arc::new(Admitted { owner, backend: Backend { objects }, _pass: pass }));
+        let (backend, gate) = (Backend { objects }, self.clone());
+        extensions.insert(Arc::new(Admitted { owner, backend, gate, access_key, pass }));
         Ok(())
     }
 }

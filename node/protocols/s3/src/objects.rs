@@ -21,7 +21,7 @@ use s3s::dto::{
 };
 use s3s::{S3Request, S3Result, s3_error};
 
-use crate::access::owner;
+use crate::access::{admitted, owner};
 use crate::backend::Backend;
 use crate::checksums::{Digests, Verified, set_checksum};
 use crate::errors::failed;
@@ -109,7 +109,8 @@ impl Backend {
             }
             None => Received { body: NewBody::Inline(Vec::new()), size: 0 },
         };
-        match digests.verify(request) {
+        let still_admitted = admitted(request)?.verify_anew().await.map_err(failed);
+        match still_admitted.and_then(|()| digests.verify(request)) {
             Ok(verified) => Ok((received, verified)),
             Err(error) => {
                 if let NewBody::Stored(stored) = received.body {

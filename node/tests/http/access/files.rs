@@ -246,22 +246,24 @@ async fn moderators_watch_a_private_video_once_it_is_reported() {
 }
 
 #[tokio::test]
-async fn an_upload_does_not_outlast_its_session() {
+async fn a_streamed_request_does_not_outlast_its_session() {
     let rig = rig().await;
-    let tus = "POST /files/tus HTTP/1.1\r\nUpload-Length: 4\r\nContent-Type: application/offset+octet-stream";
-    for (handle, start) in [("ann", "POST /files/upload HTTP/1.1"), ("ben", tus)] {
+    let tus = "POST /files/tus HTTP/1.1\r\nUpload-Length: 15\r\nContent-Type: application/offset+octet-stream";
+    let bulk = "POST /v1/me/lists HTTP/1.1\r\nContent-Type: application/x-ndjson";
+    let body = r#"{"name":"late"}"#;
+    for (handle, start) in [("ann", "POST /files/upload HTTP/1.1"), ("ben", tus), ("cho", bulk)] {
         let user = rig.register(handle).await;
         let mut stream = TcpStream::connect(rig.address).await.unwrap();
         let head = format!(
-            "{start}\r\nHost: test\r\nConnection: close\r\nExpect: 100-continue\r\nContent-Length: 4\r\n\
+            "{start}\r\nHost: test\r\nConnection: close\r\nExpect: 100-continue\r\nContent-Length: 15\r\n\
             Authorization: Bearer {}\r\n\r\n",
             user.token
         );
         stream.write_all(head.as_bytes()).await.unwrap();
-        // The node asks for the body once it has let the request in.
-        let mut asked = [0; 25];
-        stream.read_exact(&mut asked).await.unwrap();
-        assert_eq!(&asked, b"HTTP/1.1 100 Continue\r\n\r\n");
+        // Once it has let the request in, the node asks for the body, or begins the answer to a bulk request.
+        let mut status = [0; 12];
+        stream.read_exact(&mut status).await.unwrap();
+        assert!([b"HTTP/1.1 100", b"HTTP/1.1 200"].contains(&&status));
 
         let sessions = does(&rig, &user, "GET /v1/me/sessions", Value::Null).await.json();
         let session = sessions["sessions"][0]["session"].as_str().expect("an id");
@@ -269,10 +271,10 @@ async fn an_upload_does_not_outlast_its_session() {
         let is_over =
             async || send(&rig, &user, "GET /v1/me/files", Value::Null).await.status == 401;
         until("the session ends", is_over).await;
-        stream.write_all(b"late").await.unwrap();
+        stream.write_all(body.as_bytes()).await.unwrap();
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await.unwrap();
-        assert_eq!(Answer::parse(&answer).unwrap().code(), "token_invalid");
+        assert!(answer.contains(r#""code":"token_invalid""#), "{answer}");
     }
     rig.stop().await;
 }

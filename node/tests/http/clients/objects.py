@@ -2,8 +2,12 @@
 
 import base64
 import hashlib
+import json
+import socket
 import sys
+import time
 import urllib.error
+import urllib.parse
 import urllib.request
 from typing import Any
 
@@ -238,10 +242,33 @@ def keys(s3: Any) -> None:
     assert refused(client("unknown", "unknown").list_buckets) == "InvalidAccessKeyId"
 
 
+def deleted_key(s3: Any) -> None:
+    """An upload ends with its access key."""
+    headers = {"Authorization": f"Bearer {TOKEN}", "Content-Type": "application/json"}
+    with urllib.request.urlopen(urllib.request.Request(f"{URL}/v1/me/access-keys", b'{"label": "a"}', headers)) as answer:
+        key = json.load(answer)
+    writer = client(key["access_key_id"], key["secret_access_key"])
+    name = {"Bucket": "photos", "Key": "late"}
+    url = urllib.parse.urlsplit(writer.generate_presigned_url("put_object", Params=name))
+    with socket.create_connection((url.hostname, url.port)) as connection, connection.makefile("rb") as answers:
+        head = f"PUT {url.path}?{url.query} HTTP/1.1\r\nHost: {url.netloc}\r\n"
+        connection.sendall(f"{head}Expect: 100-continue\r\nContent-Length: 4\r\n\r\n".encode())
+        assert answers.read(25) == b"HTTP/1.1 100 Continue\r\n\r\n"
+        deletion = f"{URL}/v1/me/access-keys/{key['access_key_id']}"
+        urllib.request.urlopen(urllib.request.Request(deletion, headers=headers, method="DELETE")).close()
+        for _ in range(600):
+            if refused(writer.get_object, **name) == "InvalidAccessKeyId":
+                break
+            time.sleep(0.1)
+        connection.sendall(b"late")
+        assert answers.readline().split()[1] == b"403"
+    assert refused(s3.get_object, **name) == "NoSuchKey"
+
+
 def main() -> None:
     """Uses everything once."""
     s3 = client(TOKEN, TOKEN)
-    for use in [objects, uploads, checksums, version_pages, versions, rules, presigned, keys]:
+    for use in [objects, uploads, checksums, version_pages, versions, rules, presigned, keys, deleted_key]:
         use(s3)
 
 
