@@ -1,4 +1,4 @@
-//! Texts: whether people see anything in one, and the encoding of values that clients see as one string.
+//! Texts: whether people see anything in one, their escaping, and the encoding of values that clients see as one string.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -35,6 +35,16 @@ pub fn is_blank(text: &str) -> bool {
         it.is_whitespace() || it.is_control() || INVISIBLE.iter().any(|range| range.contains(&it))
     };
     text.chars().all(is_invisible)
+}
+
+/// Escapes a text for an HTML element, or for an attribute in double quotes.
+pub fn escape_html(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+}
+
+/// Removes the embeddings, overrides and isolates of Unicode Standard Annex 9, which can turn round what follows a text.
+pub fn without_direction_controls(text: &str) -> String {
+    text.replace(|it| matches!(it, '\u{202A}'..='\u{202E}' | '\u{2066}'..='\u{2069}'), "")
 }
 
 /// Gives a type the JSON form that its `FromStr` and `Display` say.

@@ -10,6 +10,7 @@ use axum::body::Body;
 use axum::response::Response;
 use axum::routing::MethodFilter;
 use base::accounts::api::{FindOwner, HandleName, ReadProfile, UserProfile};
+use base::text::{escape_html, without_direction_controls};
 use entity::route::Access;
 use entity::{Operating, Problem, Stop};
 use files::media::api::FileAudience;
@@ -118,7 +119,7 @@ impl Preview {
         };
         let (site, title) = (line(site), line(&self.title));
         let description = self.description.as_deref().map(line).filter(|it| !it.is_empty());
-        let url = escaped(&format!("{origin}{}", self.path));
+        let url = escape_html(&format!("{origin}{}", self.path));
         let mut tags = vec![
             format!("<title>{title} · {site}</title>"),
             format!(r#"<link rel="canonical" href="{url}">"#),
@@ -131,7 +132,7 @@ impl Preview {
             ("property", "og:url", Some(url)),
             ("property", "og:title", Some(title)),
             ("property", "og:description", description),
-            ("property", "og:image", picture.map(|path| escaped(&format!("{origin}{path}")))),
+            ("property", "og:image", picture.map(|path| escape_html(&format!("{origin}{path}")))),
             ("property", "og:image:alt", alt.map(line)),
         ];
         tags.extend(metas.into_iter().filter_map(|(key, name, content)| {
@@ -165,17 +166,11 @@ fn first_picture(
 
 /// A user's text as one short line of HTML. Direction marks are removed: they would turn round what follows.
 fn line(text: &str) -> String {
-    let is_direction = |it| matches!(it, '\u{202A}'..='\u{202E}' | '\u{2066}'..='\u{2069}');
     let words = text.split(|it: char| it.is_whitespace() || it.is_control());
     let words: Vec<&str> = words.filter(|it| !it.is_empty()).collect();
-    let mut line = words.join(" ").replace(is_direction, "");
+    let mut line = without_direction_controls(&words.join(" "));
     if let Some((end, _)) = line.char_indices().nth(TEXT_CHARS_MAX) {
         line.replace_range(end.., "…");
     }
-    escaped(&line)
-}
-
-/// A text for an element, or for an attribute in double quotes.
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    escape_html(&line)
 }

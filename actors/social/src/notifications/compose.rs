@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use base::accounts::api::{HandleName, UserId};
+use base::text::{escape_html, without_direction_controls};
 
 use crate::notifications::api::{Category, Delivery, Language, Line, SetTemplate};
 use crate::notifications::template::{SUMMARY, Values};
@@ -108,12 +109,11 @@ impl Part {
 /// Embeddings, overrides and isolates are removed, since they could end the isolation or outlast it. Only a text with
 /// right-to-left characters is isolated: the marks would make each text message twice as long.
 fn isolate(text: &str) -> String {
-    let is_control = |it| matches!(it, '\u{202A}'..='\u{202E}' | '\u{2066}'..='\u{2069}');
     let is_right_to_left = |it| {
         matches!(it, '\u{590}'..='\u{8FF}' | '\u{200F}' | '\u{FB1D}'..='\u{FDFF}' | '\u{FE70}'..='\u{FEFC}')
             || matches!(it, '\u{10800}'..='\u{10FFF}' | '\u{1E800}'..='\u{1EFFF}')
     };
-    let text = text.replace(is_control, "");
+    let text = without_direction_controls(text);
     if text.contains(is_right_to_left) { format!("\u{2068}{text}\u{2069}") } else { text }
 }
 
@@ -135,34 +135,18 @@ fn texts<'a>(
 fn html(parts: &[Part], unsubscribe: Option<&str>, language: &Language) -> String {
     let mut html = String::new();
     for Part { title, body, link } in parts {
-        let (title, body, link) = (escape(title), escape(body), escape(link));
+        let (title, body, link) = (escape_html(title), escape_html(body), escape_html(link));
         writeln!(html, "<p><a href=\"{link}\">{title}</a></p>").expect("a string takes it");
         if !body.is_empty() {
             writeln!(html, "<p>{body}</p>").expect("a string takes it");
         }
     }
     if let Some(link) = unsubscribe {
-        let (link, text) = (escape(link), words(language).unsubscribe);
+        let (link, text) = (escape_html(link), words(language).unsubscribe);
         writeln!(html, "<p><small><a href=\"{link}\">{text}</a></small></p>")
             .expect("a string takes it");
     }
     html
-}
-
-/// Writes a text so that HTML shows it as it is, in elements and in attributes.
-pub(super) fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for character in text.chars() {
-        match character {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '"' => escaped.push_str("&quot;"),
-            '\'' => escaped.push_str("&#39;"),
-            other => escaped.push(other),
-        }
-    }
-    escaped
 }
 
 #[cfg(test)]
@@ -289,7 +273,7 @@ mod tests {
         let message = compose(&delivery("en", vec![like], 0), &known);
         assert_eq!(message.title, format!("ann: <{text}>"));
         assert_eq!(message.body, format!("0 {text}"));
-        let escaped = "{name} &lt;script&gt;&amp;&quot;&#39;";
+        let escaped = "{name} &lt;script&gt;&amp;&quot;'";
         let expected = format!(
             "<p><a href=\"https://example.org/u/ann\">ann: &lt;{escaped}&gt;</a></p>\n<p>0 {escaped}</p>\n\
              <p><small><a href=\"https://example.org/stop/1\">Stop these mails</a></small></p>\n"

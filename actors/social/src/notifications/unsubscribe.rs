@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use base::accounts::api::{Secret, UserId};
-use base::text::{read_hex, text, write_hex};
+use base::text::{escape_html, read_hex, text, write_hex};
 use entity::id::ID_TEXT_CHARS;
 use entity::reply::Content;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
@@ -12,7 +12,6 @@ use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use crate::notifications::api::{
     DispatcherId, ReadMailTarget, StopMail, TargetId, UnsubscribeError,
 };
-use crate::notifications::compose::escape;
 
 /// Where mails are unsubscribed from.
 pub const PATH: &str = "/v1/notifications/unsubscribe/{token}";
@@ -109,7 +108,7 @@ impl Operation for AskToUnsubscribe {
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<Content, Stop> {
-        let address = escape(&self.token.address(cx)?);
+        let address = escape_html(&self.token.address(cx)?);
         let page = format!(
             "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n\
              <meta name=\"viewport\" content=\"width=device-width\">\n\
