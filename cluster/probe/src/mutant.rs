@@ -143,5 +143,19 @@ named! {
         NotificationChannelUnchecked,
         /// A mail or push has a text that its reader may no longer read.
         DeliveryUnchecked,
+        /// A file is shown to those who may read none of the posts that show it.
+        FileUnchecked,
+        /// A share shows a post that its reader may not read.
+        ShareUnchecked,
+        /// The public channel shows posts across a block.
+        PublicChannelUnchecked,
+        /// The count of comments includes those that are not public.
+        PrivateCommentCounted,
+        /// The members of a conversation are listed for a former member.
+        ChatRosterUnchecked,
+        /// The channel of a conversation shows messages across a block.
+        ChatBlockUnchecked,
+        /// The presence of an account is shown to those from whom it is hidden.
+        PresenceUnchecked,
     }
 }
