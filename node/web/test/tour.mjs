@@ -21,14 +21,13 @@ async function kill() {
   await lines.next();
 }
 
-const browser = await launch(150);
+const browser = await launch();
 const errors = [];
 // Whoever has started it is gone, or has had enough.
 if (!victim) input.on('close', () => browser.close().finally(() => process.exit(3)));
 
 async function open() {
   const context = await browser.newContext({ locale: 'en-GB', viewport: { width: 1_280, height: 900 } });
-  context.setDefaultTimeout(30_000);
   const page = await context.newPage();
   page.on('pageerror', (error) => errors.push(error.message));
   return page;
