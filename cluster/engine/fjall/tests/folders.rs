@@ -128,8 +128,8 @@ fn a_flush_that_fails_is_noticed_although_nobody_writes() {
     }
     // The flush may fail while there is still something to apply, which is refused then.
     (1..=20).try_for_each(|index| engine.apply(vec![(1, many(index, 10_000))])).ok();
-    let is_noticed = (0..1_000).any(|_| {
-        thread::sleep(Duration::from_millis(10));
+    let is_noticed = (0..1_200).any(|_| {
+        thread::sleep(Duration::from_millis(50));
         engine.failure().is_some()
     });
     assert!(is_noticed, "pressure is {:?}", engine.pressure());

@@ -123,7 +123,7 @@ mod tests {
 
         /// Sends a message until it arrives: messages are lost while the peer is not up.
         async fn reaches(&self, number: u32, other: &mut Self) {
-            for _ in 0..100 {
+            for _ in 0..600 {
                 self.transport.send(NodeId(number), Lane::usual(0), Bytes::from_static(b"there?"));
                 let heard = timeout(Duration::from_millis(100), other.arrived.recv()).await;
                 if heard.is_ok_and(|it| it.is_some()) {

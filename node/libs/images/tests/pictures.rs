@@ -2,8 +2,9 @@
 
 use std::cell::Cell;
 use std::io::Cursor;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use fuzz::memory::most_held;
 use image::codecs::gif::{GifEncoder, Repeat};
 use image::codecs::jpeg::JpegEncoder;
 use image::codecs::png::PngEncoder;
@@ -84,16 +85,13 @@ fn decode(file: &[u8]) -> DynamicImage {
     image::load_from_memory(file).expect("a picture")
 }
 
-/// Decoding these files would take seconds.
-#[expect(clippy::disallowed_methods, reason = "it measures how long reading takes")]
+/// Refuses a file with far less memory than its pixels would take.
 fn refused_at_once(file: &[u8]) -> ImageError {
-    // A busy machine may delay any single attempt.
-    let attempt = |_| {
-        let start = Instant::now();
-        let refused = Picture::read(file).expect_err("it is too large");
-        (start.elapsed() < Duration::from_millis(200)).then_some(refused)
-    };
-    (0..10).find_map(attempt).expect("it is refused before it is decoded")
+    const HELD_BYTES_MAX: usize = 8 << 20;
+    let mut refused = None;
+    let held = most_held(|| refused = Picture::read(file).err());
+    assert!(held < HELD_BYTES_MAX, "it was decoded: {held} bytes");
+    refused.expect("it is too large")
 }
 
 #[track_caller]

@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, Command};
 
+use testkit::wait_until;
 use transcode::{CHECK, Checked, Frame, Order, Report, SoundOrder, read_frame};
 
 use crate::rig::{Clip, numbered, probe, start};
@@ -26,13 +27,10 @@ fn a_process_that_works_gets_at_nothing() {
         start(&clip.path, &Order::Sound(SoundOrder { stream: 1, segment_seconds: 4 }));
     // It blocks, because its output is not read.
     let mut status = String::new();
-    for _ in 0..1_000 {
+    wait_until("it is confined and blocks", || {
         status = fs::read_to_string(format!("/proc/{}/status", process.id())).unwrap();
-        if status.contains("State:\tS") && status.contains("NoNewPrivs:\t1") {
-            break;
-        }
-        std::thread::sleep(std::time::Duration::from_millis(10));
-    }
+        status.contains("State:\tS") && status.contains("NoNewPrivs:\t1")
+    });
     let limits = fs::read_to_string(format!("/proc/{}/limits", process.id())).unwrap();
     process.kill().unwrap();
     process.wait().unwrap();
@@ -104,11 +102,8 @@ fn a_process_is_killed_when_its_parent_ends() {
     // For the kernel, the parent is a thread. The pipe stays open, and too small for the sound: no write fails.
     let parent = || start_confined(&clip);
     let mut process = std::thread::scope(|scope| scope.spawn(parent).join().unwrap());
-    let ended = (0..3_000).find_map(|_| {
-        std::thread::sleep(std::time::Duration::from_millis(10));
-        process.try_wait().unwrap()
-    });
-    assert_eq!(ended.and_then(|it| it.signal()), Some(libc::SIGKILL));
+    wait_until("it ends", || process.try_wait().unwrap().is_some());
+    assert_eq!(process.wait().unwrap().signal(), Some(libc::SIGKILL));
 }
 
 #[test]

@@ -112,13 +112,13 @@ mod tests {
     /// Speaks the protocol, and does what the file says.
     const FAKE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/media-worker.sh");
 
-    fn start(program: &str, file: &str) -> Result<Output<fn(u16)>, ProcessError> {
+    fn start(program: &str, file: &str, seconds: u64) -> Result<Output<fn(u16)>, ProcessError> {
         let place = std::env::temp_dir().join(format!("roost-video-{}-{file}", std::process::id()));
         fs::write(&place, format!("{file}\n")).unwrap();
         let opened = File::open(&place).unwrap();
         fs::remove_file(place).unwrap();
         let order = Order::Captions { stream: 2 };
-        let timeout = Duration::from_secs(if file == "hang" { 1 } else { 60 });
+        let timeout = Duration::from_secs(seconds);
         let limited = Limited { order, timeout, bytes_max: 1_000 };
         Output::start(Path::new(program), limited, opened, |_| {})
     }
@@ -147,7 +147,7 @@ mod tests {
             ("endless", false, "media-worker broke the protocol: more than 1000 bytes"),
             ("garbage", false, "media-worker broke the protocol: a frame of 1819025513 bytes"),
         ] {
-            let mut output = start(FAKE, file).unwrap();
+            let mut output = start(FAKE, file, if file == "hang" { 1 } else { 60 }).unwrap();
             let (read, is_whole) = read(&mut output).await;
             assert_eq!(is_whole, is_stored, "{file}: {read:?}");
             let ended = match output.ended().unwrap() {
@@ -158,12 +158,12 @@ mod tests {
             let said = output.said().len();
             assert_eq!((1..=2_000).contains(&said), ["noisy", "quit"].contains(&file), "{said}");
         }
-        assert!(matches!(start("no-such-program", "good"), Err(ProcessError::System(_))));
+        assert!(matches!(start("no-such-program", "good", 60), Err(ProcessError::System(_))));
     }
 
     #[tokio::test]
     async fn a_dropped_process_ends_with_all_that_it_has_started() {
-        let mut output = start(FAKE, "hang").unwrap();
+        let mut output = start(FAKE, "hang", 60).unwrap();
         let first = Box::pin(output.stream()).next().await.unwrap().unwrap();
         let child = format!("/proc/{}/stat", str::from_utf8(&first).unwrap());
         let runs = || fs::read_to_string(&child).is_ok_and(|it| !it.contains(") Z "));
