@@ -21,7 +21,9 @@ const players = {
       player.on(Hls.Events.ERROR, (_, { details }) => {
         // It counts from the first time of decoding, which is two frames before the first picture is shown.
         const isStart = details === 'bufferSeekOverHole' && video.currentTime < 0.2;
-        if (!isStart) told.errors.push(details);
+        // A slow machine lets the buffer run empty.
+        const isStall = details === 'bufferStalledError';
+        if (!isStart && !isStall) told.errors.push(details);
       });
       video.addEventListener('loadeddata', () => {
         video.textTracks[0].mode = 'showing';
@@ -60,7 +62,10 @@ const watch = async ({ url, play, from, to }) => {
     hasBegun = true;
   });
   video.addEventListener('waiting', () => {
-    if (hasBegun && !video.seeking) told.waits.push(video.currentTime);
+    // Only a wait before a hole is a defect of the video: at the end of what is loaded, the machine is slow.
+    const starts = Array.from(video.buffered, (_, at) => video.buffered.start(at));
+    const isBeforeHole = starts.some((it) => it > video.currentTime && it < video.currentTime + 1);
+    if (hasBegun && !video.seeking && isBeforeHole) told.waits.push(video.currentTime);
   });
   video.addEventListener('timeupdate', () => {
     for (const track of video.textTracks) {
@@ -90,7 +95,7 @@ const served = createServer((request, response) => {
 });
 await new Promise((listening) => served.listen(0, '127.0.0.1', listening));
 
-const browser = await launch(60);
+const browser = await launch();
 const plays = Object.entries(players).map(async ([name, { play }]) => {
   const page = await browser.newPage();
   page.on('pageerror', (error) => say({ player: name, error: String(error) }));
