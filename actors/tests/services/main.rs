@@ -3,6 +3,7 @@
 mod accounts;
 mod backfill;
 mod changes;
+mod chat;
 mod feeds;
 mod home;
 mod notifications;

@@ -75,7 +75,10 @@ impl Facts {
                 // What users have written stays in their export.
                 let is_own = self.polls.contains(&(reader, text))
                     || self.messages.contains(&(reader, Some(text)));
-                let is_message = self.messages.iter().any(|(_, it)| *it == Some(text));
+                let is_message = self
+                    .messages
+                    .iter()
+                    .any(|(author, it)| *it == Some(text) && !self.is_blocked(reader, *author));
                 is_own
                     || is_message && !self.banned.contains(&reader)
                     || self.posts.iter().any(|it| self.shows(it, text, reader))
