@@ -8,4 +8,3 @@ pub mod notifications;
 pub mod polls;
 pub mod posts;
 pub mod reactions;
-pub mod trends;

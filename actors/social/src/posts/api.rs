@@ -20,8 +20,7 @@ pub use crate::posts::events::{
     PostTakenDown,
 };
 pub use crate::posts::followers::{FindFollowers, FollowerList};
-pub use crate::posts::markup::mentions;
-pub(crate) use crate::posts::markup::tags;
+pub use crate::posts::markup::{mentions, tags};
 pub use crate::posts::new_post::mentioned;
 pub use crate::posts::pins::{Pin, Pinned, Unpin};
 pub use crate::posts::refusals::{LookupError, PinError, PublishError, UnknownPostError};

@@ -14,7 +14,7 @@ pub fn mentions(text: &str) -> Vec<HandleName> {
 }
 
 /// The hashtags of a text: each once, in their order, at most [`TAGS_MAX`].
-pub(crate) fn tags(text: &str) -> Vec<TagName> {
+pub fn tags(text: &str) -> Vec<TagName> {
     first(marked(text, &['#', '＃'], tag), TAGS_MAX)
 }
 

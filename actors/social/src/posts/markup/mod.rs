@@ -5,5 +5,4 @@
 mod links;
 mod marks;
 
-pub use marks::mentions;
-pub(crate) use marks::tags;
+pub use marks::{mentions, tags};

@@ -5,8 +5,8 @@ use std::str::FromStr;
 
 use base::accounts::api::UserId;
 use entity::{Key, data};
+use social::posts::api::{PostId, PostRef, TagName};
 
-use crate::posts::api::{PostId, PostRef, TagName};
 use crate::trends::api::BoardId;
 
 /// A hashtag or a post.

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::{Operating, Operation, ProblemClass, Stop, data};
+use social::blocks::api::hidden;
+use social::posts::api::{PostCard, PostRef, TagName, Visibility, cards};
 
-use crate::blocks::api::hidden;
-use crate::posts::api::{PostCard, PostRef, TagName, Visibility, cards};
 use crate::trends::api::{BoardId, Leader, ListLeaders};
 use crate::trends::subject::Subject;
 

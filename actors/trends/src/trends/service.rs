@@ -3,9 +3,9 @@
 use base::accounts::api::UserId;
 use entity::event::Commands;
 use entity::{Method, Route, Service};
+use social::posts::api::{PostDeleted, PostId, PostPublished, PostRef, tags};
+use social::reactions::api::{PostLiked, PostShared, PostUnliked, PostUnshared};
 
-use crate::posts::api::{PostDeleted, PostId, PostPublished, PostRef, tags};
-use crate::reactions::api::{PostLiked, PostShared, PostUnliked, PostUnshared};
 use crate::trends::api::{AddVote, RemoveVote, UseTag, Withdraw};
 use crate::trends::subject::Subject;
 use crate::trends::trending::{TrendingPosts, TrendingTags};

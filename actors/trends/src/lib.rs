@@ -1,0 +1,3 @@
+//! Trends: the hashtags and posts that many accounts use and react to lately.
+
+pub mod trends;
