@@ -3,10 +3,11 @@
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::thread::Builder as Thread;
+use std::time::Duration;
 
 use axum::http::Method;
 use serde_json::json;
-use testkit::{POLL_INTERVAL, POLLS_MAX};
+use testkit::{POLL_INTERVAL, POLLS_MAX, is_night};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -74,7 +75,13 @@ fn purges_reach_all_nodes() {
             let key = order.to_string();
             let answered = operator.send(Method::POST, "/v1/operator/purges", &key, &order).await;
             assert_eq!(answered.status, 204, "{answered:?}");
-            wait_for(&client, &cluster, false).await;
+            // The time limit needs a machine that does nothing else.
+            if is_night() {
+                sleep(Duration::from_secs(1)).await;
+                assert_eq!(hits(&client, &cluster).await, [false; 3], "after a second");
+            } else {
+                wait_for(&client, &cluster, false).await;
+            }
         }
     });
 }

@@ -1,4 +1,4 @@
-//! Author entity: the files and polls of all posts, page by page, for the backfill after an upgrade. No route leads here.
+//! Author entity: the visibility, files and polls of posts, page by page, for the backfill after an upgrade. No route leads here.
 
 use base::page::page;
 use entity::{Answer, Context, Never, data};
@@ -20,7 +20,7 @@ pub struct PageAttachments {
     pub after: Option<PostId>,
 }
 
-/// Some posts with attachments.
+/// Some posts that have attachments, or are not public.
 #[data]
 pub struct AttachmentsPage {
     /// At most 100. There may be none although more follow.
@@ -62,7 +62,8 @@ impl Answer<PageAttachments> for Author {
             files: files(&row),
             polls: row.polls().collect(),
         });
-        let posts = posts.filter(|it| !it.files.is_empty() || !it.polls.is_empty()).collect();
-        Ok(AttachmentsPage { posts, next })
+        let posts =
+            posts.filter(|it| !it.is_public || !it.files.is_empty() || !it.polls.is_empty());
+        Ok(AttachmentsPage { posts: posts.collect(), next })
     }
 }

@@ -6,9 +6,10 @@ use base::accounts::api::UserId;
 use entity::{Caller, Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::blocks::api::BlockedError;
-use crate::posts::api::{PostId, PostRef, UnknownPostError, read_post};
+use crate::posts::api::{PostId, PostRef, UnknownPostError, look_up, read_post};
 use crate::reactions::api::{
-    CountReactions, FOUND_MAX, FindOwn, OwnReaction, PostCounts, Reaction, ReactorId,
+    CountReactions, FOUND_MAX, FindOwn, ListRestricted, OwnReaction, PostCounts, Reaction,
+    ReactorId,
 };
 
 /// What is shown below a post.
@@ -19,7 +20,8 @@ pub struct Engagement {
     pub likes: u32,
     /// Users who have shared it.
     pub shares: u32,
-    /// Public comments on it that are not deleted. In a list of comments also others that the reader may read, up to 10.
+    /// Public comments on it that are not deleted. For a single post and in a list of comments also others that the
+    /// reader may read, up to 10.
     pub comments: u32,
     /// Whether the reader likes it.
     pub is_liked: bool,
@@ -74,8 +76,26 @@ impl Operation for PostEngagement {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<Engagement, Stop> {
         read_post(PostRef { author: self.user, post: self.post }, cx)?;
-        Ok(engagement(&[self.post], cx)?.remove(&self.post).unwrap_or_default())
+        let mut found = engagement(&[self.post], cx)?.remove(&self.post).unwrap_or_default();
+        count_restricted(vec![(self.post, &mut found)], cx)?;
+        Ok(found)
     }
+}
+
+/// Adds to the counts of posts the comments that are not public and for the caller, so that clients find them.
+pub(super) fn count_restricted(
+    posts: Vec<(PostId, &mut Engagement)>,
+    cx: &mut Operating<'_>,
+) -> Result<(), Stop> {
+    // During an upgrade, a node of release 2 does not answer. It counts all comments.
+    let lists = cx.ask_reachable(posts.iter().map(|it| (it.0, ListRestricted {})))?.into_iter();
+    let lists: Vec<_> = lists.map(|it| it.map_or_else(Vec::new, |Ok(it)| it.comments)).collect();
+    let readable = look_up(&lists.concat(), cx)?;
+    for ((_, engagement), comments) in posts.into_iter().zip(lists) {
+        let counted = comments.iter().map(|it| u32::from(readable.contains_key(&it.post)));
+        engagement.comments += counted.sum::<u32>();
+    }
+    Ok(())
 }
 
 /// The reader's own reactions. A reader without an account has none.

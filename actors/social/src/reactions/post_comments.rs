@@ -5,8 +5,9 @@ use base::page::{PageLimit, fill};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::blocks::api::{BlockedError, hidden};
-use crate::posts::api::{PostId, PostRef, Reader, UnknownPostError, look_up};
-use crate::reactions::api::{CommentEntry, CommentOrder, ListComments, ListRestricted, ThreadItem};
+use crate::posts::api::{PostId, PostRef, Reader, UnknownPostError};
+use crate::reactions::api::{CommentEntry, CommentOrder, ListComments, ThreadItem};
+use crate::reactions::engagement::count_restricted;
 use crate::reactions::thread::{read_thread, show};
 
 /// Asks for the comments on a post. Those of users whom the caller is not to see are left out, as are those that only
@@ -54,22 +55,10 @@ impl Operation for PostComments {
         if is_deleted && items.is_empty() {
             return Err(UnknownPostError::Unknown.into());
         }
-        count_restricted(&mut items, cx)?;
+        let cards = items.iter_mut().filter_map(|it| it.card.as_mut());
+        count_restricted(cards.map(|it| (it.post, &mut it.engagement)).collect(), cx)?;
         Ok(PostCommentsPage { items, next })
     }
-}
-
-/// Adds to the counts of comments their answers that are not public and for the caller, so that clients find them.
-fn count_restricted(items: &mut [ThreadItem], cx: &mut Operating<'_>) -> Result<(), Stop> {
-    let lists = cx.ask_many_recent(items.iter().map(|it| (it.post, ListRestricted {})))?;
-    let lists: Vec<_> = lists.into_iter().flatten().map(|it| it.comments).collect();
-    let readable = look_up(&lists.concat(), cx)?;
-    for (item, answers) in items.iter_mut().zip(lists) {
-        let Some(card) = &mut item.card else { continue };
-        let counted = answers.iter().map(|it| u32::from(readable.contains_key(&it.post)));
-        card.engagement.comments += counted.sum::<u32>();
-    }
-    Ok(())
 }
 
 /// The comments that the caller is to see.

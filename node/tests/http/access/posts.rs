@@ -152,7 +152,9 @@ async fn a_private_comment_is_neither_counted_nor_named_to_strangers() {
     let whisper = publish(&ben, whisper).await;
     of_ann.gets("/commented/body", json!("Psst")).await;
     of_cho.gets("/counted/comments", json!(0)).await;
-    assert_eq!(cho.get(&format!("{}/reactions", post.path)).await["comments"], 0);
+    let counts = format!("{}/reactions", post.path);
+    assert_eq!(cho.get(&counts).await["comments"], 0);
+    ann.finds(&counts, "/comments", json!(1)).await;
 
     ben.does(&format!("DELETE /v1/me/posts/{}", whisper.id), NONE).await;
     of_ann.gets("/comment_deleted/post", json!(whisper.id)).await;

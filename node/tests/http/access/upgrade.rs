@@ -174,6 +174,24 @@ async fn old_videos_and_polls_follow_their_posts() {
 }
 
 #[tokio::test]
+async fn old_private_comments_are_no_longer_counted() {
+    let rig = Rig::of_release_2(&quick()).await;
+    let [ann, ben, cho] = three(&rig).await;
+    let post = does(&rig, &ann, "POST /v1/me/feed", json!({ "body": "Hello" })).await.field("post");
+    let of = json!({ "author": ann.id, "post": post });
+    let whisper = json!({ "body": "Psst", "reply_to": of, "visibility": "mentioned" });
+    does(&rig, &ben, "POST /v1/me/feed", whisper).await;
+    let read = format!("GET /v1/users/{}/posts/{post}/reactions", ann.id);
+    let count = async |user| does(&rig, user, &read, Value::Null).await.json()["comments"].clone();
+    until("release 2 counts it", async || count(&cho).await == 1).await;
+
+    finalize(&rig).await;
+    until("it is not counted for strangers", async || count(&cho).await == 0).await;
+    assert_eq!(count(&ann).await, 1);
+    rig.stop().await;
+}
+
+#[tokio::test]
 async fn backfill_resumes_at_the_noted_slot() {
     let rig = Rig::of_release_2(&Config { shards: 1, ..quick() }).await;
     let mut sent = Vec::new();

@@ -1,4 +1,5 @@
-//! Backfill of attachments: tells files and polls of earlier releases which posts and messages show them.
+//! Backfill of attachments: tells files and polls of earlier releases which posts and messages show them, and threads
+//! which of their posts are not public.
 //!
 //! The shard reports new posts, messages and deletions itself, so one pass is enough. A use that is recorded after its
 //! deletion is harmless: the access rules read the post or message.
@@ -21,6 +22,7 @@ use runtime::calls::{ask, call};
 use runtime::client::Client;
 use social::polls::api::{BackfillOrigin, POSTS_MAX, PagePolls, PollId, PollsterId};
 use social::posts::api::{AuthorId, PageAttachments, PostAttachments, PostId};
+use social::reactions::api::Restrict;
 
 use crate::scan::{Scan, ScanError};
 
@@ -63,7 +65,9 @@ async fn record_posts(client: &Client, owner: UserId) -> Result<(), Failure> {
     let (mut polls, mut after) = (claim_polls(client, owner).await?, None);
     loop {
         let Ok(page) = ask(client, &AuthorId(owner), &PageAttachments { after }).await?;
-        let mut uses = Vec::new();
+        let (mut uses, restrict) = (Vec::new(), Restrict { author: owner });
+        let private = page.posts.iter().filter(|it| !it.is_public);
+        try_join_all(private.map(|it| call(client, &it.post, &restrict))).await?;
         for PostAttachments { post, is_public, files, polls: shown } in page.posts {
             for poll in shown {
                 if let Some(posts) = polls.get_mut(&poll) {
