@@ -1,6 +1,7 @@
 //! Request handler for all routes, from the head of a request to its response.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::extract::rejection::RawPathParamsRejection;
@@ -22,6 +23,9 @@ use crate::limiter::{Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{NOT_FOUND, late, respond};
 use crate::{answer, body, bulk};
+
+/// A request whose body takes longer is authenticated again: its session may have ended meanwhile.
+const BODY_PROMPT: Duration = Duration::from_millis(100);
 
 /// The parts of a path, or why they are none.
 pub(crate) type PathParts = Result<RawPathParams, RawPathParamsRejection>;
@@ -74,7 +78,12 @@ async fn attempt(
     let key = timeout_at(arrival.deadline, naming).await.unwrap_or_else(|_| Err(late()))?;
     let (visitor, target) = (Visitor::of(&head), endpoint.target(&input));
     let entry = Entry { arrival, visitor, target, access, scope: Scope::Input };
-    let mut pass = gateway.enter(entry, Credentials::Authenticated(caller)).await?;
+    let credentials = if arrival.at.elapsed() < BODY_PROMPT {
+        Credentials::Authenticated(caller)
+    } else {
+        Credentials::Headers(&head.headers)
+    };
+    let mut pass = gateway.enter(entry, credentials).await?;
     pass.set_key(key);
     if head.method == axum::http::Method::HEAD {
         pass.skip_counting();

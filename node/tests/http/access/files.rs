@@ -2,12 +2,15 @@
 //!
 //! Covers: `chat`, `media`, `moderation`, `posts`, `streaming`, `uploads`, `videos`.
 
+use std::time::Duration;
+
 use actors::accounts::api::UserId;
 use actors::media::api::{FileId, LibraryId, RestoreFile, TakeDownFile};
 use runtime::calls::call;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::time::sleep;
 
 use crate::files::{Served, fetch, photo, processed};
 use crate::rig::{Answer, Rig, User, ask, rig};
@@ -251,7 +254,8 @@ async fn a_streamed_request_does_not_outlast_its_session() {
     let tus = "POST /files/tus HTTP/1.1\r\nUpload-Length: 15\r\nContent-Type: application/offset+octet-stream";
     let bulk = "POST /v1/me/lists HTTP/1.1\r\nContent-Type: application/x-ndjson";
     let body = r#"{"name":"late"}"#;
-    for (handle, start) in [("ann", "POST /files/upload HTTP/1.1"), ("ben", tus), ("cho", bulk)] {
+    let (upload, plain) = ("POST /files/upload HTTP/1.1", bulk.replace("x-ndjson", "json"));
+    for (handle, start) in [("ann", upload), ("ben", tus), ("cho", bulk), ("dan", &plain)] {
         let user = rig.register(handle).await;
         let mut stream = TcpStream::connect(rig.address).await.unwrap();
         let head = format!(
@@ -271,6 +275,8 @@ async fn a_streamed_request_does_not_outlast_its_session() {
         let is_over =
             async || send(&rig, &user, "GET /v1/me/files", Value::Null).await.status == 401;
         until("the session ends", is_over).await;
+        // A body that follows its head at once is not authenticated again.
+        sleep(Duration::from_millis(100)).await;
         stream.write_all(body.as_bytes()).await.unwrap();
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await.unwrap();
