@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base::accounts::api::{FindOwner, HandleName, Standing, UserId};
 use base::page::PageLimit;
-use entity::{Id, Operating, Operation, ProblemClass, Stop, data};
+use entity::{Caller, Id, Operating, Operation, ProblemClass, Stop, data};
 
 use crate::moderation::access::{authorize, problems};
 use crate::moderation::api::{
@@ -13,7 +13,7 @@ use crate::moderation::api::{
 };
 use crate::moderation::inspect::{AccountSummary, SubjectContent, inspect, summaries};
 
-/// Lists reported subjects as they are now, with their reports. For moderators.
+/// Lists reported subjects as they are now, with their reports. For moderators, who do not see their own.
 #[data]
 pub struct ListCases {
     /// Open cases, oldest first, when not given; those that are taken down come newest first.
@@ -106,6 +106,10 @@ impl Operation for ListCases {
         let (mut cases, mut users) = (Vec::new(), Vec::new());
         for ReportCase { subject, reports } in page.cases {
             let content = inspect(subject, cx)?;
+            let owner = content.as_ref().map(|it| it.owner).or(subject.owner());
+            if owner.is_some_and(|it| *cx.caller() == Caller::Account(it.0)) {
+                continue;
+            }
             users.extend(content.as_ref().map(|it| it.owner));
             users.extend(reports.iter().map(|it| it.reporter));
             cases.push(CaseView { subject, content, reports });

@@ -85,6 +85,16 @@ pub(super) type SubjectKey = (u8, (Id, Id));
 pub(super) const SUBJECT_KEY_MIN: SubjectKey = (0, (Id::MIN, Id::MIN));
 
 impl ReportSubject {
+    /// The account that it is or belongs to. A message does not name its author.
+    pub(super) fn owner(self) -> Option<UserId> {
+        match self {
+            Self::Post(PostRef { author: user, .. })
+            | Self::File(FileRef { owner: user, .. })
+            | Self::Account(user) => Some(user),
+            Self::Message(_) => None,
+        }
+    }
+
     pub(super) fn key(self) -> SubjectKey {
         match self {
             Self::Post(it) => (1, (it.author.0, it.post.0)),

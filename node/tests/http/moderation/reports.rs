@@ -164,6 +164,20 @@ async fn queue_shows_a_post_as_it_is_now() {
 }
 
 #[tokio::test]
+async fn moderators_do_not_learn_who_has_reported_them() {
+    let (rig, [ann, _, mia]) = site().await;
+    let (post, _) = publish(&rig, &mia, json!({ "body": "Buy this." })).await;
+    done(&rig, &ann.token, "POST /v1/reports", &report(&post)).await;
+    assert_eq!(done(&rig, &rig.operator, CASES, NONE).await["cases"][0]["subject"], post);
+    let seen = async || done(&rig, &mia.token, CASES, NONE).await;
+    let nothing = json!({ "cases": [], "accounts": [], "next": null });
+    assert_eq!(seen().await, nothing);
+    let delete = format!("DELETE /v1/me/posts/{}", post["post"]["post"].as_str().expect("an id"));
+    done(&rig, &mia.token, &delete, NONE).await;
+    assert_eq!(seen().await, nothing);
+}
+
+#[tokio::test]
 async fn one_reporter_cannot_fill_the_queue() {
     let (rig, [ann, ben, mia]) = site().await;
     let mut posts = Vec::new();
