@@ -3,11 +3,13 @@
 use base::accounts::api::UserId;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
-use crate::blocks::api::{BlockedError, check_blocked};
+use crate::blocks::api::BlockedError;
 use crate::posts::api::{
-    AuthorId, BODY_CHARS_MAX, EditPost, PostId, PostRef, PublishError, WARNING_CHARS_MAX, read_post,
+    AuthorId, BODY_CHARS_MAX, EditPost, PostId, PostRef, PublishError, Reader, WARNING_CHARS_MAX,
+    read_post,
 };
 use crate::posts::new_post::mentioned;
+use crate::reactions::api::check_root;
 
 /// Replaces the text of a post, and its content warning. Readers see that it was edited, and what it was before.
 #[data]
@@ -32,9 +34,18 @@ impl Operation for EditOwnPost {
     fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
         let author = AuthorId(UserId(cx.account()?));
         let Self { post, body, warning } = self.clone();
-        // A comment stands below the post of another user, who may have blocked its writer since.
-        if let Some(of) = read_post(PostRef { author: author.0, post }, cx)?.reply_to {
-            check_blocked(of.author, cx)?;
+        // What could not be published now cannot be edited: a block or a removal may have come since.
+        let own = read_post(PostRef { author: author.0, post }, cx)?;
+        for of in own.reply_to.into_iter().chain(own.quote) {
+            let mut reader = Reader::of(cx);
+            if reader.is_gone(of, cx)? {
+                reader.check_blocked(of.author, cx)?;
+            } else {
+                reader.read(of, cx)?;
+            }
+        }
+        if let Some(answered) = own.reply_to {
+            check_root(answered, cx)?;
         }
         let mentions = mentioned(&body, cx)?;
         Ok(cx.call(&author, &EditPost { post, body, warning, mentions })??)

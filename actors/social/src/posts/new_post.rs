@@ -15,6 +15,7 @@ use crate::posts::api::{
 };
 use crate::posts::attach::attach;
 use crate::posts::markup::mentions;
+use crate::reactions::api::check_root;
 
 /// Publishes a post: it comes into the author's own feed and into those of all followers. An answer to another
 /// user's post is a comment: it is shown below that post, and comes into no feed.
@@ -52,6 +53,9 @@ impl Operation for NewPost {
         let Self { body, reply_to, warning, visibility, quote, attachments } = self.clone();
         let attachments = attach(&attachments, author.0, cx)?;
         let answered = reply_to.map(|of| read_post(of, cx)).transpose()?;
+        if let Some(above) = answered.as_ref().and_then(|it| it.reply_to) {
+            check_root(above, cx)?;
+        }
         let visibility = visibility.or(answered.map(|it| it.visibility)).unwrap_or_default();
         let mentions = Vec::new();
         let post =

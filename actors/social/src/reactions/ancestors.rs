@@ -3,13 +3,16 @@
 use base::accounts::api::UserId;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
-use crate::blocks::api::{BlockedError, hidden};
+use crate::blocks::api::{BlockedError, check_blocked, hidden};
 use crate::posts::api::{PostId, PostRef, Reader, UnknownPostError};
-use crate::reactions::api::ThreadItem;
+use crate::reactions::api::{FindParent, ThreadItem};
 use crate::reactions::thread::{place, read_thread, show};
 
 /// Most posts in one answer to [`Ancestors`]. Each takes a step of the request.
 pub const ANCESTORS_MAX: usize = 40;
+
+/// Most levels that [`check_root`] climbs. Publishing needs the other steps of the request.
+const ROOT_LEVELS_MAX: usize = 16;
 
 /// Asks which posts a comment answers: the one above it, the one above that, and so on. Those of users whom the caller
 /// is not to see are gaps, like deleted ones. The list begins with a gap for the lowest one that only others may read.
@@ -74,4 +77,19 @@ pub(super) fn ancestors(
         above = place(next.post, cx)?.reply_to;
     }
     Ok((posts, above.is_some()))
+}
+
+/// Refuses to write in a thread across a block with the author of its first post. `above` is any post of the thread.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`], then perhaps [`BlockedError`].
+pub fn check_root(mut above: PostRef, cx: &mut Operating<'_>) -> Result<(), Stop> {
+    for _ in 0..ROOT_LEVELS_MAX {
+        match cx.ask(&above.post, &FindParent {})??.reply_to {
+            Some(parent) => above = parent,
+            None => return check_blocked(above.author, cx),
+        }
+    }
+    Ok(())
 }

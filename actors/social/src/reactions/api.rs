@@ -7,6 +7,7 @@ use base::page::{PAGE_ITEMS_MAX, PageLimit};
 use entity::{Id, Key, contract, data, event};
 
 use crate::posts::api::{PostId, PostRef};
+pub use crate::reactions::ancestors::check_root;
 pub use crate::reactions::engagement::{Engagement, engagement};
 pub use crate::reactions::refusals::{
     OwnError, PostDeletedError, ReactError, ReactorsError, RemoveCommentError,
@@ -353,7 +354,7 @@ pub struct CommentEntry {
     pub is_deleted: bool,
 }
 
-/// Asks which post this one answers. Nodes of release 2 ask this instead of [`ReadPlace`].
+/// Asks which post this one answers. Nodes of release 2 know this, and not [`ReadPlace`].
 #[data]
 pub struct FindParent {}
 

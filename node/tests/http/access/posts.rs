@@ -111,6 +111,32 @@ async fn a_block_holds_on_channels_and_for_earlier_comments() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_removed_or_blocked_user_writes_nothing_more_on_a_post() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    follow(&ben, &ann, 1).await;
+    let private = publish(&ann, json!({ "body": "A ladder?", "visibility": "followers" })).await;
+    let answer = publish(&ben, json!({ "body": "Take mine", "reply_to": private.of })).await;
+    let public = publish(&ann, json!({ "body": "Garden" })).await;
+    let comment = publish(&cho, json!({ "body": "Nice", "reply_to": public.of })).await;
+    let below = json!({ "body": "Is it?", "reply_to": comment.of });
+    let deeper = publish(&ben, below.clone()).await;
+    let quote = publish(&ben, json!({ "body": "Look", "quote": public.of })).await;
+    cho.finds(&format!("{}/comments", public.path), "/items/0/post", json!(comment.id)).await;
+    let edit = |post: &Post| format!("PUT /v1/me/posts/{}", post.id);
+
+    ann.does(&format!("DELETE /v1/me/followers/{}", ben.id), NONE).await;
+    await_followers(&ann, 0).await;
+    ben.cannot(&edit(&answer), json!({ "body": "Ugly" }), "post_unknown").await;
+
+    block(&ann, &ben).await;
+    ben.cannot("POST /v1/me/feed", below, "user_blocked").await;
+    for post in [&deeper, &quote] {
+        ben.cannot(&edit(post), json!({ "body": "Ugly" }), "user_blocked").await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_private_thread_reaches_the_answered_and_no_stranger() {
     let rig = rig().await;
     let [ann, ben, cho] = three(&rig).await;

@@ -112,6 +112,16 @@ impl Facts {
         !post.is_gone && self.is_for(post, post.texts.len() - 1, reader)
     }
 
+    /// Whether a user may write an answer to a post, or edit one.
+    pub(super) fn answers(&self, post: usize, user: User) -> bool {
+        let (post, mut root) = (&self.posts[post], &self.posts[post]);
+        while let Some(above) = root.below {
+            root = &self.posts[above];
+        }
+        let is_blocked = [post, root].iter().any(|it| self.is_blocked(user, it.author));
+        !is_blocked && (post.is_gone || self.reads(post, user))
+    }
+
     /// The comments on a post, with those that are gone.
     pub(super) fn comments(&self, post: usize) -> impl Iterator<Item = &Post> {
         self.posts.iter().filter(move |it| it.below == Some(post))

@@ -23,7 +23,8 @@ impl Writer<'_> {
         other: User,
         below: Option<usize>,
     ) -> Result<(), String> {
-        let below = below.filter(|it| self.facts.reads(&self.facts.posts[*it], author));
+        let below =
+            below.filter(|it| !self.facts.posts[*it].is_gone && self.facts.answers(*it, author));
         let answered = below.map(|it| self.facts.posts[it].clone());
         let given = self.chance.flips().then(|| *self.chance.pick(&VISIBILITIES));
         let visibility = given.or(answered.as_ref().map(|it| it.visibility)).unwrap_or("public");
@@ -86,8 +87,8 @@ impl Writer<'_> {
     }
 
     pub(super) async fn edit(&mut self, post: usize, other: User) -> Result<(), String> {
-        let Post { author, answered, .. } = self.facts.posts[post];
-        if answered.is_some_and(|it| self.facts.is_blocked(author, it)) {
+        let Post { author, below, .. } = self.facts.posts[post];
+        if below.is_some_and(|it| !self.facts.answers(it, author)) {
             return Ok(());
         }
         let (next, body) = self.body(author, other);
