@@ -2181,8 +2181,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Lists reported subjects as they are now, with their reports. For moderators.
-         * @description Lists reported subjects as they are now, with their reports. For moderators.
+         * Lists reported subjects as they are now, with their reports. For moderators, who do not see their own.
+         * @description Lists reported subjects as they are now, with their reports. For moderators, who do not see their own.
          */
         get: operations["ListCases"];
         put?: never;
@@ -3682,9 +3682,9 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Asks for the comments on a post. Those of users whom the caller is not to see are left out, as are those that only others may read.
+         * Asks for the comments on a post. Those of users whom the caller is not to see are left out, as are those that only others may read, and those with a block between their writer and the author of the post.
          * @description Asks for the comments on a post. Those of users whom the caller is not to see are left out, as are those that only
-         *     others may read.
+         *     others may read, and those with a block between their writer and the author of the post.
          */
         get: operations["PostComments"];
         put?: never;
@@ -4684,7 +4684,8 @@ export interface components {
         Engagement: {
             /**
              * Format: uint32
-             * @description Comments on it that are not deleted.
+             * @description Public comments on it that are not deleted. For a single post and in a list of comments also others that the
+             *     reader may read, up to 10.
              */
             comments: number;
             /** @description Whether the reader has bookmarked it. */
@@ -5935,7 +5936,7 @@ export interface components {
         PostCounts: {
             /**
              * Format: uint32
-             * @description Comments on it that are not deleted. Comments on comments count there.
+             * @description Public comments on it that are not deleted. Comments on comments count there.
              */
             comments: number;
             /**
@@ -7030,10 +7031,12 @@ export interface components {
             typing: string;
         } | {
             read: components["schemas"]["ReadReceipt"];
+        } | {
+            hidden: Record<string, never>;
         };
         /** @description A change of a conversation. */
         chat_news: {
-            /** @description What. */
+            /** @description What. The reaction of a user who is hidden from the reader comes as `changed`. */
             change: components["schemas"]["ChatChange"];
             /**
              * @description Where.
@@ -7067,7 +7070,7 @@ export interface components {
         };
         /** @description A change of a conversation. */
         conversation_news: {
-            /** @description What. */
+            /** @description What. The reaction of a user who is hidden from the reader comes as `changed`. */
             change: components["schemas"]["ChatChange"];
             /**
              * @description Where.
@@ -40151,7 +40154,8 @@ export interface operations {
                     "application/json": {
                         /**
                          * Format: uint32
-                         * @description Comments on it that are not deleted.
+                         * @description Public comments on it that are not deleted. For a single post and in a list of comments also others that the
+                         *     reader may read, up to 10.
                          */
                         comments: number;
                         /** @description Whether the reader has bookmarked it. */
