@@ -5,21 +5,27 @@
 
 use entity::{Id, Time, contract, data};
 
-pub use crate::jobs::handover::TakeBack;
+pub use crate::jobs::handover::{TakeBack, TakeOver};
 pub use crate::jobs::new_job::{NewJob, Place, Priority, Start, Unique};
 pub use crate::jobs::owner::CloseAllQueues;
+pub use crate::jobs::owner_api::{
+    ChangeQueue, CloseQueue, ListQueues, NoteQueue, OpenQueue, QueueClosed, QueueList, QueueView,
+    ReadQueue,
+};
+pub use crate::jobs::pieces::{
+    ExpirePieces, LongPayload, PIECE_BYTES_MAX, PIECES_MAX, ReadPiece, RemovePieces, StorePiece,
+};
 pub use crate::jobs::queue::{
     NAME_BYTES_MAX, NoQueue, PARTITIONS_ACCOUNT, PARTITIONS_SYSTEM, PartitionId, QueueId,
 };
 pub use crate::jobs::refusals::{
-    EnqueueError, JobError, LeaseError, QueueError, SettingsError, SweepError,
+    EnqueueError, JobError, LeaseError, PieceError, QueueError, SettingsError, SweepError,
 };
 pub use crate::jobs::settings::{Backoff, QueueSettings};
 pub use crate::jobs::views::{
     Counts, JobList, JobStage, JobView, LeaseView, ListJobs, ListedJobs, PartitionView, ReadJob,
     ReadPartition, SweepView,
 };
-use crate::page::PageLimit;
 
 contract! {
     /// The family of partitions of queues. Each has its jobs, and hands them out.
@@ -46,11 +52,20 @@ contract! {
             11: Look -> (),
             #[frees_space]
             12: TakeBack -> (),
+            13: TakeOver -> Enqueued | EnqueueError,
+            #[frees_space]
+            14: Renew -> Extended | LeaseError,
+            15: StorePiece -> () | PieceError,
+            #[frees_space]
+            16: RemovePieces -> (),
+            #[frees_space]
+            17: ExpirePieces -> (),
         }
         queries {
             1: ReadPartition -> PartitionView | QueueError,
             2: ReadJob -> JobView | JobError,
             3: ListJobs -> JobList,
+            4: ReadPiece -> String | JobError,
         }
     }
 
@@ -252,6 +267,13 @@ pub struct Extend {
     pub leases: Vec<Extension>,
 }
 
+/// Extends leases that may have ended: one counts again if its job is ready and has had no other lease since.
+#[data]
+pub struct Renew {
+    /// At most [`LEASES_MAX`].
+    pub leases: Vec<Extension>,
+}
+
 /// What is new about a running job.
 #[data]
 pub struct Extension {
@@ -383,7 +405,7 @@ pub struct StartSweep {
 /// What is done with all jobs of a partition.
 #[data]
 pub enum Sweep {
-    /// All are deleted, dead letters too.
+    /// All are deleted, dead letters too, and their deduplication keys are forgotten.
     Purge,
     /// Those that wait go to another queue: the one that gave them up when not given.
     Move(Option<QueueId>),
@@ -405,94 +427,4 @@ pub enum QueueEvent {
     Ready,
     /// A running job is cancelled.
     Cancelled(JobId),
-}
-
-/// Creates a queue of an account. A repeat with the same settings changes nothing.
-///
-/// The partition learns of it by a message. [`CreateQueue`](crate::jobs::own_queues::CreateQueue) waits for that.
-#[data]
-pub struct OpenQueue {
-    /// Its name.
-    pub queue: QueueId,
-    /// How it hands out jobs.
-    pub settings: QueueSettings,
-    /// What an adapter keeps with it: names and values, at most [`LABELS_BYTES_MAX`] together.
-    pub labels: Vec<(String, String)>,
-}
-
-/// Replaces settings and labels of a queue.
-#[data]
-pub struct ChangeQueue {
-    /// Which one.
-    pub queue: QueueId,
-    /// The new settings.
-    pub settings: QueueSettings,
-    /// The new labels: at most [`LABELS_BYTES_MAX`] together.
-    pub labels: Vec<(String, String)>,
-}
-
-/// Deletes a queue of an account with all its jobs.
-#[data]
-pub struct CloseQueue {
-    /// Which one.
-    pub queue: QueueId,
-}
-
-/// A queue that was deleted.
-#[data]
-#[derive(Copy)]
-pub struct QueueClosed {
-    /// When.
-    pub changed_at: Time,
-}
-
-/// Notes that the system has a queue: its first job has come. A repeat changes nothing.
-#[data]
-pub struct NoteQueue {
-    /// Which one.
-    pub queue: QueueId,
-}
-
-/// Asks for the queues of an owner, in the order of their names.
-#[data]
-pub struct ListQueues {
-    /// What their names begin with: at most [`NAME_BYTES_MAX`]. All when empty.
-    #[serde(default)]
-    pub prefix: String,
-    /// Begins behind this one, with the first when not given.
-    pub cursor: Option<QueueId>,
-    /// Most queues wanted.
-    #[serde(default)]
-    pub limit: PageLimit,
-}
-
-/// Queues of an owner.
-#[data]
-pub struct QueueList {
-    /// At most as many as were wanted.
-    pub queues: Vec<QueueId>,
-    /// The cursor of the next page, if there is one.
-    pub next: Option<QueueId>,
-}
-
-/// Asks for the settings of a queue.
-#[data]
-pub struct ReadQueue {
-    /// Which one.
-    pub queue: QueueId,
-}
-
-/// A queue as its owner sees it.
-#[data]
-pub struct QueueView {
-    /// Its name.
-    pub queue: QueueId,
-    /// How it hands out jobs.
-    pub settings: QueueSettings,
-    /// What an adapter keeps with it: at most [`LABELS_BYTES_MAX`] together.
-    pub labels: Vec<(String, String)>,
-    /// When it was created.
-    pub created_at: Time,
-    /// When it was changed last.
-    pub changed_at: Time,
 }

@@ -9,7 +9,7 @@ use entity::{Handle, Never, Time};
 use crate::jobs::api::{JobId, Look};
 use crate::jobs::endings::JobState;
 use crate::jobs::partition::{
-    Attempts, Cx, Due, Jobs, Partition, Running, RunningJob, Uniques, UniquesDue,
+    Attempts, Cx, Due, Jobs, Partition, Purged, Running, RunningJob, Uniques, UniquesDue,
 };
 
 /// Most windows of deduplication keys that one [`Look`] ends.
@@ -75,7 +75,7 @@ impl Partition {
                 return;
             }
             cx.remove::<Due>(&(at, id));
-            match Self::find(id, cx) {
+            match self.find(id, cx) {
                 JobState::Running(running) if running.until > cx.now() => {
                     let until = running.until;
                     cx.put::<Running>(&id, &RunningJob { due_at: until, ..running });
@@ -100,6 +100,7 @@ impl Partition {
 
     fn forget_uniques(&mut self, cx: &mut Cx<'_>) {
         let rows = cx.scan::<UniquesDue>(&(self.uniques_from, String::new()), UNIQUES_MAX);
+        let had_keys = !rows.is_empty();
         self.uniques_from = behind(&rows, UNIQUES_MAX, Time::MAX, |it| it.0);
         for ((until, key), ()) in rows {
             if until > cx.now() {
@@ -108,6 +109,9 @@ impl Partition {
             }
             cx.remove::<UniquesDue>(&(until, key.clone()));
             cx.remove::<Uniques>(&key);
+        }
+        if had_keys && self.uniques_from == Time::MAX && cx.get::<Purged>(&()).is_some() {
+            cx.remove::<Purged>(&());
         }
     }
 
@@ -120,8 +124,7 @@ impl Partition {
                 self.jobs_from = self.jobs_from.min(id);
                 return;
             }
-            self.withdraw(id, &job, cx);
-            cx.remove::<Jobs>(&id);
+            self.delete(id, &job, cx);
         }
     }
 

@@ -13,6 +13,7 @@ use crate::jobs::partition::{
     Attempts, Blocked, Cx, Dead, DeadJob, Due, Events, Groups, Job, Jobs, Partition, Running,
     RunningJob, Waiting, WaitingJob,
 };
+use crate::jobs::pieces::release_pieces;
 
 /// What is said of a job whose worker is gone.
 const LEASE_ENDED: &str = "the lease ended: the worker is gone, or did not extend it in time";
@@ -54,8 +55,7 @@ impl Handle<CancelJob> for Partition {
             return Ok(());
         }
         let was = self.takeable();
-        self.withdraw(id, &job, cx);
-        cx.remove::<Jobs>(&id);
+        self.delete(id, &job, cx);
         self.announce(was, cx);
         Ok(())
     }
@@ -85,8 +85,7 @@ impl Partition {
         running.past.checkpoint = it.checkpoint.or(running.past.checkpoint);
         if it.ending == Ending::Done || running.is_cancelled {
             self.counts.done += u64::from(it.ending == Ending::Done);
-            self.withdraw(id, &job, cx);
-            cx.remove::<Jobs>(&id);
+            self.delete(id, &job, cx);
             return true;
         }
         let mut past = self.stop(id, running, cx);
@@ -117,7 +116,7 @@ impl Partition {
 
     /// The lease had ended, but no other was given since: what is done need not be done again.
     fn finish_late(&mut self, fence: u64, id: JobId, job: &Job, cx: &mut Cx<'_>) -> bool {
-        let past = match Self::find(id, cx) {
+        let past = match self.find(id, cx) {
             JobState::Queued(past) => past,
             JobState::Delayed(waiting) => waiting.past,
             JobState::Dead(dead) => dead.past,
@@ -127,8 +126,7 @@ impl Partition {
             return false;
         }
         self.counts.done += 1;
-        self.withdraw(id, job, cx);
-        cx.remove::<Jobs>(&id);
+        self.delete(id, job, cx);
         true
     }
 
@@ -141,8 +139,7 @@ impl Partition {
     pub(super) fn expire(&mut self, id: JobId, running: RunningJob, cx: &mut Cx<'_>) {
         let job = cx.get::<Jobs>(&id).expect("a running job is there");
         if running.is_cancelled {
-            self.withdraw(id, &job, cx);
-            cx.remove::<Jobs>(&id);
+            self.delete(id, &job, cx);
             return;
         }
         self.counts.failed += 1;
@@ -197,12 +194,16 @@ impl Partition {
         self.offer(id, job, cx);
     }
 
-    /// Finds a job that is there.
-    pub(super) fn find(id: JobId, cx: &Cx<'_>) -> JobState {
-        if let Some(running) = cx.get::<Running>(&id) {
+    /// Finds a job that is there. Tables that the counts know to be empty are not read.
+    pub(super) fn find(&self, id: JobId, cx: &Cx<'_>) -> JobState {
+        if self.counts.running > 0
+            && let Some(running) = cx.get::<Running>(&id)
+        {
             return JobState::Running(running);
         }
-        if let Some(dead) = cx.get::<Dead>(&id) {
+        if self.counts.dead > 0
+            && let Some(dead) = cx.get::<Dead>(&id)
+        {
             return JobState::Dead(dead);
         }
         match cx.get::<Waiting>(&id) {
@@ -212,9 +213,16 @@ impl Partition {
         }
     }
 
+    /// Deletes a job for good, wherever it is.
+    pub(super) fn delete(&mut self, id: JobId, job: &Job, cx: &mut Cx<'_>) {
+        self.withdraw(id, job, cx);
+        cx.remove::<Jobs>(&id);
+        release_pieces(id, &job.payload, cx);
+    }
+
     /// Takes a job away from wherever it is. Only its row in [`Jobs`] is left.
     pub(super) fn withdraw(&mut self, id: JobId, job: &Job, cx: &mut Cx<'_>) {
-        match Self::find(id, cx) {
+        match self.find(id, cx) {
             JobState::Running(running) => {
                 self.stop(id, running, cx);
                 Self::count_in_group(job, cx, |it| it.running -= 1);
@@ -249,7 +257,7 @@ impl Partition {
     }
 
     /// Removes a job from those that are ready or blocked.
-    fn dequeue(&mut self, job: &Job, cx: &mut Cx<'_>) {
+    pub(super) fn dequeue(&mut self, job: &Job, cx: &mut Cx<'_>) {
         if let Some(name) = &job.group {
             let place = (name.clone(), job.sequence);
             if cx.get::<Blocked>(&place).is_some() {

@@ -10,8 +10,9 @@ use crate::jobs::api::{
 };
 use crate::jobs::due::GATHERED;
 use crate::jobs::partition::{
-    Attempts, Cx, Job, Jobs, Partition, UniqueJob, Uniques, UniquesDue, Waiting, WaitingJob,
+    Attempts, Cx, Job, Jobs, Partition, Purged, UniqueJob, Uniques, UniquesDue, Waiting, WaitingJob,
 };
+use crate::jobs::pieces::claim_pieces;
 
 impl Handle<Enqueue> for Partition {
     fn handle(&mut self, enqueue: Enqueue, cx: &mut Cx<'_>) -> Result<Enqueued, EnqueueError> {
@@ -52,6 +53,7 @@ impl Partition {
         let job = Job { payload, priority, group, unique, sequence, enqueued_at, source };
         self.jobs_from = self.jobs_from.min(id);
         cx.put::<Jobs>(&id, &job);
+        claim_pieces(id, &job.payload, cx);
         if start > cx.now() {
             self.delay(id, Attempts::default(), start, cx);
         } else {
@@ -99,5 +101,7 @@ fn first_of(new: &NewJob, cx: &Cx<'_>) -> Option<EnqueuedJob> {
         return Some(first(new.id, job.sequence));
     }
     let found = cx.get::<Uniques>(&new.unique.as_ref()?.key)?;
-    (cx.now() < found.until).then(|| first(found.job, found.sequence))
+    let is_valid =
+        cx.now() < found.until && cx.get::<Purged>(&()).is_none_or(|it| it < found.sequence);
+    is_valid.then(|| first(found.job, found.sequence))
 }

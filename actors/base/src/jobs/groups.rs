@@ -14,7 +14,8 @@ impl Partition {
         let queued = Queued { job: id, priority: job.priority, since: cx.now() };
         let Some(name) = &job.group else { return self.add_ready(job.sequence, queued, cx) };
         let mut group = cx.get::<Groups>(name).unwrap_or_default();
-        if self.room_in(group) > 0 {
+        let is_next = group.blocked == 0 || job.sequence < group.from;
+        if is_next && self.room_in(group) > 0 {
             group.ready += 1;
             self.add_ready(job.sequence, queued, cx);
         } else {
@@ -23,6 +24,8 @@ impl Partition {
             group.blocked += 1;
             self.counts.blocked += 1;
             cx.put::<Blocked>(&(name.clone(), job.sequence), &queued);
+            // Of jobs that were taken together the last one comes back to an empty place. That is for the first one.
+            self.make_ready(name, &mut group, 1, cx);
         }
         cx.put::<Groups>(name, &group);
     }
@@ -45,22 +48,27 @@ impl Partition {
     pub(super) fn follow(&mut self, job: &Job, cx: &mut Cx<'_>) {
         let Some(name) = &job.group else { return };
         let mut group = cx.get::<Groups>(name).unwrap_or_default();
-        let count = u64::from(self.room_in(group)).min(group.blocked);
-        let count = usize::try_from(count).unwrap_or(usize::MAX).min(UNBLOCKED_MAX);
-        if count > 0 {
-            for ((name, sequence), queued) in cx.scan::<Blocked>(&(name.clone(), group.from), count)
-            {
-                // Numbers before it that are missing belong to other groups.
-                group.from = sequence;
-                self.unblock(&name, sequence, &mut group, cx);
-                group.ready += 1;
-                self.add_ready(sequence, Queued { since: cx.now(), ..queued }, cx);
-            }
-        }
+        self.make_ready(name, &mut group, UNBLOCKED_MAX, cx);
         if group == (Group { from: group.from, ..Group::default() }) {
             cx.remove::<Groups>(name);
         } else {
             cx.put::<Groups>(name, &group);
+        }
+    }
+
+    /// Makes the first blocked jobs of a group ready, as far as there is room: at most `limit`.
+    fn make_ready(&mut self, name: &str, group: &mut Group, limit: usize, cx: &mut Cx<'_>) {
+        let count = u64::from(self.room_in(*group)).min(group.blocked);
+        let count = usize::try_from(count).unwrap_or(usize::MAX).min(limit);
+        if count == 0 {
+            return;
+        }
+        for ((_, sequence), queued) in cx.scan::<Blocked>(&(name.to_owned(), group.from), count) {
+            // Numbers before it that are missing belong to other groups.
+            group.from = sequence;
+            self.unblock(name, sequence, group, cx);
+            group.ready += 1;
+            self.add_ready(sequence, Queued { since: cx.now(), ..queued }, cx);
         }
     }
 

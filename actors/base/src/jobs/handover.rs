@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use entity::{Handle, Never, data};
 
-use crate::jobs::api::{Enqueue, JobId, NewJob, QueueId, Start};
+use crate::jobs::api::{Enqueue, EnqueueError, Enqueued, JobId, NewJob, QueueId, Start};
 use crate::jobs::due::GATHERED;
 use crate::jobs::endings::failed;
-use crate::jobs::partition::{Attempts, Cx, Job, Jobs, Partition};
+use crate::jobs::partition::{Attempts, Cx, Job, Jobs, Partition, RELEASE_3, Waiting, WaitingJob};
+use crate::jobs::pieces::release_pieces;
 
 impl Partition {
     /// Hands a job over to another queue. With a `past` it is a dead letter, and stays one if it comes back.
@@ -23,8 +24,35 @@ impl Partition {
         let Job { payload, priority, group, .. } = job.clone();
         let (start, source) = (Start::After(0), Some(cx.key().queue().clone()));
         let new = NewJob { id, payload, priority, start, group, unique: None, source };
+        let (to, attempts) = (new.partition(queue), past.as_ref().map(|it| it.count));
         let back = TakeBack { id, job: job.clone(), past };
-        cx.send_or(&new.partition(queue), &Enqueue { jobs: vec![new] }, &back);
+        // The worker of a queue of the system gets all the attempts of its own queue.
+        match attempts.filter(|_| queue.account().is_some() && cx.release() >= RELEASE_3) {
+            Some(attempts) => cx.send_or(&to, &TakeOver { job: new, attempts }, &back),
+            None => cx.send_or(&to, &Enqueue { jobs: vec![new] }, &back),
+        }
+    }
+}
+
+/// Enqueues a dead letter of another queue, ready at once. Its attempts go on counting.
+#[data]
+pub struct TakeOver {
+    /// The job, with its source.
+    pub job: NewJob,
+    /// Its attempts so far.
+    pub attempts: u32,
+}
+
+impl Handle<TakeOver> for Partition {
+    fn handle(&mut self, over: TakeOver, cx: &mut Cx<'_>) -> Result<Enqueued, EnqueueError> {
+        let (id, has_source) = (over.job.id, over.job.source.is_some());
+        let jobs = vec![NewJob { start: Start::After(0), ..over.job }];
+        let enqueued = self.handle(Enqueue { jobs }, cx)?;
+        if has_source && !enqueued.jobs[0].is_duplicate {
+            let past = Attempts { count: over.attempts, ..Attempts::default() };
+            cx.put::<Waiting>(&id, &WaitingJob { past, until: None });
+        }
+        Ok(enqueued)
     }
 }
 
@@ -42,8 +70,13 @@ pub struct TakeBack {
 impl Handle<TakeBack> for Partition {
     fn handle(&mut self, back: TakeBack, cx: &mut Cx<'_>) -> Result<(), Never> {
         let TakeBack { id, job, past } = back;
-        // This queue was deleted with all its jobs, or the sender has enqueued the job again.
-        if !self.is_open(cx) || cx.get::<Jobs>(&id).is_some() {
+        // This queue was deleted with all its jobs.
+        if !self.is_open(cx) {
+            release_pieces(id, &job.payload, cx);
+            return Ok(());
+        }
+        // The sender has enqueued the job again.
+        if cx.get::<Jobs>(&id).is_some() {
             return Ok(());
         }
         let was = self.takeable();

@@ -30,7 +30,7 @@ impl Answer<ReadPartition> for Partition {
 impl Answer<ReadJob> for Partition {
     fn answer(&self, read: ReadJob, view: &Cx<'_>) -> Result<JobView, JobError> {
         let job = view.get::<Jobs>(&read.job).ok_or(JobError::Unknown)?;
-        Ok(Self::show(read.job, job, view))
+        Ok(self.show(read.job, job, view))
     }
 }
 
@@ -46,7 +46,7 @@ impl Answer<ListJobs> for Partition {
         let (ids, next) = page(ids, limit);
         let jobs = ids.into_iter().map(|(id, ())| {
             let job = view.get::<Jobs>(&id).expect("it is in a list");
-            Self::show(id, job, view).in_list()
+            self.show(id, job, view).in_list()
         });
         Ok(JobList { jobs: jobs.collect(), next })
     }
@@ -57,8 +57,8 @@ fn ids<R>(rows: Vec<(JobId, R)>) -> Vec<(JobId, ())> {
 }
 
 impl Partition {
-    fn show(id: JobId, job: Job, view: &Cx<'_>) -> JobView {
-        let (stage, past) = match Self::find(id, view) {
+    fn show(&self, id: JobId, job: Job, view: &Cx<'_>) -> JobView {
+        let (stage, past) = match self.find(id, view) {
             JobState::Queued(past) => {
                 let place = job.group.clone().map(|it| (it, job.sequence));
                 let is_blocked = place.is_some_and(|it| view.get::<Blocked>(&it).is_some());

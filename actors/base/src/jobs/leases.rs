@@ -6,12 +6,15 @@ use entity::{Handle, Never};
 
 use crate::jobs::api::{
     CHECKPOINT_BYTES_MAX, Extend, Extended, Extension, JobId, LEASE_SECONDS_MAX, LEASES_MAX, Lease,
-    LeaseError, LeaseState, QueueError, Release, TAKEN_MAX, Take, Taken, TakenJob, WorkerId,
+    LeaseError, LeaseState, PAYLOAD_BYTES_MAX, QueueError, Release, Renew, TAKEN_MAX, Take, Taken,
+    TakenJob, WorkerId,
 };
+use crate::jobs::endings::JobState;
 use crate::jobs::partition::{
     Blocked, Cx, Due, Groups, Job, Jobs, PRIORITIES, Partition, Queued, Ready, Running, RunningJob,
     Waiting, WaitingJob,
 };
+use crate::jobs::pieces::long_payload;
 use crate::jobs::sweep::after;
 
 /// Most bytes of jobs in a [`Taken`]: a reply has 64,000. The longest job fits.
@@ -52,12 +55,12 @@ struct Taking {
 }
 
 impl Taking {
-    /// Whether there is room for a job.
-    fn admits(&mut self, job: &Job, waiting: Option<&WaitingJob>) -> bool {
+    /// Whether there is room for a job whose payload counts for so many bytes.
+    fn admits(&mut self, job: &Job, payload_bytes: usize, waiting: Option<&WaitingJob>) -> bool {
         let checkpoint = waiting.and_then(|it| it.past.checkpoint.as_ref());
         let texts = [checkpoint, job.group.as_ref(), job.unique.as_ref()];
         let texts: usize = texts.into_iter().flatten().map(String::len).sum();
-        let bytes = job.payload.len() + texts + TAKEN_JOB_BYTES;
+        let bytes = payload_bytes + texts + TAKEN_JOB_BYTES;
         let is_admitted = self.jobs.len() < self.wanted
             && (self.jobs.is_empty() || self.bytes + bytes <= TAKEN_BYTES_MAX);
         self.bytes += if is_admitted { bytes } else { 0 };
@@ -74,7 +77,7 @@ impl Partition {
         taking: &mut Taking,
         cx: &mut Cx<'_>,
     ) -> bool {
-        let Some((job, waiting)) = Self::fetch(queued.job, taking, cx) else { return false };
+        let Some((job, waiting)) = Self::fetch(queued, taking, cx) else { return false };
         self.remove_first(queued.priority, sequence, cx);
         Self::count_in_group(&job, cx, |it| {
             it.ready -= 1;
@@ -94,7 +97,7 @@ impl Partition {
         let limit = usize::try_from(group.blocked).unwrap_or(usize::MAX);
         let limit = limit.min(taking.wanted - taking.jobs.len());
         for ((name, sequence), queued) in cx.scan::<Blocked>(&(name.clone(), group.from), limit) {
-            let Some((job, waiting)) = Self::fetch(queued.job, taking, cx) else { break };
+            let Some((job, waiting)) = Self::fetch(queued, taking, cx) else { break };
             group.from = sequence;
             self.unblock(&name, sequence, &mut group, cx);
             group.running += 1;
@@ -105,10 +108,20 @@ impl Partition {
     }
 
     /// Reads a job that waits, if there is room for it.
-    fn fetch(id: JobId, taking: &mut Taking, cx: &Cx<'_>) -> Option<(Job, Option<WaitingJob>)> {
+    fn fetch(
+        queued: Queued,
+        taking: &mut Taking,
+        cx: &Cx<'_>,
+    ) -> Option<(Job, Option<WaitingJob>)> {
+        let id = queued.job;
         let job = cx.get::<Jobs>(&id).expect("a job that waits is there");
-        let waiting = cx.get::<Waiting>(&id);
-        taking.admits(&job, waiting.as_ref()).then_some((job, waiting))
+        // Each command has a time of its own: a job that has its place since it was enqueued has had no attempt here.
+        let is_new = queued.since == job.enqueued_at && job.source.is_none();
+        let waiting = if is_new { None } else { cx.get::<Waiting>(&id) };
+        // So a reply has at most one long payload, which bounds what its caller reads next.
+        let is_long = long_payload(id, &job.payload, cx).is_some();
+        let bytes = if is_long { PAYLOAD_BYTES_MAX } else { job.payload.len() };
+        taking.admits(&job, bytes, waiting.as_ref()).then_some((job, waiting))
     }
 
     /// Begins an attempt: it counts before anything is done.
@@ -125,10 +138,11 @@ impl Partition {
             cx.remove::<Waiting>(&id);
         }
         let mut past = waiting.map(|it| it.past).unwrap_or_default();
-        if past.count == 0 {
+        // A dead letter of another queue has attempts, and has had no lease here.
+        if past.count == 0 || past.fence == 0 {
             past.first_taken_at = now;
         }
-        past.count += 1;
+        past.count = past.count.saturating_add(1);
         self.fence += 1;
         past.fence = self.fence;
         self.counts.running += 1;
@@ -169,16 +183,30 @@ impl Partition {
 
 impl Handle<Extend> for Partition {
     fn handle(&mut self, extend: Extend, cx: &mut Cx<'_>) -> Result<Extended, LeaseError> {
-        check_leases(extend.leases.len(), extend.leases.iter().map(|it| &it.checkpoint))?;
-        if let Some(it) = extend.leases.iter().find(|it| it.seconds > LEASE_SECONDS_MAX) {
-            return Err(LeaseError::Lasting { seconds: it.seconds });
-        }
+        check_extensions(&extend.leases)?;
 
         let was = self.takeable();
         let leases = extend.leases.into_iter().map(|it| self.extend(it, cx)).collect();
         self.announce(was, cx);
         Ok(Extended { leases })
     }
+}
+
+impl Handle<Renew> for Partition {
+    fn handle(&mut self, renew: Renew, cx: &mut Cx<'_>) -> Result<Extended, LeaseError> {
+        check_extensions(&renew.leases)?;
+
+        let was = self.takeable();
+        let leases = renew.leases.into_iter().map(|it| self.renew(it, cx)).collect();
+        self.announce(was, cx);
+        Ok(Extended { leases })
+    }
+}
+
+fn check_extensions(leases: &[Extension]) -> Result<(), LeaseError> {
+    check_leases(leases.len(), leases.iter().map(|it| &it.checkpoint))?;
+    let long = leases.iter().find(|it| it.seconds > LEASE_SECONDS_MAX);
+    long.map_or(Ok(()), |it| Err(LeaseError::Lasting { seconds: it.seconds }))
 }
 
 /// Checks what [`Extend`] and [`Finish`](crate::jobs::api::Finish) have in common.
@@ -196,6 +224,31 @@ pub(super) fn check_leases<'a>(
 }
 
 impl Partition {
+    fn renew(&mut self, it: Extension, cx: &mut Cx<'_>) -> LeaseState {
+        let Lease { job: id, fence } = it.lease;
+        let Some(job) = cx.get::<Jobs>(&id) else { return LeaseState::Lost };
+        let JobState::Queued(past) = self.find(id, cx) else { return self.extend(it, cx) };
+        let is_last = fence > 0 && past.fence == fence && past.count > 0;
+        let is_ready = cx.get::<Ready>(&(job.priority as u8, job.sequence)).is_some();
+        if !is_last || !is_ready || self.room() == 0 {
+            return LeaseState::Lost;
+        }
+        if it.seconds == 0 {
+            return LeaseState::Held;
+        }
+
+        self.dequeue(&job, cx);
+        Self::count_in_group(&job, cx, |it| it.running += 1);
+        self.counts.running += 1;
+        cx.remove::<Waiting>(&id);
+        let (since, until) = (cx.now(), cx.now() + Duration::from_secs(it.seconds.into()));
+        let (worker, is_cancelled) = (None, false);
+        let running = RunningJob { past, worker, since, until, due_at: until, is_cancelled };
+        cx.put::<Running>(&id, &running);
+        self.set_due(id, until, cx);
+        self.extend(it, cx)
+    }
+
     fn extend(&mut self, it: Extension, cx: &mut Cx<'_>) -> LeaseState {
         let Some(mut running) = Self::running(it.lease, cx) else { return LeaseState::Lost };
         if running.is_cancelled {

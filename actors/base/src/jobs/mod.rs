@@ -3,9 +3,10 @@
 //! A queue has partitions, each an entity with its jobs in tables. A job is handed out under a lease, its attempts count
 //! before they begin, and it ends done or as a dead letter.
 //!
-//! - [`api`]: contract, with [names of queues](queue), [new jobs](new_job), [settings], [views] and all `refusals`
+//! - [`api`]: contract, with [names of queues](queue), [new jobs](new_job), [settings], [views], `owner_api` and all `refusals`
 //! - [`partition`]: tables of a partition; `enqueue`, `groups`, `leases`, `endings`, `handover`, `due`, `sweep`: its
 //!   handlers; `inspect`: its answers
+//! - [`pieces`]: payloads that are too long for a job
 //! - `owner`: the queues of an account, or of the system
 //! - [`own_queues`]: operations of accounts; [`operate`]: those of operators
 //! - [`service`]: service definition
@@ -23,7 +24,9 @@ pub mod new_job;
 pub mod operate;
 pub mod own_queues;
 mod owner;
+mod owner_api;
 pub mod partition;
+pub mod pieces;
 pub mod queue;
 mod refusals;
 mod service;

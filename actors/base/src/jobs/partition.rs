@@ -4,12 +4,16 @@
 //! the beginning of a table: no command reads the jobs that wait behind it.
 
 use entity::registry::{Items, Rows};
-use entity::{Context, Entity, Stream, Table, Time, data};
+use entity::{Context, Entity, Release, Stream, Table, Time, data};
 
 use crate::jobs::api::{
     Counts, JobId, Partitions, Priority, Progress, QueueEvent, QueueId, QueueSettings, WorkerId,
 };
+use crate::jobs::pieces::{Pieces, Unclaimed};
 use crate::jobs::sweep::RunningSweep;
+
+/// The first release that knows pieces, [`Purged`] and [`TakeOver`](crate::jobs::api::TakeOver).
+pub(super) const RELEASE_3: Release = Release(3);
 
 /// The context of its handlers.
 pub(super) type Cx<'a> = Context<'a, Partition>;
@@ -68,6 +72,9 @@ impl Entity for Partition {
         Rows<Uniques>,
         Rows<UniquesDue>,
         Items<Events>,
+        Rows<Purged>,
+        Rows<Pieces>,
+        Rows<Unclaimed>,
     );
 }
 
@@ -255,6 +262,16 @@ impl Table for UniquesDue {
     const TAG: u8 = 10;
     type Key = (Time, String);
     type Row = ();
+}
+
+/// Number of the last job before the last purge: deduplication keys up to it do not count. Kept while there are keys.
+pub enum Purged {}
+
+impl Table for Purged {
+    const NAME: &'static str = "purged";
+    const TAG: u8 = 12;
+    type Key = ();
+    type Row = u64;
 }
 
 /// What those who wait for jobs have to know.

@@ -4,7 +4,8 @@ use entity::refusals;
 
 use crate::jobs::api::{
     CHECKPOINT_BYTES_MAX, ENQUEUED_MAX, GROUP_BYTES_MAX, LABELS_BYTES_MAX, LEASE_SECONDS_MAX,
-    LEASES_MAX, PAYLOAD_BYTES_MAX, QUEUES_MAX, UNIQUE_BYTES_MAX, UNIQUE_SECONDS_MAX,
+    LEASES_MAX, PAYLOAD_BYTES_MAX, PIECE_BYTES_MAX, PIECES_MAX, QUEUES_MAX, UNIQUE_BYTES_MAX,
+    UNIQUE_SECONDS_MAX,
 };
 
 refusals! {
@@ -23,6 +24,14 @@ refusals! {
         Count { count: u64 } => 422 "job_lease_count" "{count} leases were given; give at most {LEASES_MAX} at once.",
         Lasting { seconds: u32 } => 422 "job_lease_seconds" "The lease would last {seconds} seconds; use at most {LEASE_SECONDS_MAX}.",
         Checkpoint { bytes: u64 } => 422 "job_checkpoint_size" "The checkpoint has {bytes} bytes; use at most {CHECKPOINT_BYTES_MAX}, and the name of a file for more.",
+    }
+
+    /// Why a piece of a long payload is not stored.
+    pub PieceError {
+        Unknown => 404 "queue_unknown" "There is no such queue; it may have been deleted.",
+        Size => 422 "job_piece_size" "A payload has at most {PIECES_MAX} pieces of {PIECE_BYTES_MAX} bytes.",
+        Enqueued => 409 "job_enqueued" "The job is enqueued already; its payload cannot change.",
+        NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; payloads above {PAYLOAD_BYTES_MAX} bytes work when the operator has finalized it.",
     }
 
     /// Why there is nothing to do with a queue.

@@ -4,7 +4,7 @@ use entity::{Handle, Id, Never, data};
 
 use crate::jobs::api::{Configure, JobId, Pause, QueueId, StartSweep, Sweep, SweepError};
 use crate::jobs::endings::JobState;
-use crate::jobs::partition::{Cx, Dead, Job, Jobs, Partition};
+use crate::jobs::partition::{Cx, Dead, Job, Jobs, Partition, Purged, RELEASE_3, UniquesDue};
 
 /// Most jobs that one command sweeps. It has to read them whole.
 const SWEPT_MAX: usize = 40;
@@ -24,12 +24,6 @@ pub struct RunningSweep {
     pub(super) handled: u64,
 }
 
-impl RunningSweep {
-    fn new(sweep: Sweep, until: u64) -> Self {
-        Self { sweep, from: JobId::MIN, until, handled: 0 }
-    }
-}
-
 impl Handle<StartSweep> for Partition {
     fn handle(&mut self, start: StartSweep, cx: &mut Cx<'_>) -> Result<(), SweepError> {
         if self.sweep.is_some() {
@@ -38,7 +32,7 @@ impl Handle<StartSweep> for Partition {
         if start.sweep == Sweep::Move(Some(cx.key().queue().clone())) {
             return Err(SweepError::Itself);
         }
-        self.sweep = Some(RunningSweep::new(start.sweep, self.sequence));
+        self.begin_sweep(start.sweep, cx);
         self.schedule_wake_up(cx.now(), cx);
         Ok(())
     }
@@ -53,7 +47,7 @@ impl Handle<Configure> for Partition {
         self.changed_at = configure.changed_at;
         self.is_created = configure.settings.is_some();
         if !self.is_created {
-            self.sweep = Some(RunningSweep::new(Sweep::Purge, self.sequence));
+            self.begin_sweep(Sweep::Purge, cx);
         }
         self.settings = configure.settings.unwrap_or_default();
         self.schedule_wake_up(cx.now(), cx);
@@ -72,6 +66,18 @@ impl Handle<Pause> for Partition {
 }
 
 impl Partition {
+    /// Begins a sweep of the jobs that are there now. A purge voids their deduplication keys at once.
+    fn begin_sweep(&mut self, sweep: Sweep, cx: &mut Cx<'_>) {
+        if sweep == Sweep::Purge
+            && cx.release() >= RELEASE_3
+            && !cx.scan::<UniquesDue>(&(self.uniques_from, String::new()), 1).is_empty()
+        {
+            cx.put::<Purged>(&(), &self.sequence);
+        }
+        let (from, until) = (JobId::MIN, self.sequence);
+        self.sweep = Some(RunningSweep { sweep, from, until, handled: 0 });
+    }
+
     /// Sweeps some more jobs.
     pub(super) fn sweep_on(&mut self, cx: &mut Cx<'_>) {
         let Some(mut running) = self.sweep.take() else { return };
@@ -100,8 +106,7 @@ impl Partition {
                         to.is_some_and(|to| self.hand_over(&to, id, &job, cx))
                     }
                     Sweep::Purge | Sweep::RetryDead | Sweep::DiscardDead => {
-                        self.withdraw(id, &job, cx);
-                        cx.remove::<Jobs>(&id);
+                        self.delete(id, &job, cx);
                         true
                     }
                 };
@@ -112,7 +117,7 @@ impl Partition {
 
     /// Hands a job that waits over to another queue. Yields whether it does.
     fn hand_over(&mut self, to: &QueueId, id: JobId, job: &Job, cx: &mut Cx<'_>) -> bool {
-        if matches!(Self::find(id, cx), JobState::Running(_) | JobState::Dead(_)) {
+        if matches!(self.find(id, cx), JobState::Running(_) | JobState::Dead(_)) {
             return false;
         }
         self.withdraw(id, job, cx);
@@ -130,8 +135,7 @@ impl Partition {
             if running.sweep == Sweep::RetryDead {
                 self.revive(id, &job, dead, cx);
             } else {
-                self.withdraw(id, &job, cx);
-                cx.remove::<Jobs>(&id);
+                self.delete(id, &job, cx);
             }
         }
         is_last
