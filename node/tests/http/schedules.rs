@@ -74,3 +74,14 @@ async fn accounts_have_schedules_for_their_own_queues() {
     let hidden = send(&rig, token, &format!("GET {PATH}"), &Value::Null).await;
     assert_eq!(hidden.status, 404, "operators only");
 }
+
+#[tokio::test]
+async fn a_schedule_takes_a_cron_expression_and_a_holiday() {
+    let rig = rig().await;
+    let (start, rule, except) = ("2060-12-24T00:00", "30 8 * * *", ["2060-12-25"]);
+    let set = json!({ "queue": "jobs.probe", "start": start, "rule": rule, "except": except });
+    let view = send(&rig, &rig.operator, &format!("PUT {PATH}"), &set).await.json();
+    let next = [0, 1].map(|it| view["next"][it]["local"].clone());
+    assert_eq!(next, ["2060-12-24T08:30:00", "2060-12-26T08:30:00"], "{view}");
+    assert_eq!(view["schedule"]["except"], json!(except));
+}

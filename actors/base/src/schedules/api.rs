@@ -4,7 +4,7 @@ use entity::{Time, contract, data};
 
 use crate::jobs::api::{Priority, QueueOwnerId};
 use crate::page::PageLimit;
-pub use crate::schedules::calendar_time::{CalendarTime, LocalTime};
+pub use crate::schedules::calendar_time::{CalendarTime, Exception, LocalTime};
 pub use crate::schedules::refusals::{ScheduleError, UnknownScheduleError};
 pub use crate::schedules::schedule_name::ScheduleName;
 use crate::zone::Zone;
@@ -76,12 +76,12 @@ pub struct SetSchedule {
     /// Its time zone, such as `Europe/Berlin`: UTC when not given.
     #[serde(default)]
     pub zone: Zone,
-    /// A recurrence rule of RFC 5545, such as `FREQ=WEEKLY;BYDAY=MO,TH`: at most 500 bytes. It runs once when not
-    /// given.
+    /// A recurrence rule of RFC 5545, such as `FREQ=WEEKLY;BYDAY=MO,TH`, or a cron expression, such as
+    /// `30 8 * * MON,THU`: at most 500 bytes. It runs once when not given.
     pub rule: Option<String>,
-    /// Times of the rule at which it does not run: at most 50.
+    /// Times of the rule at which it does not run, or whole days such as `2026-12-25`: at most 50.
     #[serde(default)]
-    pub except: Vec<CalendarTime>,
+    pub except: Vec<Exception>,
     /// What becomes of runs that were missed since the cluster was down, or the schedule paused.
     #[serde(default)]
     pub missed: Missed,
@@ -209,7 +209,7 @@ pub struct PreviewSchedule {
     /// Its time zone: UTC when not given.
     #[serde(default)]
     pub zone: Zone,
-    /// A recurrence rule of RFC 5545: at most 500 bytes. It runs once when not given.
+    /// A recurrence rule of RFC 5545, or a cron expression: at most 500 bytes. It runs once when not given.
     pub rule: Option<String>,
 }
 

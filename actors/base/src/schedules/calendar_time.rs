@@ -1,6 +1,7 @@
 //! Times as calendars write them: on the clock of a time zone, or in UTC.
 
 use std::fmt;
+use std::ops::Range;
 use std::str::FromStr;
 
 use entity::{Time, data};
@@ -35,6 +36,20 @@ pub enum CalendarTime {
     Utc(Time),
 }
 
+/// A time or a day at which a schedule does not run.
+#[data]
+#[derive(Copy)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend("examples" = ["2026-03-29T08:00:00", "2026-03-29T06:00:00.000000Z"]))]
+pub enum Exception {
+    /// As [`CalendarTime::Local`], whose layout it has.
+    Local(LocalTime),
+    /// As [`CalendarTime::Utc`], whose layout it has.
+    Utc(Time),
+    /// The day that begins then in the zone of the schedule: `2026-03-29`.
+    Day(LocalTime),
+}
+
 /// The text is no time.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub struct NoCalendarTime;
@@ -61,6 +76,36 @@ impl CalendarTime {
             Self::Utc(time) => LocalTime::from(shown.local(time)),
         };
         time.into()
+    }
+}
+
+impl Exception {
+    /// The times that it covers on clocks in the zone `shown`, if it was written for the zone `written`.
+    pub(super) fn shown(self, written: &Zone, shown: &Zone) -> Range<DateTime> {
+        let time = match self {
+            Self::Local(time) => CalendarTime::Local(time),
+            Self::Utc(time) => CalendarTime::Utc(time),
+            Self::Day(day) => {
+                let next = DateTime::from(day).saturating_add(SignedDuration::from_hours(24));
+                let shown = |it| CalendarTime::Local(it).shown(written, shown);
+                return shown(day)..shown(next.into());
+            }
+        };
+        let time = time.shown(written, shown);
+        time..time.saturating_add(SignedDuration::from_secs(1))
+    }
+}
+
+impl FromStr for Exception {
+    type Err = NoCalendarTime;
+
+    fn from_str(text: &str) -> Result<Self, NoCalendarTime> {
+        let is_date = text.bytes().all(|it| it.is_ascii_digit() || it == b'-');
+        Ok(match text.parse()? {
+            CalendarTime::Local(day) if is_date => Self::Day(day),
+            CalendarTime::Local(time) => Self::Local(time),
+            CalendarTime::Utc(time) => Self::Utc(time),
+        })
     }
 }
 
@@ -99,6 +144,16 @@ impl fmt::Display for CalendarTime {
     }
 }
 
+impl fmt::Display for Exception {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Local(time) => write!(f, "{time}"),
+            Self::Utc(time) => write!(f, "{time}"),
+            Self::Day(day) => write!(f, "{}", DateTime::from(*day).date()),
+        }
+    }
+}
+
 impl fmt::Display for NoCalendarTime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "expected a time such as 2026-03-29T08:00:00, or 2026-03-29T06:00:00Z in UTC")
@@ -107,7 +162,7 @@ impl fmt::Display for NoCalendarTime {
 
 impl std::error::Error for NoCalendarTime {}
 
-text! { LocalTime CalendarTime }
+text! { LocalTime CalendarTime Exception }
 
 #[cfg(test)]
 mod tests {

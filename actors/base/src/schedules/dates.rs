@@ -1,5 +1,6 @@
 //! Dates of a recurrence rule: those of each of its periods that fit.
 
+use std::collections::BTreeMap;
 use std::iter;
 
 use jiff::ToSpan;
@@ -28,6 +29,50 @@ impl Rule {
         });
         let times = times.flatten();
         times.skip_while(move |it| *it < start)
+    }
+
+    /// As [`Rule::times`], for a rule whose periods are hours or minutes: of `unit` minutes.
+    pub(super) fn times_within_days(
+        &self,
+        unit: i64,
+        start: DateTime,
+        from: DateTime,
+    ) -> impl Iterator<Item = DateTime> {
+        let phases = self.phases(unit);
+        let first = start.duration_since(start.start_of_day()).as_mins() / unit;
+        let nearest = from.max(start).date();
+        let mut horizon = nearest.saturating_add(AHEAD_YEARS_MAX.years());
+        let dates = iter::successors(Some(nearest), |it| it.tomorrow().ok());
+        let times = dates.map_while(move |date| {
+            let passed = date.duration_since(start.date()).as_mins() / unit;
+            let numbers = phases.get(&(first - passed).rem_euclid(self.interval));
+            let numbers = numbers.filter(|_| self.fits(date)).into_iter().flatten();
+            let times: Vec<DateTime> = numbers.map(|it| self.time_at(date, *it)).collect();
+            if date > horizon {
+                return None;
+            }
+            if !times.is_empty() {
+                horizon = date.saturating_add(AHEAD_YEARS_MAX.years());
+            }
+            Some(times)
+        });
+        times.flatten().skip_while(move |it| *it < start)
+    }
+
+    /// The numbers of the times of a day, by the rest that their period leaves when it is divided by the interval. Each
+    /// day has the times of one rest, so a rule that never runs is found out without trying every minute.
+    fn phases(&self, unit: i64) -> BTreeMap<i64, Vec<usize>> {
+        let per_hour = self.minutes.len();
+        let per_period = if unit == 1 { 1 } else { per_hour };
+        let chosen = self.chosen(per_period);
+        let mut phases: BTreeMap<i64, Vec<usize>> = BTreeMap::new();
+        for number in 0..self.hours.len() * per_hour {
+            let minute = 60 * self.hours[number / per_hour] + self.minutes[number % per_hour];
+            if self.positions.is_empty() || chosen.contains(&(number % per_period)) {
+                phases.entry(i64::from(minute) / unit % self.interval).or_default().push(number);
+            }
+        }
+        phases
     }
 
     /// The first day of the period that a date is in.
@@ -114,10 +159,12 @@ impl Rule {
         let is_in = |list: &[i16], day: i16, days: i16| {
             list.is_empty() || list.contains(&day) || list.contains(&(day - days - 1))
         };
+        let is_day = || is_in(&self.month_days, date.day().into(), date.days_in_month().into());
+        let is_weekday =
+            || self.weekdays.is_empty() || self.weekdays.iter().any(|it| self.is_nth(*it, date));
         (self.months.is_empty() || self.months.contains(&date.month().into()))
-            && is_in(&self.month_days, date.day().into(), date.days_in_month().into())
+            && if self.is_either_day { is_day() || is_weekday() } else { is_day() && is_weekday() }
             && is_in(&self.year_days, date.day_of_year(), date.days_in_year())
-            && (self.weekdays.is_empty() || self.weekdays.iter().any(|it| self.is_nth(*it, date)))
             && (self.weeks.is_empty() || {
                 let (week, weeks) = self.week(date);
                 is_in(&self.weeks, week, weeks)

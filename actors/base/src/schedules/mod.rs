@@ -1,7 +1,7 @@
 //! Schedules: jobs that are enqueued at times, once or again and again.
 //!
 //! - [`api`]: contract, with [names](schedule_name), [times as calendars write them](calendar_time) and all `refusals`
-//! - [`rule`]: recurrence rules as RFC 5545 writes them; `dates`: the dates that they mean
+//! - [`rule`]: recurrence rules as RFC 5545 writes them; `cron`: the same from cron expressions; `dates`: the dates that they mean
 //! - [`timing`]: the times at which a schedule runs
 //! - `owner`: entity with the schedules of an account, or of the system
 //! - `set_schedule`: an operation
@@ -10,6 +10,7 @@
 
 pub mod api;
 pub mod calendar_time;
+mod cron;
 mod dates;
 mod owner;
 mod refusals;

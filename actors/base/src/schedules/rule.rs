@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use jiff::civil::DateTime;
 
 use crate::schedules::api::{COUNT_MAX, CalendarTime, RULE_BYTES_MAX, ScheduleError};
+use crate::schedules::cron;
 
 /// What rules begin with in calendar files. People copy it, too.
 const PREFIX: &str = "RRULE:";
@@ -30,6 +31,8 @@ pub struct Rule {
     pub(super) positions: Vec<i16>,
     /// First day of a week, counted from Monday.
     pub(super) week_start: i8,
+    /// Whether a date needs only one of `month_days` and `weekdays`, as in cron.
+    pub(super) is_either_day: bool,
 }
 
 /// Unit of the interval, which is also the period whose dates the rule chooses from.
@@ -60,7 +63,7 @@ pub struct Nth {
 }
 
 impl Rule {
-    /// Reads a rule.
+    /// Reads a rule, or a cron expression.
     ///
     /// # Errors
     ///
@@ -70,6 +73,9 @@ impl Rule {
             return Err(ScheduleError::RuleSize { bytes: text.len() as u64 });
         }
         let text = text.trim().to_ascii_uppercase();
+        if cron::is_cron(&text) {
+            return cron::read(&text);
+        }
         let text = text.strip_prefix(PREFIX).unwrap_or(&text);
         let mut rule = Self { interval: 1, ..Self::default() };
         let mut names = Vec::new();
@@ -118,18 +124,14 @@ impl Rule {
         Some(())
     }
 
-    /// Whether the rule may have a part, by the table of RFC 5545, 3.3.10, and its text. Without dates to choose from,
-    /// the rule is an interval.
+    /// Whether the rule may have a part, by the table of RFC 5545, 3.3.10, and its text.
     fn allows(&self, part: &str, names: &[&str]) -> bool {
-        use Frequency::{Hourly, Minutely, Monthly, Weekly, Yearly};
+        use Frequency::{Monthly, Weekly, Yearly};
         let name = part.split('=').next().unwrap_or_default();
-        let is_interval = matches!(self.frequency, Hourly | Minutely);
-        if name.starts_with("BY") && is_interval {
-            return false;
-        }
         match name {
             "UNTIL" => self.count.is_none(),
-            "BYWEEKNO" | "BYYEARDAY" => self.frequency == Yearly,
+            "BYWEEKNO" => self.frequency == Yearly,
+            "BYYEARDAY" => self.frequency == Yearly || self.unit_minutes().is_some(),
             "BYMONTHDAY" => self.frequency != Weekly,
             "BYDAY" => {
                 let is_counted = self.weekdays.iter().any(|it| it.nth != 0);
@@ -143,9 +145,24 @@ impl Rule {
 
     /// The interval in seconds, if the rule is one and has nothing to do with dates.
     pub(super) fn seconds_between(&self) -> Option<i64> {
+        let Self { months, year_days, month_days, hours, minutes, seconds, .. } = self;
+        let lists = [months, year_days, month_days, hours, minutes, seconds];
+        let has_parts = !self.weekdays.is_empty() || lists.iter().any(|it| !it.is_empty());
+        self.unit_minutes().filter(|_| !has_parts).map(|it| 60 * it * self.interval)
+    }
+
+    /// Whether nodes of release 2 cannot read a rule.
+    pub(super) fn needs_release_3(text: &str) -> bool {
+        let has_new_parts =
+            |it: Self| it.unit_minutes().is_some() && it.seconds_between().is_none();
+        cron::is_cron(text.trim()) || Self::read(text).is_ok_and(has_new_parts)
+    }
+
+    /// Unit of the interval in minutes, if it is shorter than a day.
+    pub(super) fn unit_minutes(&self) -> Option<i64> {
         match self.frequency {
-            Frequency::Minutely => Some(60 * self.interval),
-            Frequency::Hourly => Some(60 * 60 * self.interval),
+            Frequency::Minutely => Some(1),
+            Frequency::Hourly => Some(60),
             Frequency::Daily | Frequency::Weekly | Frequency::Monthly | Frequency::Yearly => None,
         }
     }
@@ -158,9 +175,18 @@ impl Rule {
                 list.push(value);
             }
         };
+        if self.unit_minutes().is_some() && self.hours.is_empty() {
+            self.hours = (0..24).collect();
+        }
+        if self.frequency == Frequency::Minutely && self.minutes.is_empty() {
+            self.minutes = (0..60).collect();
+        }
         or(&mut self.hours, start.hour().into());
         or(&mut self.minutes, start.minute().into());
         or(&mut self.seconds, start.second().into());
+        if self.unit_minutes().is_some() {
+            return self;
+        }
         if self.frequency == Frequency::Daily && self.interval == 1 && self.positions.is_empty() {
             // The same dates, in fewer periods: there may be years between them.
             self.frequency = Frequency::Monthly;
@@ -268,7 +294,9 @@ mod tests {
             ("FREQ=MONTHLY;BYDAY=", syntax("BYDAY=")),
             ("FREQ=MONTHLY;BYEASTER=1", syntax("BYEASTER=1")),
             ("FREQ=DAILY;COUNT=3;UNTIL=20270101", misplaced("UNTIL=20270101")),
-            ("FREQ=HOURLY;BYDAY=MO", misplaced("BYDAY=MO")),
+            ("FREQ=HOURLY;BYDAY=MO;BYYEARDAY=1", None),
+            ("FREQ=HOURLY;BYDAY=1MO", misplaced("BYDAY=1MO")),
+            ("FREQ=MINUTELY;BYWEEKNO=1", misplaced("BYWEEKNO=1")),
             ("FREQ=WEEKLY;BYDAY=1MO", misplaced("BYDAY=1MO")),
             ("FREQ=YEARLY;BYWEEKNO=2;BYDAY=1MO", misplaced("BYDAY=1MO")),
             ("FREQ=WEEKLY;BYMONTHDAY=1", misplaced("BYMONTHDAY=1")),

@@ -5,12 +5,13 @@
 //! is an interval counts in UTC, and no change of the clock concerns it.
 
 use std::iter;
+use std::ops::Range;
 
 use entity::Time;
 use jiff::SignedDuration;
 use jiff::civil::DateTime;
 
-use crate::schedules::api::{CalendarTime, EXCEPTIONS_MAX, ScheduleError, ScheduledRun};
+use crate::schedules::api::{CalendarTime, EXCEPTIONS_MAX, Exception, ScheduleError, ScheduledRun};
 use crate::schedules::rule::Rule;
 use crate::zone::Zone;
 
@@ -26,7 +27,7 @@ pub struct Timing {
     pattern: Pattern,
     /// No run is later, if it ends.
     last: Option<DateTime>,
-    except: Vec<DateTime>,
+    except: Vec<Range<DateTime>>,
 }
 
 #[derive(Clone, Debug)]
@@ -47,7 +48,7 @@ impl Timing {
         start: CalendarTime,
         zone: &Zone,
         rule: Option<&str>,
-        except: &[CalendarTime],
+        except: &[Exception],
     ) -> Result<Self, ScheduleError> {
         if except.len() > EXCEPTIONS_MAX {
             return Err(ScheduleError::Exceptions { count: except.len() as u64 });
@@ -68,7 +69,7 @@ impl Timing {
                 None => Pattern::Dates(Box::new(rule.starting(start))),
             },
         };
-        let except = except.iter().copied().map(shown).collect();
+        let except = except.iter().map(|it| it.shown(zone, &own)).collect();
         let timing = Self { start, pattern, last: until.map(shown), except, zone: own };
         let Some(count) = count else { return Ok(timing) };
         // Where there are fewer, they end by themselves.
@@ -81,13 +82,13 @@ impl Timing {
         let mut next: Option<DateTime> = None;
         // What a change of the clock skips can only move forward.
         let from = after.saturating_sub(SKIPPED);
-        for meant in self.meant(from).skip_while(|it| *it < from) {
+        for meant in self.unexcepted(from) {
             if next.is_some_and(|it| it <= meant) || self.last.is_some_and(|it| it < meant) {
                 break;
             }
             let shown = self.zone.local(self.zone.instant(meant));
             let is_sooner = next.is_none_or(|it| shown < it);
-            if shown > after && is_sooner && !self.except.contains(&meant) {
+            if shown > after && is_sooner {
                 next = Some(shown);
             }
         }
@@ -130,6 +131,21 @@ impl Timing {
         runs.map(|at| ScheduledRun { at, local: zone.local(at).into() }).collect()
     }
 
+    /// What the rule means from `from` on, without the exceptions. An excepted day is passed over in one step.
+    fn unexcepted(&self, from: DateTime) -> impl Iterator<Item = DateTime> {
+        let begin = |from: DateTime| self.meant(from).skip_while(move |it| *it < from);
+        let mut times = begin(from);
+        iter::from_fn(move || {
+            loop {
+                let time = times.next()?;
+                let Some(exception) = self.except.iter().find(|it| it.contains(&time)) else {
+                    return Some(time);
+                };
+                times = begin(exception.end);
+            }
+        })
+    }
+
     /// What the rule means, in wall-clock time: from `from` on, and perhaps some before.
     fn meant(&self, from: DateTime) -> Box<dyn Iterator<Item = DateTime> + '_> {
         let start = self.start;
@@ -142,7 +158,10 @@ impl Timing {
                 };
                 Box::new((passed..).map_while(after))
             }
-            Pattern::Dates(rule) => Box::new(rule.times(start, from)),
+            Pattern::Dates(rule) => match rule.unit_minutes() {
+                Some(unit) => Box::new(rule.times_within_days(unit, start, from)),
+                None => Box::new(rule.times(start, from)),
+            },
         }
     }
 }
@@ -280,13 +299,67 @@ mod tests {
 
     #[test]
     fn exceptions_are_left_out_and_counted() {
-        let except = ["2026-01-02T08:00:00", "2026-01-04T07:00:00Z"].map(read::<CalendarTime>);
+        let except = ["2026-01-02T08:00:00", "2026-01-04T07:00:00Z"].map(read::<Exception>);
         let rule = Some("FREQ=DAILY;COUNT=4");
         let zone = read("Europe/Berlin");
         let timing = Timing::read(read("2026-01-01T08:00"), &zone, rule, &except).expect("a rule");
         let runs = timing.runs(timing.next(DateTime::MIN), 9, &zone);
         let days: Vec<_> = runs.iter().map(|it| it.local.to_string()).collect();
         assert_eq!(days, ["2026-01-01T08:00:00", "2026-01-03T08:00:00"]);
+    }
+
+    #[test]
+    fn a_date_as_exception_is_the_whole_day_of_the_zone() {
+        let cases = [
+            ("FREQ=DAILY", "2026-12-25", "12-24T23:00 12-26T23:00"),
+            ("FREQ=HOURLY", "2026-12-25", "12-24T23:00 12-26T00:00"),
+            ("0 * * * *", "20261225", "12-24T23:00 12-26T00:00"),
+            ("FREQ=HOURLY", "2026-12-25T00:00", "12-24T23:00 12-25T01:00"),
+        ];
+        let (start, zone) = (read("2026-12-24T23:00"), read("Europe/Berlin"));
+        for (rule, except, expected) in cases {
+            let timing = Timing::read(start, &zone, Some(rule), &[read(except)]).expect(rule);
+            let runs = timing.runs(timing.next(DateTime::MIN), 2, &zone);
+            let runs: Vec<_> =
+                runs.iter().map(|it| it.local.to_string()[5..16].to_owned()).collect();
+            assert_eq!(runs.join(" "), expected, "{rule} {except}");
+        }
+    }
+
+    #[test]
+    fn hours_and_minutes_with_parts_go_by_the_clock() {
+        let cases = [
+            ("06-10T08:00", "HOURLY;BYMINUTE=30", "06-10T08:30 06-10T09:30"),
+            (
+                "06-10T16:30",
+                "MINUTELY;INTERVAL=15;BYHOUR=9,16",
+                "06-10T16:30 06-10T16:45 06-11T09:00",
+            ),
+            ("06-10T20:10", "HOURLY;INTERVAL=5;BYDAY=TH,SA", "06-10T20:10 06-12T02:10 06-12T07:10"),
+            ("06-10T08:00", "HOURLY;BYMINUTE=0,20,40;BYSETPOS=-1", "06-10T08:40 06-10T09:40"),
+            ("03-28T01:00", "HOURLY;BYMINUTE=30", "03-28T01:30 03-28T03:30 03-28T04:30"),
+        ];
+        for (start, rule, expected) in cases {
+            check("Europe/Berlin", &format!("2027-{start}"), &format!("FREQ={rule}"), expected);
+        }
+    }
+
+    #[test]
+    fn cron_expressions_mean_what_crontab_says() {
+        // The start is a Friday.
+        let cases = [
+            ("*/20 * * * *", "01-01T08:20 01-01T08:40 01-01T09:00"),
+            ("30 8 * * mon-fri", "01-01T08:30 01-04T08:30 01-05T08:30"),
+            ("0 0 * * SAT-SUN", "01-02T00:00 01-03T00:00 01-09T00:00"),
+            ("0 0 31 * *", "01-31T00:00 03-31T00:00"),
+            ("@weekly", "01-03T00:00 01-10T00:00"),
+            // Day and weekday: either, unless one begins with a star.
+            ("0 0 5 * 7", "01-03T00:00 01-05T00:00 01-10T00:00"),
+            ("0 0 */2 * 0", "01-03T00:00 01-17T00:00 01-31T00:00"),
+        ];
+        for (rule, expected) in cases {
+            check("Europe/Berlin", "2027-01-01T08:10:07", rule, expected);
+        }
     }
 
     #[test]
@@ -303,6 +376,8 @@ mod tests {
             ("2026-10-01", "FREQ=DAILY;COUNT=3", Err(ScheduleError::Past)),
             ("2026-10-01", "FREQ=YEARLY;BYMONTH=2;BYMONTHDAY=30", Err(ScheduleError::Never)),
             ("2026-10-01", "FREQ=DAILY;BYMONTH=2;BYMONTHDAY=31", Err(ScheduleError::Never)),
+            ("2026-10-01", "FREQ=MINUTELY;INTERVAL=2;BYMINUTE=1", Err(ScheduleError::Never)),
+            ("2026-10-01", "0 0 30 2 *", Err(ScheduleError::Never)),
             ("2026-10-01", "FREQ=MONTHLY;BYDAY=MO;BYSETPOS=9", Err(ScheduleError::Never)),
             (
                 "2096-02-29",
