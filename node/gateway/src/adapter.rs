@@ -89,6 +89,15 @@ impl AdapterRequest {
     pub async fn read(&self, body: Body) -> Result<Bytes, Problem> {
         body::read_in_time(&self.gateway, self.arrival, &self.head.headers, body).await
     }
+
+    /// Reads its body with a size limit of the protocol's own. Let the request in first.
+    ///
+    /// # Errors
+    ///
+    /// It is longer than `bytes_max`, late, or broken.
+    pub async fn read_at_most(&self, body: Body, bytes_max: usize) -> Result<Bytes, Problem> {
+        body::read_until(self.arrival, &self.head.headers, body, bytes_max).await
+    }
 }
 
 /// Has an adapter serve a request, and counts it.

@@ -21,7 +21,17 @@ pub(crate) async fn read_in_time(
     headers: &HeaderMap,
     body: Body,
 ) -> Result<Bytes, Problem> {
-    let reading = read(headers, body, gateway.body_bytes_max);
+    read_until(arrival, headers, body, gateway.body_bytes_max).await
+}
+
+/// Reads a body of at most `bytes_max` bytes before the deadline of its request.
+pub(crate) async fn read_until(
+    arrival: Arrival,
+    headers: &HeaderMap,
+    body: Body,
+    bytes_max: usize,
+) -> Result<Bytes, Problem> {
+    let reading = read(headers, body, bytes_max);
     let late = || BODY_TIMEOUT.because("The body did not arrive in time. Nothing happened.");
     timeout_at(arrival.deadline, reading).await.unwrap_or_else(|_| Err(late()))
 }

@@ -5,7 +5,7 @@
 use std::process::Command;
 
 use serde_json::json;
-use testkit::{runs_at_night, tool};
+use testkit::tool;
 use tokio::task::spawn_blocking;
 
 use crate::rig::{Rig, ask, rig};
@@ -30,9 +30,7 @@ async fn boto3_uses_queues() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn celery_runs_a_task_with_retries() {
-    if runs_at_night() {
-        run(&rig().await, "retried.py").await;
-    }
+    run(&rig().await, "retried.py").await;
 }
 
 #[tokio::test]

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use base::jobs::api::{Backoff, Counts, PAYLOAD_BYTES_MAX, QueueId, QueueSettings, QueueView};
+use base::jobs::api::{Backoff, Counts, QueueId, QueueSettings, QueueView};
 use entity::{Operating, ProblemClass, Stop};
 use serde_json::{Value, json};
 
 use crate::errors::{ATTRIBUTE_NAME, ATTRIBUTE_VALUE};
+use crate::message::MESSAGE_BYTES_MAX;
 use crate::names::{Site, find, is_fifo, of_arn};
 
 /// Default retention of messages, in seconds: four days. Source: the defaults of SQS.
@@ -17,10 +18,33 @@ const CONTENT_DEDUPLICATION: &str = "ContentBasedDeduplication";
 const FIFO: &str = "FifoQueue";
 const LENGTH_MAX: &str = "MaximumMessageSize";
 const REDRIVE: &str = "RedrivePolicy";
+const RETENTION: &str = "MessageRetentionPeriod";
 const WAIT: &str = "ReceiveMessageWaitTimeSeconds";
 
+const DEDUPLICATION_SCOPE: &str = "DeduplicationScope";
+const ENCRYPTION: &str = "SqsManagedSseEnabled";
+const KEY: &str = "KmsMasterKeyId";
+const KEY_REUSE: &str = "KmsDataKeyReusePeriodSeconds";
+const POLICY: &str = "Policy";
+const REDRIVE_ALLOWED: &str = "RedriveAllowPolicy";
+const THROUGHPUT: &str = "FifoThroughputLimit";
+
+/// Attributes of the protocol that a queue need not have.
+pub(crate) const OPTIONAL: [&str; 10] = [
+    CONTENT_DEDUPLICATION,
+    DEDUPLICATION_SCOPE,
+    FIFO,
+    KEY,
+    KEY_REUSE,
+    POLICY,
+    REDRIVE,
+    REDRIVE_ALLOWED,
+    RETENTION,
+    THROUGHPUT,
+];
+
 /// Settings and labels of a queue.
-#[derive(Clone, Debug, Eq, PartialEq)]
+#[derive(Clone, Debug)]
 pub(crate) struct Attributes {
     pub(crate) settings: QueueSettings,
     /// Attributes that only SQS knows, by their names there.
@@ -53,9 +77,19 @@ impl Attributes {
         self.label(WAIT).unwrap_or(0)
     }
 
-    /// Longest payload of a message, in bytes.
-    pub(crate) fn payload_bytes_max(&self) -> usize {
-        self.label(LENGTH_MAX).unwrap_or(PAYLOAD_BYTES_MAX).min(PAYLOAD_BYTES_MAX)
+    /// Longest message, in bytes.
+    pub(crate) fn message_bytes_max(&self) -> usize {
+        self.label(LENGTH_MAX).unwrap_or(MESSAGE_BYTES_MAX)
+    }
+
+    /// Whether both have the same effect: a default may be spelled out in one of them.
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
+        let values = |it: &Self| {
+            (it.wait_seconds(), it.message_bytes_max(), it.is_deduplicated_by_content())
+        };
+        self.settings == other.settings
+            && values(self) == values(other)
+            && self.tags() == other.tags()
     }
 
     /// Whether messages with the same body are duplicates.
@@ -79,7 +113,7 @@ impl Attributes {
         match name {
             "VisibilityTimeout" => settings.lease_seconds = number(name, value, 0..=43_200)?,
             "DelaySeconds" => settings.delay_seconds = number(name, value, 0..=900)?,
-            "MessageRetentionPeriod" => {
+            RETENTION => {
                 settings.retention_seconds = Some(number(name, value, 60..=1_209_600)?);
             }
             REDRIVE => self.set_redrive(queue, value, cx)?,
@@ -89,7 +123,17 @@ impl Attributes {
                 self.keep(name, boolean(name, value)?.to_string());
             }
             FIFO if boolean(name, value)? == is_fifo(queue) => {}
-            FIFO | CONTENT_DEDUPLICATION => {
+            DEDUPLICATION_SCOPE if is_fifo(queue) => only(name, value, "queue")?,
+            THROUGHPUT if is_fifo(queue) => only(name, value, "perQueue")?,
+            ENCRYPTION => only(name, value, "false")?,
+            KEY | POLICY | REDRIVE_ALLOWED if value.is_empty() => {}
+            REDRIVE_ALLOWED => {
+                let policy: Value = serde_json::from_str(value).unwrap_or_default();
+                only(name, policy["redrivePermission"].as_str().unwrap_or(value), "allowAll")?;
+            }
+            // It has no effect without a key.
+            KEY_REUSE => number(name, value, 60..=86_400).map(drop)?,
+            FIFO | CONTENT_DEDUPLICATION | DEDUPLICATION_SCOPE | THROUGHPUT => {
                 let detail =
                     format!("{name} is for queues whose names end in .fifo, and for all of these.");
                 return Err(refused(ATTRIBUTE_VALUE, detail));
@@ -148,14 +192,15 @@ pub(crate) fn show(
         ("ApproximateNumberOfMessagesNotVisible", counts.running.to_string()),
         ("CreatedTimestamp", (view.created_at.micros() / 1_000_000).to_string()),
         ("DelaySeconds", settings.delay_seconds.to_string()),
+        (ENCRYPTION, false.to_string()),
         ("LastModifiedTimestamp", (view.changed_at.micros() / 1_000_000).to_string()),
-        (LENGTH_MAX, attributes.payload_bytes_max().to_string()),
+        (LENGTH_MAX, attributes.message_bytes_max().to_string()),
         ("QueueArn", site.arn(&view.queue)),
         (WAIT, attributes.wait_seconds().to_string()),
         ("VisibilityTimeout", settings.lease_seconds.to_string()),
     ]);
     if let Some(seconds) = settings.retention_seconds {
-        shown.insert("MessageRetentionPeriod", seconds.to_string());
+        shown.insert(RETENTION, seconds.to_string());
     }
     // Celery deletes what it rejects only if there is no policy.
     if let Some((target, count)) = settings.dead_letters.as_ref().zip(settings.attempts_max) {
@@ -164,6 +209,8 @@ pub(crate) fn show(
     }
     if is_fifo(&view.queue) {
         shown.insert(FIFO, true.to_string());
+        shown.insert(DEDUPLICATION_SCOPE, "queue".to_owned());
+        shown.insert(THROUGHPUT, "perQueue".to_owned());
         let is_deduplicated = attributes.is_deduplicated_by_content();
         shown.insert(CONTENT_DEDUPLICATION, is_deduplicated.to_string());
     }
@@ -175,6 +222,12 @@ fn number(name: &str, value: &str, range: RangeInclusive<u32>) -> Result<u32, St
     let number = value.parse().ok().filter(|it| range.contains(it));
     let detail = || format!("{name} is {value:?}; use {} to {}.", range.start(), range.end());
     number.ok_or_else(|| refused(ATTRIBUTE_VALUE, detail()))
+}
+
+/// Takes the one value of an attribute that says how queues work here.
+fn only(name: &str, value: &str, supported: &str) -> Result<(), Stop> {
+    let detail = || format!("{name} is {value:?}; only {supported} is supported.");
+    (value == supported).then_some(()).ok_or_else(|| refused(ATTRIBUTE_VALUE, detail()))
 }
 
 fn boolean(name: &str, value: &str) -> Result<bool, Stop> {

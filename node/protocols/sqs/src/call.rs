@@ -1,4 +1,6 @@
 //! Calls of the protocol by name, and their replies.
+//!
+//! A field that a call does not declare is refused. One that is declared and has no effect begins with `_`, and says why.
 
 use base::jobs::api::PartitionId;
 use entity::{Operating, Problem, Stop};
@@ -17,6 +19,7 @@ use crate::queues::{
 };
 use crate::receive::ReceiveMessage;
 use crate::send::{SendMessage, SendMessageBatch};
+use crate::tags::{ListQueueTags, TagQueue, UntagQueue};
 
 /// A request of a client, which runs as an operation does: again and again until everything is known.
 pub(crate) trait Call: Send + Sync {
@@ -85,6 +88,7 @@ pub(crate) fn read(target: &str, body: &[u8]) -> Result<Box<dyn Call>, Problem> 
         "GetQueueUrl" => parse::<GetQueueUrl>,
         "ListDeadLetterSourceQueues" => parse::<ListDeadLetterSourceQueues>,
         "ListMessageMoveTasks" => parse::<ListMessageMoveTasks>,
+        "ListQueueTags" => parse::<ListQueueTags>,
         "ListQueues" => parse::<ListQueues>,
         "PurgeQueue" => parse::<PurgeQueue>,
         "ReceiveMessage" => parse::<ReceiveMessage>,
@@ -92,6 +96,8 @@ pub(crate) fn read(target: &str, body: &[u8]) -> Result<Box<dyn Call>, Problem> 
         "SendMessageBatch" => parse::<SendMessageBatch>,
         "SetQueueAttributes" => parse::<SetQueueAttributes>,
         "StartMessageMoveTask" => parse::<StartMessageMoveTask>,
+        "TagQueue" => parse::<TagQueue>,
+        "UntagQueue" => parse::<UntagQueue>,
         _ => return Err(UNSUPPORTED.because(format!("{name} is not supported."))),
     };
     read(body).map_err(|error| PARAMETER.because(format!("The request is no {name}: {error}.")))
@@ -112,7 +118,16 @@ mod tests {
     #[test]
     fn calls_are_read() {
         let cases = [
-            ("AmazonSQS.GetQueueUrl", r#"{"QueueName":"a","Other":1}"#, None),
+            ("AmazonSQS.GetQueueUrl", r#"{"QueueName":"a"}"#, None),
+            ("GetQueueUrl", r#"{"QueueName":"a","Other":1}"#, Some("InvalidParameterValue")),
+            ("ListQueues", r#"{"MaxResults":1,"NextToken":"a"}"#, None),
+            ("ListQueues", r#"{"Other":1}"#, Some("InvalidParameterValue")),
+            ("SendMessage", r#"{"QueueUrl":"a","MessageBody":"a","MessageAttributes":{}}"#, None),
+            (
+                "SendMessage",
+                r#"{"QueueUrl":"a","MessageBody":"a","Other":1}"#,
+                Some("InvalidParameterValue"),
+            ),
             ("AmazonSQS.GetQueueUrl", "{}", Some("InvalidParameterValue")),
             ("AmazonSQS.GetQueueUrl", "", Some("InvalidParameterValue")),
             ("AmazonSQS.AddPermission", "{}", Some("UnsupportedOperation")),

@@ -5,6 +5,7 @@ use base::jobs::api::{
 };
 use entity::{Operating, Refusal, Stop};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 use crate::call::{Call, Reply, compact};
@@ -14,7 +15,7 @@ use crate::queues::{Page, own};
 
 /// Asks which queues use one for their dead letters.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct ListDeadLetterSourceQueues {
     queue_url: String,
     #[serde(flatten)]
@@ -30,7 +31,7 @@ impl Call for ListDeadLetterSourceQueues {
         // One that has been deleted meanwhile is no source.
         let views = cx.ask_many(questions)?.into_iter().flatten();
         let sources = views.filter(|it| it.settings.dead_letters.as_ref() == Some(&queue));
-        let (sources, next) = self.page.of(sources.map(|it| it.queue).collect());
+        let (sources, next) = self.page.of(sources.map(|it| it.queue).collect())?;
         let urls: Vec<String> = sources.iter().map(|it| site.url(it)).collect();
         Ok(json!({ "queueUrls": urls, "NextToken": next }).into())
     }
@@ -38,7 +39,7 @@ impl Call for ListDeadLetterSourceQueues {
 
 /// Moves all messages of a queue: to another one, or each to the queue that gave it up.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct StartMessageMoveTask {
     source_arn: String,
     #[serde(default)]
@@ -68,9 +69,12 @@ impl Call for StartMessageMoveTask {
 
 /// Asks for the move of messages of a queue that is under way. Past ones are forgotten.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct ListMessageMoveTasks {
     source_arn: String,
+    /// There is never more than one.
+    #[serde(default, rename = "MaxResults")]
+    _max_results: IgnoredAny,
 }
 
 impl Call for ListMessageMoveTasks {

@@ -1,6 +1,8 @@
 //! Calls that delete received messages, or change how long they are hidden: a receipt handle is a lease.
 
-use base::jobs::api::{Ending, Extend, Extension, Finish, FinishedJob, Lease, LeaseState, QueueId};
+use base::jobs::api::{
+    Ending, Extend, Extension, Finish, FinishedJob, Lease, LeaseState, QueueId, Renew,
+};
 use entity::{Operating, Problem, Stop};
 use serde::Deserialize;
 use serde_json::json;
@@ -8,12 +10,12 @@ use serde_json::json;
 use crate::batch::{Results, check};
 use crate::call::{Call, Reply};
 use crate::errors::{NOT_IN_FLIGHT, PARAMETER};
-use crate::names::{Site, at, lease, recent};
+use crate::names::{Site, at, is_fifo, lease, recent};
 use crate::receive::HIDDEN_SECONDS_MAX;
 
 /// Deletes a message that was received, unless it was received again since.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct DeleteMessage {
     queue_url: String,
     receipt_handle: String,
@@ -29,7 +31,7 @@ impl Call for DeleteMessage {
 
 /// Deletes up to 10 messages.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct DeleteMessageBatch {
     queue_url: String,
     entries: Vec<Received>,
@@ -37,7 +39,7 @@ pub(crate) struct DeleteMessageBatch {
 
 /// An entry of a batch.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 struct Received {
     id: String,
     receipt_handle: String,
@@ -66,7 +68,7 @@ impl Call for DeleteMessageBatch {
 
 /// Changes for how long a received message is hidden, from now on.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct ChangeMessageVisibility {
     queue_url: String,
     receipt_handle: String,
@@ -86,7 +88,7 @@ impl Call for ChangeMessageVisibility {
 
 /// Changes for how long up to 10 messages are hidden.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct ChangeMessageVisibilityBatch {
     queue_url: String,
     entries: Vec<Received>,
@@ -145,14 +147,25 @@ fn extend(
     cx: &mut Operating<'_>,
 ) -> Result<Vec<LeaseState>, Stop> {
     let partition = queue.partitions().next().expect("a queue has one");
-    Ok(cx.call(&partition, &Extend { leases })??.leases)
+    let mut states = cx.call(&partition, &Extend { leases: leases.clone() })??.leases;
+    // In a standard queue a receipt handle outlasts its timeout, until the message is received again.
+    let lost = states.iter_mut().zip(leases).filter(|it| *it.0 == LeaseState::Lost);
+    let (lost, leases): (Vec<_>, Vec<_>) = lost.unzip();
+    if !leases.is_empty() && !is_fifo(queue) {
+        for (state, renewed) in
+            lost.into_iter().zip(cx.call(&partition, &Renew { leases })??.leases)
+        {
+            *state = renewed;
+        }
+    }
+    Ok(states)
 }
 
 fn is_hidden(state: LeaseState) -> Result<(), Problem> {
     match state {
         LeaseState::Held | LeaseState::Cancelled => Ok(()),
         LeaseState::Lost => Err(NOT_IN_FLIGHT.because(
-            "The message is not hidden any more: it was deleted, or its visibility timeout has passed.",
+            "The message is not hidden any more: it was deleted or received again, or its visibility timeout in a FIFO queue has passed.",
         )),
     }
 }

@@ -14,6 +14,7 @@
 //! | `names`     | URLs and ARNs of queues, ids and receipt handles of messages             |
 //! | `queues`     | calls that create, list, change, purge and delete queues                 |
 //! | `attributes` | attributes of queues: settings of `jobs`, and labels                     |
+//! | `tags`       | calls for the tags of queues                                             |
 //! | `send`       | calls that send messages                                                 |
 //! | `message`    | attributes of messages with their checksum, and how a payload holds them |
 //! | `receive`    | the call that receives messages                                          |
@@ -35,5 +36,6 @@ mod queues;
 mod receive;
 mod send;
 mod signature;
+mod tags;
 
 pub use part::Sqs;

@@ -21,6 +21,12 @@ const HEADING: char = '\u{1}';
 /// Begins the body after them: ASCII's start of text.
 const TEXT: char = '\u{2}';
 
+/// Longest message, and longest batch, in bytes of bodies and attributes. Source: the quotas of SQS.
+pub(crate) const MESSAGE_BYTES_MAX: usize = 1 << 20;
+
+/// The only attribute that clients may set for the service.
+pub(crate) const TRACE_HEADER: &str = "AWSTraceHeader";
+
 /// Most attributes of a message. Source: the quotas of SQS.
 const ATTRIBUTES_MAX: usize = 10;
 
@@ -35,7 +41,7 @@ pub(crate) type Attributes = BTreeMap<String, Attribute>;
 
 /// An attribute of a message.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct Attribute {
     data_type: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -43,6 +49,12 @@ pub(crate) struct Attribute {
     /// In base 64.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     binary_value: Option<String>,
+    /// Reserved in SQS. Some clients send it empty, and nothing else is read as this type.
+    #[serde(default, rename = "StringListValues", skip_serializing)]
+    _string_list: Option<[(); 0]>,
+    /// Likewise.
+    #[serde(default, rename = "BinaryListValues", skip_serializing)]
+    _binary_list: Option<[(); 0]>,
 }
 
 impl Attribute {
@@ -72,7 +84,7 @@ pub(crate) struct Content<'a> {
 
 /// Attributes of a message.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct Heading {
     #[serde(default, rename = "MessageAttributes", skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) attributes: Attributes,
@@ -106,6 +118,14 @@ impl<'a> Content<'a> {
         format!("{HEADING}{heading}{TEXT}{}", self.body)
     }
 
+    /// Its length as SQS counts it, in bytes: the body, and the names, types and values of attributes.
+    pub(crate) fn bytes(&self) -> usize {
+        let bytes = |(name, it): (&String, &Attribute)| {
+            name.len() + it.data_type.len() + it.value().map_or(0, |it| it.1.len())
+        };
+        self.body.len() + self.heading.attributes.iter().map(bytes).sum::<usize>()
+    }
+
     /// Checks everything but the length.
     pub(crate) fn check(&self) -> Result<(), Problem> {
         if self.body.is_empty() {
@@ -114,6 +134,10 @@ impl<'a> Content<'a> {
         if !self.body.chars().all(is_allowed) {
             let detail = "The message has characters that XML 1.0 does not allow; encode it, such as with base 64.";
             return Err(CONTENTS.because(detail));
+        }
+        if let Some(name) = self.heading.system.keys().find(|it| *it != TRACE_HEADER) {
+            let detail = format!("{name:?} is no system attribute; there is only {TRACE_HEADER}.");
+            return Err(PARAMETER.because(detail));
         }
         self.heading.check()
     }

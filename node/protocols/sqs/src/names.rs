@@ -40,18 +40,24 @@ pub(crate) fn named(name: &str, cx: &Operating<'_>) -> Result<QueueId, Stop> {
     QueueId::of_account(UserId(cx.account()?), name).map_err(|it| Stop::Refused(no_name(it)))
 }
 
-/// The queue of the caller with this URL. It need not exist.
+/// The queue of the caller with this URL, or this name. It need not exist.
 pub(crate) fn at(url: &str, cx: &Operating<'_>) -> Result<QueueId, Stop> {
     let mut parts = url.rsplit('/');
     let (name, account) = (parts.next(), parts.next());
     let Some((name, account)) = name.zip(account) else {
         let detail = format!("{url:?} is no URL of a queue, such as CreateQueue replies.");
-        return Err(Stop::Refused(INVALID_ADDRESS.because(detail)));
+        return named(url, cx).or(Err(Stop::Refused(INVALID_ADDRESS.because(detail))));
     };
     let queue = format!("{account}:{name}").parse::<QueueId>().ok();
     let account = Some(UserId(cx.account()?));
     let own = queue.filter(|it| it.account() == account);
     own.ok_or_else(|| Stop::Refused(NO_QUEUE.because(format!("You have no queue {url}."))))
+}
+
+/// Whether a path is that of the URL of a queue.
+pub(crate) fn is_queue_path(path: &str) -> bool {
+    let parts = path.strip_prefix('/').and_then(|it| it.trim_end_matches('/').split_once('/'));
+    parts.is_some_and(|(account, name)| format!("{account}:{name}").parse::<QueueId>().is_ok())
 }
 
 /// The queue of the caller with this ARN. It need not exist.
@@ -130,6 +136,7 @@ mod tests {
         assert_eq!(site.url(&queue), format!("http://127.0.0.1:1/{ANN}/a.fifo"));
         assert_eq!(site.arn(&queue), format!("arn:aws:sqs:eu-west-1:{ANN}:a.fifo"));
         assert_eq!(at(&site.url(&queue), &cx), Ok(queue.clone()));
+        assert_eq!(at("a.fifo", &cx), Ok(queue.clone()));
         assert_eq!(of_arn(&site.arn(&queue), &cx), Ok(queue));
 
         let code = |stopped: Result<QueueId, Stop>| match stopped {
@@ -138,7 +145,7 @@ mod tests {
         };
         let others = ANN.replace('g', "h");
         assert_eq!(code(at(&format!("http://a/{others}/a"), &cx)), "QueueDoesNotExist");
-        assert_eq!(code(at("a", &cx)), "InvalidAddress");
+        assert_eq!(code(at("a b", &cx)), "InvalidAddress");
         assert_eq!(code(of_arn(&format!("{ARN}r:{others}:a"), &cx)), "ResourceNotFoundException");
         assert_eq!(code(named("a b", &cx)), "InvalidParameterValue");
     }

@@ -1,17 +1,17 @@
-//! The part: signed requests and long polls at `POST /`, for clients such as boto3 and Celery.
+//! The part: signed requests and long polls at `POST /` and at the URLs of queues, for clients such as boto3 and Celery.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::Response;
 use config::{Config, SettingError};
 use entity::Problem;
 use entity::route::Access;
 use gateway::adapter::AdapterRequest;
-use gateway::door::{Credentials, Pass};
+use gateway::door::Credentials;
 use gateway::middleware::Waited;
 use gateway::part::{Mount, OpenError, Part};
 use serde_json::Value;
@@ -20,11 +20,15 @@ use tokio::time::{Instant, sleep_until};
 use crate::call::{Wait, read};
 use crate::errors::Failure;
 use crate::long_poll::{Polls, Turn};
-use crate::names::Site;
+use crate::message::MESSAGE_BYTES_MAX;
+use crate::names::{Site, is_queue_path};
 use crate::signature::Signature;
 
 /// Names the call. A request without it is none of this protocol.
 const TARGET: &str = "x-amz-target";
+
+/// Longest request that sends messages, in bytes: JSON may write a byte of a message as six.
+const SEND_BYTES_MAX: usize = 6 * MESSAGE_BYTES_MAX + (64 << 10);
 
 const QUERY_ERROR: &str = "x-amzn-query-error";
 
@@ -50,16 +54,21 @@ impl Part for Sqs {
 }
 
 fn is_sqs(head: &Parts) -> bool {
-    head.method == Method::POST && head.uri.path() == "/" && head.headers.contains_key(TARGET)
+    let path = head.uri.path();
+    head.method == Method::POST
+        && head.headers.contains_key(TARGET)
+        && (path == "/" || is_queue_path(path))
 }
 
 async fn serve(
     polls: Arc<Polls>,
-    request: AdapterRequest,
+    mut request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
+    // Rate limits see every call at the root.
+    let signed = std::mem::replace(&mut request.head.uri, Uri::from_static("/"));
     let target = value(&request.head.headers, TARGET).unwrap_or_default();
-    let mut response = match attempt(&polls, &request, body, &target).await {
+    let mut response = match attempt(&polls, &request, signed.path(), body, &target).await {
         Ok((body, waited)) => {
             let mut response = Response::new(Body::from(body.to_string()));
             response.extensions_mut().insert(Waited(waited));
@@ -86,13 +95,22 @@ async fn serve(
 async fn attempt(
     polls: &Polls,
     request: &AdapterRequest,
+    path: &str,
     body: Body,
     target: &str,
 ) -> Result<(Value, Duration), Problem> {
-    let body = request.read(body).await?;
-    let (pass, site) = authenticate(request, &body).await?;
-    let call = read(target, &body)?;
-    let AdapterRequest { gateway, arrival, connection, .. } = request;
+    let AdapterRequest { gateway, arrival, connection, head, .. } = request;
+    let headers = |name: &str| value(&head.headers, name);
+    // The access key id is the token of an account. It is checked first, so that no stranger has a long body read.
+    let signature = Signature::read(&headers)?;
+    let pass = request.enter(Access::Account, Credentials::Token(&signature.token)).await?;
+    let body = if target.contains("SendMessage") {
+        request.read_at_most(body, SEND_BYTES_MAX).await?
+    } else {
+        request.read(body).await?
+    };
+    signature.check(path, &headers, &body, gateway.client.now())?;
+    let (call, site) = (read(target, &body)?, site(request, signature.region));
 
     let mut waited = Duration::ZERO;
     let (mut poll, mut turn) = (None, None::<Turn>);
@@ -124,18 +142,14 @@ async fn attempt(
     }
 }
 
-/// Lets a request in: its access key id is the token of an account, and it is signed with the same token.
-async fn authenticate(request: &AdapterRequest, body: &[u8]) -> Result<(Pass, Site), Problem> {
-    let AdapterRequest { gateway, peer, head, .. } = request;
+fn site(request: &AdapterRequest, region: String) -> Site {
+    let AdapterRequest { peer, head, .. } = request;
     let headers = |name: &str| value(&head.headers, name);
-    let signature = Signature::read(&headers)?;
-    signature.check(&headers, body, gateway.client.now())?;
-    let pass = request.enter(Access::Account, Credentials::Token(&signature.token)).await?;
     // Clients use the URLs of queues as addresses, also where TLS ends in front of this node.
     let is_secure = peer.is_secure || headers("x-forwarded-proto").is_some_and(|it| it == "https");
     let scheme = if is_secure { "https" } else { "http" };
     let origin = format!("{scheme}://{}", headers("host").unwrap_or_default());
-    Ok((pass, Site { origin, region: signature.region }))
+    Site { origin, region }
 }
 
 /// The value of a header; several are one with commas.

@@ -9,9 +9,9 @@ use entity::{Operating, Operation, Stop};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::attributes::{Attributes, show};
+use crate::attributes::{Attributes, OPTIONAL, show};
 use crate::call::{Call, Reply};
-use crate::errors::{NO_QUEUE, PARAMETER, QUEUE_EXISTS, UNSUPPORTED};
+use crate::errors::{ATTRIBUTE_NAME, NO_QUEUE, PARAMETER, QUEUE_EXISTS};
 use crate::names::{Site, at, find, is_fifo, named, unknown};
 
 /// Most queues in one reply, and as many as there are. Source: the model of SQS.
@@ -19,7 +19,7 @@ const LISTED_MAX: usize = 1_000;
 
 /// Creates a queue. A repeat with the same attributes, or with fewer of them, replies the same.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct CreateQueue {
     queue_name: String,
     #[serde(default)]
@@ -31,18 +31,16 @@ pub(crate) struct CreateQueue {
 impl Call for CreateQueue {
     fn run(&self, site: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
         let queue = named(&self.queue_name, cx)?;
-        if !self.tags.is_empty() {
-            return Err(Stop::Refused(UNSUPPORTED.because("Queues have no tags here.")));
-        }
         let found = find(&queue, cx)?.map(|it| Attributes::of(&it));
         let mut wanted = found.clone().unwrap_or_else(|| Attributes::new(&queue));
         for (name, value) in &self.attributes {
             wanted.set(&queue, name, value, cx)?;
         }
+        wanted.tag(&self.tags)?;
         let reply = json!({ "QueueUrl": site.url(&queue) }).into();
         if let Some(found) = found {
-            let detail = || format!("The queue {} has other attributes.", queue.name());
-            let is_same = found == wanted;
+            let detail = || format!("The queue {} has other attributes or tags.", queue.name());
+            let is_same = found.is_like(&wanted);
             return is_same
                 .then_some(reply)
                 .ok_or_else(|| Stop::Refused(QUEUE_EXISTS.because(detail())));
@@ -60,7 +58,7 @@ impl Call for CreateQueue {
 
 /// Changes attributes of a queue.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct SetQueueAttributes {
     queue_url: String,
     attributes: BTreeMap<String, String>,
@@ -68,22 +66,30 @@ pub(crate) struct SetQueueAttributes {
 
 impl Call for SetQueueAttributes {
     fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
-        let queue = at(&self.queue_url, cx)?;
-        let found = find(&queue, cx)?.ok_or_else(|| unknown(&queue))?;
-        let mut wanted = Attributes::of(&found);
-        for (name, value) in &self.attributes {
-            wanted.set(&queue, name, value, cx)?;
-        }
-        let Attributes { settings, labels } = wanted;
-        let (name, labels) = (queue.name().to_owned(), labels.into_iter().collect());
-        ReplaceQueue { name, settings, labels }.run(cx)?;
-        Ok(Reply::empty())
+        change(&self.queue_url, cx, |queue, wanted, cx| {
+            self.attributes.iter().try_for_each(|(name, value)| wanted.set(queue, name, value, cx))
+        })
     }
+}
+
+/// Changes the attributes of the queue with this URL.
+pub(crate) fn change(
+    url: &str,
+    cx: &mut Operating<'_>,
+    edit: impl FnOnce(&QueueId, &mut Attributes, &mut Operating<'_>) -> Result<(), Stop>,
+) -> Result<Reply, Stop> {
+    let queue = at(url, cx)?;
+    let mut wanted = Attributes::of(&find(&queue, cx)?.ok_or_else(|| unknown(&queue))?);
+    edit(&queue, &mut wanted, cx)?;
+    let Attributes { settings, labels } = wanted;
+    let (name, labels) = (queue.name().to_owned(), labels.into_iter().collect());
+    ReplaceQueue { name, settings, labels }.run(cx)?;
+    Ok(Reply::empty())
 }
 
 /// Asks for attributes of a queue.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct GetQueueAttributes {
     queue_url: String,
     #[serde(default)]
@@ -99,6 +105,12 @@ impl Call for GetQueueAttributes {
             counts = counts.plus(partition?.counts);
         }
         let mut shown = show(&view, counts, site);
+        let is_known = |it: &str| it == "All" || shown.contains_key(it) || OPTIONAL.contains(&it);
+        if let Some(name) = self.attribute_names.iter().find(|it| !is_known(it)) {
+            return Err(Stop::Refused(
+                ATTRIBUTE_NAME.because(format!("Unknown Attribute {name}.")),
+            ));
+        }
         if !self.attribute_names.iter().any(|it| it == "All") {
             shown.retain(|name, _| self.attribute_names.iter().any(|it| it == name));
         }
@@ -108,7 +120,7 @@ impl Call for GetQueueAttributes {
 
 /// Asks for the URL of a queue.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct GetQueueUrl {
     queue_name: String,
     #[serde(default, rename = "QueueOwnerAWSAccountId")]
@@ -130,7 +142,7 @@ impl Call for GetQueueUrl {
 
 /// Asks for the queues of the caller.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct ListQueues {
     #[serde(default)]
     queue_name_prefix: Option<String>,
@@ -153,7 +165,7 @@ impl Call for ListQueues {
     fn run(&self, site: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
         let prefix = self.queue_name_prefix.as_deref().unwrap_or_default();
         let queues = own(prefix, cx)?;
-        let (queues, next) = self.page.of(queues);
+        let (queues, next) = self.page.of(queues)?;
         let urls: Vec<String> = queues.iter().map(|it| site.url(it)).collect();
         Ok(json!({ "QueueUrls": urls, "NextToken": next }).into())
     }
@@ -161,15 +173,22 @@ impl Call for ListQueues {
 
 impl Page {
     /// The part of a list that is wanted, and the token of the next one.
-    pub(crate) fn of(&self, mut queues: Vec<QueueId>) -> (Vec<QueueId>, Option<String>) {
+    pub(crate) fn of(
+        &self,
+        mut queues: Vec<QueueId>,
+    ) -> Result<(Vec<QueueId>, Option<String>), Stop> {
         if let Some(last) = &self.next_token {
             queues.retain(|it| it.name() > last.as_str());
         }
-        let count = self.max_results.unwrap_or(LISTED_MAX).clamp(1, LISTED_MAX);
+        let count = self.max_results.unwrap_or(LISTED_MAX);
+        if !(1..=LISTED_MAX).contains(&count) {
+            let detail = format!("MaxResults is {count}; use 1 to {LISTED_MAX}.");
+            return Err(Stop::Refused(PARAMETER.because(detail)));
+        }
         let is_cut = queues.len() > count;
         queues.truncate(count);
         let next = queues.last().filter(|_| is_cut).map(|it| it.name().to_owned());
-        (queues, next)
+        Ok((queues, next))
     }
 }
 
@@ -190,7 +209,7 @@ pub(crate) fn own(prefix: &str, cx: &mut Operating<'_>) -> Result<Vec<QueueId>, 
 
 /// Deletes a queue with its messages.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct DeleteQueue {
     queue_url: String,
 }
@@ -205,7 +224,7 @@ impl Call for DeleteQueue {
 
 /// Deletes the messages of a queue, in the background.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct PurgeQueue {
     queue_url: String,
 }

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use base::jobs::api::{QueueId, Take, TakenJob};
+use base::jobs::api::{LongPayload, QueueId, ReadPiece, Take, TakenJob};
 use entity::{Operating, Stop};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 
 use crate::attributes::Attributes;
 use crate::call::{Call, Reply, Wait, compact};
 use crate::errors::PARAMETER;
-use crate::message::{self, Content, body_digest, digest};
+use crate::message::{self, Content, TRACE_HEADER, body_digest, digest};
 use crate::names::{Site, at, is_fifo, message_id, receipt, recent};
 use crate::send::sequence_number;
 
@@ -20,12 +21,15 @@ const MESSAGES_MAX: u32 = 10;
 /// Longest wait, in seconds. Source: the model of SQS.
 const WAIT_SECONDS_MAX: u32 = 20;
 
+/// Most pieces of a long message that are asked for at once. Together they are shorter than one answer may be.
+const PIECES_AT_ONCE: usize = 16;
+
 /// Longest time for which a message is hidden, in seconds. Source: the quotas of SQS.
 pub(crate) const HIDDEN_SECONDS_MAX: u32 = 43_200;
 
 /// Receives messages, and hides them from others for a time.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct ReceiveMessage {
     queue_url: String,
     #[serde(default)]
@@ -40,6 +44,9 @@ pub(crate) struct ReceiveMessage {
     visibility_timeout: Option<u32>,
     #[serde(default)]
     wait_time_seconds: Option<u32>,
+    /// It only saves time: the messages of a lost reply come again after their visibility timeout, in their order.
+    #[serde(default, rename = "ReceiveRequestAttemptId")]
+    _attempt_id: IgnoredAny,
 }
 
 impl Call for ReceiveMessage {
@@ -54,7 +61,10 @@ impl Call for ReceiveMessage {
             is_group_whole: is_fifo(&queue),
         };
         let partition = queue.partitions().next().expect("a queue has one");
-        let jobs = cx.call(&partition, &take)??.jobs;
+        let mut jobs = Vec::new();
+        for job in cx.call(&partition, &take)??.jobs {
+            jobs.extend(with_payload(job, &queue, cx)?);
+        }
         if jobs.is_empty() {
             let seconds = self.wait_time_seconds.unwrap_or(attributes.wait_seconds());
             let wait = (seconds > 0).then_some(Wait { partition, seconds });
@@ -103,11 +113,33 @@ impl ReceiveMessage {
     }
 }
 
+/// A job with all of its payload. None if that is gone: the message was deleted since it was taken.
+fn with_payload(
+    job: TakenJob,
+    queue: &QueueId,
+    cx: &mut Operating<'_>,
+) -> Result<Option<TakenJob>, Stop> {
+    let id = job.lease.job;
+    let Some(LongPayload { partition, count }) = LongPayload::read(&job.payload, id, queue) else {
+        return Ok(Some(job));
+    };
+    let mut payload = String::new();
+    for first in (0..count).step_by(PIECES_AT_ONCE) {
+        let numbers = (first..count).take(PIECES_AT_ONCE);
+        let asked = numbers.map(|number| (partition.clone(), ReadPiece { job: id, number }));
+        for piece in cx.ask_many(asked)? {
+            let Ok(piece) = piece else { return Ok(None) };
+            payload.push_str(&piece);
+        }
+    }
+    Ok(Some(TakenJob { payload, ..job }))
+}
+
 /// Whether an attribute is one of those that `wanted` names: all, those that begin so, or one.
 fn fits(name: &str, wanted: &str) -> bool {
     match wanted.strip_suffix(".*") {
         Some(prefix) => name.starts_with(prefix),
-        None => wanted == "All" || wanted == name,
+        None => ["All", "*", name].contains(&wanted),
     }
 }
 
@@ -125,9 +157,9 @@ fn system_attributes(
     ]);
     let sender = queue.account().map(|it| it.to_string());
     let sequence = is_fifo(queue).then(|| sequence_number(job.sequence));
-    let trace = content.heading.system.get("AWSTraceHeader").and_then(message::Attribute::text);
+    let trace = content.heading.system.get(TRACE_HEADER).and_then(message::Attribute::text);
     let others = [
-        ("AWSTraceHeader", trace),
+        (TRACE_HEADER, trace),
         ("DeadLetterQueueSourceArn", job.source.as_ref().map(|it| site.arn(it))),
         ("MessageDeduplicationId", job.unique.clone()),
         ("MessageGroupId", job.group.clone()),

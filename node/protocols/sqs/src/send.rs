@@ -1,6 +1,9 @@
 //! Calls that send messages: each is a job.
 
-use base::jobs::api::{Enqueue, EnqueueError, EnqueuedJob, JobId, NewJob, QueueId, Start, Unique};
+use base::jobs::api::{
+    Enqueue, EnqueueError, EnqueuedJob, JobId, LongPayload, NewJob, PAYLOAD_BYTES_MAX,
+    PIECE_BYTES_MAX, PIECES_MAX, QueueId, Start, StorePiece, Unique,
+};
 use entity::digest::{hex, sha256};
 use entity::{Id, Operating, Problem, Refusal, Stop};
 use serde::Deserialize;
@@ -9,8 +12,8 @@ use serde_json::{Value, json};
 use crate::attributes::Attributes;
 use crate::batch::{Results, check};
 use crate::call::{Call, Reply};
-use crate::errors::{MISSING_PARAMETER, PARAMETER};
-use crate::message::{Content, Heading, body_digest, digest};
+use crate::errors::{BATCH_LENGTH, MISSING_PARAMETER, PARAMETER};
+use crate::message::{self, Content, Heading, MESSAGE_BYTES_MAX, body_digest, digest};
 use crate::names::{Site, at, is_fifo, message_id, recent};
 
 /// For how long a deduplication id counts, in seconds. Source: the guide of SQS.
@@ -18,6 +21,9 @@ const DEDUPLICATED_SECONDS: u32 = 5 * 60;
 
 /// Longest delay, in seconds. Source: the quotas of SQS.
 const DELAY_SECONDS_MAX: u32 = 900;
+
+/// Longest payloads of a request together, in bytes: they also hold the JSON of attributes. It bounds the steps of a call.
+const PAYLOADS_BYTES_MAX: usize = PIECES_MAX as usize * (PIECE_BYTES_MAX - char::MAX.len_utf8());
 
 /// Most bytes of jobs in one command, which has at most 64,000 with what it says of them.
 const COMMAND_BYTES_MAX: usize = 60_000;
@@ -27,7 +33,7 @@ const JOB_BYTES: usize = 600;
 
 /// Sends a message.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct SendMessage {
     queue_url: String,
     #[serde(flatten)]
@@ -36,34 +42,75 @@ pub(crate) struct SendMessage {
 
 /// Sends up to 10 messages.
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub(crate) struct SendMessageBatch {
     queue_url: String,
     entries: Vec<Entry>,
 }
 
 #[derive(Debug, Deserialize)]
-#[serde(rename_all = "PascalCase")]
+#[serde(rename_all = "PascalCase", deny_unknown_fields)]
 struct Entry {
     id: String,
     #[serde(flatten)]
     message: Message,
 }
 
-/// A message that is to be sent.
+/// A message that is to be sent. What costs much is computed once: a call runs again for each of its steps.
+#[derive(Debug, Deserialize)]
+#[serde(from = "Written")]
+struct Message {
+    /// The payload of its job, unless its content is refused.
+    payload: Result<String, Problem>,
+    /// Its length as SQS counts it.
+    bytes: usize,
+    /// Its deduplication id in a queue that goes by content.
+    content_id: String,
+    /// Its checksums, as the reply has them.
+    digests: Value,
+    delay_seconds: Option<u32>,
+    deduplication_id: Option<String>,
+    group_id: Option<String>,
+}
+
+/// A message as its sender writes it.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Message {
+struct Written {
     #[serde(rename = "MessageBody")]
     body: String,
     #[serde(default)]
     delay_seconds: Option<u32>,
-    #[serde(flatten)]
-    heading: Heading,
+    #[serde(default, rename = "MessageAttributes")]
+    attributes: message::Attributes,
+    #[serde(default, rename = "MessageSystemAttributes")]
+    system: message::Attributes,
     #[serde(default, rename = "MessageDeduplicationId")]
     deduplication_id: Option<String>,
     #[serde(default, rename = "MessageGroupId")]
     group_id: Option<String>,
+}
+
+/// The job of a message, and the pieces of its payload if that is too long for a job.
+struct Sending<'a> {
+    job: NewJob,
+    pieces: Vec<&'a str>,
+}
+
+impl From<Written> for Message {
+    fn from(written: Written) -> Self {
+        let Written { body, delay_seconds, attributes, system, deduplication_id, group_id } =
+            written;
+        let digests = json!({
+            "MD5OfMessageBody": body_digest(&body),
+            "MD5OfMessageAttributes": digest(&attributes),
+            "MD5OfMessageSystemAttributes": digest(&system),
+        });
+        let content = Content { heading: Heading { attributes, system }, body: &body };
+        let (payload, bytes) = (content.check().map(|()| content.payload()), content.bytes());
+        let content_id = hex(&sha256(body.as_bytes()));
+        Self { payload, bytes, content_id, digests, delay_seconds, deduplication_id, group_id }
+    }
 }
 
 impl Call for SendMessage {
@@ -82,6 +129,7 @@ impl Call for SendMessageBatch {
         check(self.entries.iter().map(|it| &it.id))?;
         let queue = at(&self.queue_url, cx)?;
         let attributes = Attributes::of(&recent(&queue, cx)?);
+        self.check(&queue, &attributes).map_err(Stop::Refused)?;
         let first = cx.request()?;
         let (mut results, mut entries, mut jobs) = (Results::default(), Vec::new(), Vec::new());
         for (entry, number) in self.entries.iter().zip(0..) {
@@ -104,18 +152,39 @@ impl Call for SendMessageBatch {
     }
 }
 
-impl Message {
-    fn content(&self) -> Content<'_> {
-        Content { heading: self.heading.clone(), body: &self.body }
+impl SendMessageBatch {
+    /// Checks what refuses the whole batch.
+    fn check(&self, queue: &QueueId, attributes: &Attributes) -> Result<(), Problem> {
+        let messages = || self.entries.iter().map(|it| &it.message);
+        let payloads: usize = messages().flat_map(|it| &it.payload).map(String::len).sum();
+        let bytes: usize = messages().map(|it| it.bytes).sum();
+        if bytes > MESSAGE_BYTES_MAX || payloads > PAYLOADS_BYTES_MAX {
+            let detail = format!("The batch has {bytes} bytes; send at most {MESSAGE_BYTES_MAX}.");
+            return Err(BATCH_LENGTH.because(detail));
+        }
+        for message in messages().filter(|_| is_fifo(queue)) {
+            if message.group_id.is_none() {
+                return Err(
+                    PARAMETER.because("Each entry for a FIFO queue needs a MessageGroupId.")
+                );
+            }
+            message.unique(queue, attributes)?;
+        }
+        Ok(())
     }
+}
 
+impl Message {
     /// The job that the message is.
-    fn job(&self, id: JobId, queue: &QueueId, attributes: &Attributes) -> Result<NewJob, Problem> {
-        let content = self.content();
-        content.check()?;
-        let payload = content.payload();
-        let bytes_max = attributes.payload_bytes_max();
-        if payload.len() > bytes_max {
+    fn job(
+        &self,
+        id: JobId,
+        queue: &QueueId,
+        attributes: &Attributes,
+    ) -> Result<Sending<'_>, Problem> {
+        let payload = self.payload.as_ref().map_err(Problem::clone)?;
+        let bytes_max = attributes.message_bytes_max();
+        if self.bytes > bytes_max || payload.len() > PAYLOADS_BYTES_MAX {
             return Err(PARAMETER.because(format!(
                 "One or more parameters are invalid. Reason: Message must be shorter than {} bytes.",
                 bytes_max + 1
@@ -139,9 +208,16 @@ impl Message {
         if is_fifo(queue) && group.is_none() {
             return Err(MISSING_PARAMETER.because("A FIFO queue needs a MessageGroupId."));
         }
-        let job = NewJob { start, group, unique, ..NewJob::of_text(id, payload) };
+        let mut job = NewJob { start, group, unique, ..NewJob::of_text(id, String::new()) };
         job.check().map_err(|it| it.problem())?;
-        Ok(job)
+        if payload.len() <= PAYLOAD_BYTES_MAX {
+            job.payload.clone_from(payload);
+            return Ok(Sending { job, pieces: Vec::new() });
+        }
+        let pieces = pieces(payload);
+        let count = u32::try_from(pieces.len()).expect("it was in a request");
+        job.payload = LongPayload { partition: job.partition(queue), count }.reference(id);
+        Ok(Sending { job, pieces })
     }
 
     fn unique(&self, queue: &QueueId, attributes: &Attributes) -> Result<Option<Unique>, Problem> {
@@ -152,7 +228,7 @@ impl Message {
             }
             Some(id) => id.clone(),
             None if !is_fifo(queue) => return Ok(None),
-            None if attributes.is_deduplicated_by_content() => hex(&sha256(self.body.as_bytes())),
+            None if attributes.is_deduplicated_by_content() => self.content_id.clone(),
             None => {
                 return Err(PARAMETER.because(
                     "Give a MessageDeduplicationId, or set ContentBasedDeduplication of the queue.",
@@ -164,13 +240,10 @@ impl Message {
 
     /// The reply to the sender.
     fn sent(&self, queue: &QueueId, job: EnqueuedJob) -> Value {
-        json!({
-            "MessageId": message_id(job.job),
-            "MD5OfMessageBody": body_digest(&self.body),
-            "MD5OfMessageAttributes": digest(&self.heading.attributes),
-            "MD5OfMessageSystemAttributes": digest(&self.heading.system),
-            "SequenceNumber": is_fifo(queue).then(|| sequence_number(job.sequence)),
-        })
+        let mut sent = self.digests.clone();
+        sent["MessageId"] = json!(message_id(job.job));
+        sent["SequenceNumber"] = json!(is_fifo(queue).then(|| sequence_number(job.sequence)));
+        sent
     }
 }
 
@@ -179,14 +252,28 @@ pub(crate) fn sequence_number(sequence: u64) -> String {
     format!("{sequence:020}")
 }
 
-/// Enqueues jobs in as few commands as they fit into.
+fn pieces(mut rest: &str) -> Vec<&str> {
+    let mut pieces = Vec::new();
+    while !rest.is_empty() {
+        let (piece, after) = rest.split_at(rest.floor_char_boundary(PIECE_BYTES_MAX));
+        pieces.push(piece);
+        rest = after;
+    }
+    pieces
+}
+
+/// Stores the pieces of jobs, and then enqueues the jobs in as few commands as they fit into.
 fn enqueue(
     queue: &QueueId,
-    jobs: Vec<NewJob>,
+    jobs: Vec<Sending<'_>>,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<EnqueuedJob>, Stop> {
     let mut commands: Vec<(usize, Vec<NewJob>)> = Vec::new();
-    for job in jobs {
+    for Sending { job, pieces } in jobs {
+        for (text, number) in pieces.into_iter().zip(0..) {
+            let piece = StorePiece { job: job.id, number, text: text.to_owned() };
+            cx.call(&job.partition(queue), &piece)??;
+        }
         let bytes = job.payload.len() + JOB_BYTES;
         match commands.last_mut().filter(|it| it.0 + bytes <= COMMAND_BYTES_MAX) {
             Some((sum, jobs)) => {

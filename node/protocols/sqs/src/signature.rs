@@ -89,6 +89,7 @@ impl Signature {
     /// It was not.
     pub(crate) fn check(
         &self,
+        path: &str,
         headers: Headers<'_>,
         body: &[u8],
         now: Time,
@@ -98,7 +99,7 @@ impl Signature {
             let detail = format!("Signed at {}, but it is {now}: set the clock.", self.at);
             return Err(EXPIRED.because(detail));
         }
-        let expected = self.expected(headers, body);
+        let expected = self.expected(path, headers, body);
         // Compare digests, so that timing reveals nothing about the signature.
         if same(&sha256(expected.as_bytes()), &sha256(self.digits.as_bytes())) {
             return Ok(());
@@ -108,8 +109,8 @@ impl Signature {
         ))
     }
 
-    fn expected(&self, headers: Headers<'_>, body: &[u8]) -> String {
-        let mut request = "POST\n/\n\n".to_owned();
+    fn expected(&self, path: &str, headers: Headers<'_>, body: &[u8]) -> String {
+        let mut request = format!("POST\n{path}\n\n");
         for name in self.signed.split(';') {
             let value = headers(name).unwrap_or_default();
             let value: Vec<&str> = value.split_ascii_whitespace().collect();
@@ -165,7 +166,7 @@ mod tests {
     #[track_caller]
     fn check(now: &str, body: &[u8], expected: Option<&str>) {
         let signature = Signature::read(&headers).unwrap();
-        let checked = signature.check(&headers, body, now.parse().unwrap());
+        let checked = signature.check("/", &headers, body, now.parse().unwrap());
         assert_eq!(checked.err().map(|it| it.class.code), expected, "{now}");
     }
 
@@ -190,7 +191,7 @@ mod tests {
                 _ => headers(name),
             };
             let Ok(signature) = Signature::read(&changed) else { return };
-            assert!(signature.check(&changed, b"other", now).is_err(), "{text}");
+            assert!(signature.check("/", &changed, b"other", now).is_err(), "{text}");
         });
     }
 

@@ -15,8 +15,10 @@ from botocore.exceptions import ClientError
 
 url, token = sys.argv[1:]
 
+MIB = 1 << 20
 
-def client(key=token, secret=token):
+
+def client(key=token, secret=token, url=url):
     settings = Config(retries={"total_max_attempts": 1})
     keys = {"aws_access_key_id": key, "aws_secret_access_key": secret}
     return boto3.client("sqs", region_name="eu-west-1", endpoint_url=url, config=settings, **keys)
@@ -41,6 +43,13 @@ def bodies(queue, **parameters):
 
 def attributes(queue):
     return sqs.get_queue_attributes(QueueUrl=queue, AttributeNames=["All"])["Attributes"]
+
+
+def until(is_there):
+    deadline = time.monotonic() + 60
+    while not is_there():
+        assert time.monotonic() < deadline
+        time.sleep(0.02)
 
 
 def credentials():
@@ -93,9 +102,45 @@ def messages(queue):
 
     refused("ReceiptHandleIsInvalid", sqs.delete_message, QueueUrl=queue, ReceiptHandle="none")
     refused("InvalidMessageContents", sqs.send_message, QueueUrl=queue, MessageBody="\1")
-    refused("InvalidParameterValue", sqs.send_message, QueueUrl=queue, MessageBody="a" * 50_001)
-    sqs.send_message(QueueUrl=queue, MessageBody="a" * 50_000)
-    assert [len(it) for it in bodies(queue)] == [50_000]
+
+    # The SDK for Ruby calls the URL of the queue, and some programs give its name alone.
+    client(url=queue).send_message(QueueUrl="plain", MessageBody="star", MessageAttributes=given)
+    message = sqs.receive_message(QueueUrl=queue, MessageAttributeNames=["*"], VisibilityTimeout=0)["Messages"][0]
+    assert message["MessageAttributes"] == given, message
+    until(lambda: attributes(queue)["ApproximateNumberOfMessages"] == "1")
+    sqs.change_message_visibility(QueueUrl=queue, ReceiptHandle=message["ReceiptHandle"], VisibilityTimeout=600)
+    assert bodies(queue) == [], "a late heartbeat hides it again"
+
+
+def tags_and_defaults():
+    defaults = {"FifoQueue": "true", "DeduplicationScope": "queue", "FifoThroughputLimit": "perQueue", "Policy": ""}
+    queue = sqs.create_queue(QueueName="tagged.fifo", Attributes=defaults, tags={"a": "1", "b": "2"})["QueueUrl"]
+    sqs.create_queue(QueueName="tagged.fifo", Attributes={"MaximumMessageSize": str(MIB), "SqsManagedSseEnabled": "false"})
+    refused("QueueAlreadyExists", sqs.create_queue, QueueName="tagged.fifo", tags={"a": "other"})
+    sqs.tag_queue(QueueUrl=queue, Tags={"c": "3"})
+    sqs.untag_queue(QueueUrl=queue, TagKeys=["a"])
+    assert sqs.list_queue_tags(QueueUrl=queue)["Tags"] == {"b": "2", "c": "3"}
+    refused("InvalidParameterValue", sqs.tag_queue, QueueUrl=queue, Tags={str(it): "" for it in range(49)})
+    for name, value in [("SqsManagedSseEnabled", "true"), ("DeduplicationScope", "messageGroup")]:
+        refused("InvalidAttributeValue", sqs.set_queue_attributes, QueueUrl=queue, Attributes={name: value})
+    refused("InvalidAttributeName", sqs.get_queue_attributes, QueueUrl=queue, AttributeNames=["Colour"])
+
+
+def long_messages():
+    queue = sqs.create_queue(QueueName="long")["QueueUrl"]
+    # Name, type and value count: 8 bytes. JSON writes each of these letters of three bytes as six.
+    given = {"k": {"DataType": "String", "StringValue": "x"}}
+    body = "ab" + "語" * ((MIB - 10) // 3)
+    refused("InvalidParameterValue", sqs.send_message, QueueUrl=queue, MessageBody=body + "c", MessageAttributes=given)
+    sqs.send_message(QueueUrl=queue, MessageBody=body, MessageAttributes=given)
+    message = sqs.receive_message(QueueUrl=queue, MessageAttributeNames=["All"])["Messages"][0]
+    assert message["Body"] == body and message["MessageAttributes"] == given
+
+    sent = [str(it) * size for it, size in enumerate([50_000, 50_001, MIB - 100_001])]
+    entries = [{"Id": it[0], "MessageBody": it} for it in sent + ["x"]]
+    refused("AWS.SimpleQueueService.BatchRequestTooLong", sqs.send_message_batch, QueueUrl=queue, Entries=entries)
+    assert len(sqs.send_message_batch(QueueUrl=queue, Entries=entries[:3])["Successful"]) == 3
+    assert bodies(queue) + bodies(queue) + bodies(queue) == sent
 
 
 def long_poll(queue):
@@ -155,6 +200,16 @@ def fifo():
     send("5", "c"), send("6", "c")
     assert bodies(queue) == ["5", "6"], "a group may come as a whole"
 
+    for body in "abc":
+        send(body, "d")
+    for _ in range(2):
+        assert bodies(queue, VisibilityTimeout=0, WaitTimeSeconds=20) == ["a", "b", "c"], "they come again in order"
+    entries = [{"Id": "a", "MessageBody": "7", "MessageGroupId": "e"}, {"Id": "b", "MessageBody": "8"}]
+    refused("InvalidParameterValue", sqs.send_message_batch, QueueUrl=queue, Entries=entries)
+    sqs.purge_queue(QueueUrl=queue)
+    again = send("1", "a")["MessageId"]
+    assert first["MessageId"] != again == send("1", "a")["MessageId"], "a purge forgets deduplication ids"
+
 
 def dead_letters():
     dead = sqs.create_queue(QueueName="dead")["QueueUrl"]
@@ -163,25 +218,25 @@ def dead_letters():
     queue = sqs.create_queue(QueueName="risky", Attributes={"RedrivePolicy": policy})["QueueUrl"]
     assert json.loads(attributes(queue)["RedrivePolicy"]) == json.loads(policy)
     assert sqs.list_dead_letter_source_queues(QueueUrl=dead)["queueUrls"] == [queue]
-    sqs.send_message(QueueUrl=queue, MessageBody="poison")
+    # It is too long for one row.
+    poison = "poison" * 10_000
+    sqs.send_message(QueueUrl=queue, MessageBody=poison)
     for _ in range(2):
-        assert bodies(queue, VisibilityTimeout=0, WaitTimeSeconds=5) == ["poison"]
-    assert bodies(dead, WaitTimeSeconds=5, VisibilityTimeout=1) == ["poison"]
+        assert bodies(queue, VisibilityTimeout=0, WaitTimeSeconds=5) == [poison]
+    message = sqs.receive_message(QueueUrl=dead, WaitTimeSeconds=5, VisibilityTimeout=0, AttributeNames=["All"])
+    assert message["Messages"][0]["Attributes"]["ApproximateReceiveCount"] == "3", "the count goes on"
 
-    assert bodies(dead, WaitTimeSeconds=5, VisibilityTimeout=0) == ["poison"]
-    time.sleep(0.2)
+    assert bodies(dead, WaitTimeSeconds=5, VisibilityTimeout=0) == [poison]
+    until(lambda: attributes(dead)["ApproximateNumberOfMessages"] == "1")
     task = sqs.start_message_move_task(SourceArn=arn)
     assert task["TaskHandle"] and "Results" in sqs.list_message_move_tasks(SourceArn=arn)
-    assert bodies(queue, WaitTimeSeconds=5) == ["poison"], "it is where it came from"
+    assert bodies(queue, WaitTimeSeconds=5) == [poison], "it is where it came from"
 
 
 def end(queue):
     sqs.send_message(QueueUrl=queue, MessageBody="unwanted")
     sqs.purge_queue(QueueUrl=queue)
-    deadline = time.monotonic() + 60
-    while attributes(queue)["ApproximateNumberOfMessages"] != "0":
-        assert time.monotonic() < deadline, "purged"
-        time.sleep(0.02)
+    until(lambda: attributes(queue)["ApproximateNumberOfMessages"] == "0")
     sqs.delete_queue(QueueUrl=queue)
     refused("AWS.SimpleQueueService.NonExistentQueue", sqs.send_message, QueueUrl=queue, MessageBody="a")
 
@@ -191,6 +246,8 @@ queue = queues()
 messages(queue)
 long_poll(queue)
 batches(queue)
+tags_and_defaults()
+long_messages()
 fifo()
 dead_letters()
 end(queue)

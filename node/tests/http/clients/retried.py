@@ -17,7 +17,7 @@ from celery import Celery
 PATIENCE = 60
 
 app = Celery("retried", broker=os.environ.get("BROKER"))
-app.conf.broker_transport_options = {"region": "eu-west-1", "is_secure": False}
+app.conf.broker_transport_options = {"region": "eu-west-1", "is_secure": False, "wait_time_seconds": 1, "polling_interval": 0.05}
 
 
 @app.task(bind=True, max_retries=2)
@@ -42,6 +42,7 @@ def main(url, token):
     log = Path(tempfile.mkdtemp()) / "log"
     fail_twice.delay(str(log))
     command = [sys.executable, "-m", "celery", "-A", "retried", "worker", "--concurrency", "1"]
+    command += ["--without-gossip", "--without-heartbeat", "--without-mingle"]
     worker = subprocess.Popen(command, cwd=Path(__file__).parent)
     try:
         deadline = time.monotonic() + PATIENCE
