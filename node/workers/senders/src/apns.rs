@@ -1,7 +1,7 @@
 //! Apple Push Notification service: messages to apps on devices of Apple, over one connection with HTTP/2.
 
+use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -48,8 +48,8 @@ pub(crate) struct Apns {
     /// The token that all requests share, and when it was made.
     token: Shared<Option<(String, Time)>>,
     holds: Holds,
-    /// Whether any device token was accepted so far: then the settings name the right environment.
-    has_worked: AtomicBool,
+    /// The apps of the team that messages were accepted for. With one, the settings name the right environment.
+    accepted_topics: Shared<BTreeSet<String>>,
     ports: Ports,
 }
 
@@ -83,7 +83,7 @@ impl Apns {
             team_id: needed("apns_team_id", &settings.apns_team_id)?.to_owned(),
             token: Shared::default(),
             holds: Holds::default(),
-            has_worked: AtomicBool::new(false),
+            accepted_topics: Shared::default(),
             ports: ports.clone(),
         }))
     }
@@ -105,7 +105,7 @@ impl Apns {
             let request = request.body(Full::new(Bytes::from(body.clone())));
             let request = request.map_err(|error| NotSent::Refused(error.to_string()))?;
             let answer = self.http.send(request).await?;
-            match self.judge(&answer) {
+            match self.judge(topic, &answer) {
                 Verdict::Done(outcome) => return outcome,
                 Verdict::Again => {}
             }
@@ -142,19 +142,20 @@ impl Apns {
         })
     }
 
-    fn judge(&self, answer: &Answer) -> Verdict {
+    fn judge(&self, topic: &str, answer: &Answer) -> Verdict {
         let body: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
         let reason = body["reason"].as_str().unwrap_or_default();
+        let (has_worked, is_known) =
+            self.accepted_topics.with(|it| (!it.is_empty(), it.contains(topic)));
         let outcome = match (answer.status.as_u16(), reason) {
             (200, _) => {
-                self.has_worked.store(true, Ordering::Relaxed);
+                self.accepted_topics.with(|it| it.insert(topic.to_owned()));
                 Ok(Sent)
             }
             (410, _) => Err(NotSent::Gone(answer.to_string())),
             // Where no token was ever accepted, the settings may name the wrong environment: targets stay.
             (_, "BadDeviceToken" | "DeviceTokenNotForTopic") => {
                 let why = answer.to_string();
-                let has_worked = self.has_worked.load(Ordering::Relaxed);
                 Err(if has_worked { NotSent::Gone(why) } else { NotSent::Refused(why) })
             }
             (_, "ExpiredProviderToken") => {
@@ -165,6 +166,8 @@ impl Apns {
                 answer.abandon_connection();
                 return Verdict::Again;
             }
+            // Users name the topic: that of another team must not pause the channel.
+            (403, _) if has_worked && !is_known => Err(NotSent::Refused(answer.to_string())),
             (403, _) => Err(self.holds.pause(NAME, answer.to_string())),
             (429, "TooManyProviderTokenUpdates") => {
                 answer.abandon_connection();
@@ -175,10 +178,7 @@ impl Apns {
                 answer.abandon_connection();
                 Err(answer.later(None))
             }
-            _ => {
-                tracing::warn!(%answer, "APNs refuses a message");
-                Err(NotSent::Refused(answer.to_string()))
-            }
+            _ => Err(NotSent::Refused(answer.to_string())),
         };
         Verdict::Done(outcome)
     }

@@ -1,10 +1,10 @@
 //! Firebase Cloud Messaging (HTTP v1): messages to apps on Android, and elsewhere.
 
 use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use entity::Time;
 use http_body_util::Full;
 use hyper::Request;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE};
@@ -14,12 +14,12 @@ use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use social::notifications::api::Urgency;
-use tokio::sync::Mutex;
 
 use crate::holds::Holds;
 use crate::http::{Answer, Http};
 use crate::jwt::SigningKey;
 use crate::message::{Message, fit};
+use crate::oauth::{AccessToken, form};
 use crate::outcome::{NotSent, Sent};
 use crate::senders::Ports;
 use crate::settings::{Settings, needed, read_file, refuse};
@@ -32,13 +32,12 @@ const NAME: &str = "fcm";
 /// server-to-server applications".
 const AUDIENCE: &str = "https://oauth2.googleapis.com/token";
 
+const GRANT_TYPE: &str = "urn:ietf:params:oauth:grant-type:jwt-bearer";
+
 const SCOPE: &str = "https://www.googleapis.com/auth/firebase.messaging";
 
 /// How long an assertion is valid, in seconds: the most that Google takes.
 const ASSERTION_SECONDS: u64 = 3_600;
-
-/// How long before its end an access token is replaced.
-const MARGIN: Duration = Duration::from_mins(5);
 
 /// Longest payload, in bytes. Source: the documentation of `FcmError`.
 const PAYLOAD_BYTES_MAX: usize = 4_096;
@@ -55,8 +54,9 @@ pub(crate) struct Fcm {
     url: String,
     account: Account,
     key: SigningKey,
-    /// The access token and its end. Locked while one is fetched, so that others wait for it.
-    token: Mutex<Option<(String, Time)>>,
+    token: AccessToken,
+    /// Whether any token of a device was accepted so far: then the settings name the right project.
+    has_worked: AtomicBool,
     holds: Holds,
     ports: Ports,
 }
@@ -69,13 +69,6 @@ struct Account {
     private_key: String,
     client_email: String,
     token_uri: String,
-}
-
-/// What an access token is answered with.
-#[derive(Deserialize)]
-struct Granted {
-    access_token: String,
-    expires_in: u64,
 }
 
 impl Fcm {
@@ -104,7 +97,8 @@ impl Fcm {
             url: format!("{url}/v1/projects/{}/messages:send", account.project_id),
             account,
             key: SigningKey::Rs256(key.map_err(wrong)?),
-            token: Mutex::default(),
+            token: AccessToken::default(),
+            has_worked: AtomicBool::new(false),
             holds: Holds::default(),
             ports: ports.clone(),
         }))
@@ -142,7 +136,7 @@ impl Fcm {
             let answer = self.http.send(request).await?;
             match self.judge(&answer) {
                 // The access token has ended early.
-                None => self.forget(&token).await,
+                None => self.token.forget(&token).await,
                 Some(outcome) => return outcome,
             }
         }
@@ -151,42 +145,22 @@ impl Fcm {
 
     /// The access token, fetched if the cached one is missing or about to expire.
     async fn token(&self) -> Result<String, NotSent> {
-        let mut token = self.token.lock().await;
-        let now = (self.ports.clock)();
-        if let Some((text, until)) = &*token
-            && now + MARGIN < *until
-        {
-            return Ok(text.clone());
-        }
-        self.holds.check(NAME)?;
         let Account { client_email, private_key_id, token_uri, .. } = &self.account;
-        let seconds = now.micros() / 1_000_000;
-        let claims = json!({
-            "iss": client_email, "scope": SCOPE, "aud": AUDIENCE,
-            "iat": seconds, "exp": seconds + ASSERTION_SECONDS,
-        });
-        let assertion = self.key.token(Some(private_key_id), &claims);
-        let grant = "urn%3Aietf%3Aparams%3Aoauth%3Agrant-type%3Ajwt-bearer";
-        let form = format!("grant_type={grant}&assertion={assertion}");
-        let request = Request::post(token_uri)
-            .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-            .body(Full::new(Bytes::from(form)));
-        let request = request.map_err(|error| self.holds.pause(NAME, error.to_string()))?;
-        let answer = self.http.send(request).await?;
-        let Ok(granted) = serde_json::from_slice::<Granted>(&answer.body) else {
-            return Err(match answer.status.as_u16() {
-                // What Google says does not quote the assertion.
-                400..=499 => self.holds.pause(NAME, answer.to_string()),
-                _ => answer.later(None),
+        let now = (self.ports.clock)();
+        let grant = || {
+            self.holds.check(NAME)?;
+            let seconds = now.micros() / 1_000_000;
+            let claims = json!({
+                "iss": client_email, "scope": SCOPE, "aud": AUDIENCE,
+                "iat": seconds, "exp": seconds + ASSERTION_SECONDS,
             });
+            let assertion = self.key.token(Some(private_key_id), &claims);
+            Ok(form(&[("grant_type", GRANT_TYPE), ("assertion", &assertion)]))
         };
-        let until = now + Duration::from_secs(granted.expires_in);
-        *token = Some((granted.access_token.clone(), until));
-        Ok(granted.access_token)
-    }
-
-    async fn forget(&self, refused: &str) {
-        self.token.lock().await.take_if(|it| it.0 == refused);
+        match self.token.get(&self.http, token_uri, now, grant).await {
+            Err(NotSent::Misconfigured(why)) => Err(self.holds.pause(NAME, why)),
+            token => token,
+        }
     }
 
     /// None if the access token is refused.
@@ -195,10 +169,24 @@ impl Fcm {
         let details = body["error"]["details"].as_array().map(Vec::as_slice).unwrap_or_default();
         let code = details.iter().find_map(|it| it["errorCode"].as_str()).unwrap_or_default();
         Some(match (answer.status.as_u16(), code) {
-            (200, _) => Ok(Sent),
+            (200, _) => {
+                self.has_worked.store(true, Ordering::Relaxed);
+                Ok(Sent)
+            }
+            (400, "INVALID_ARGUMENT") if is_about_token(&body["error"], details) => {
+                Err(NotSent::Gone(answer.to_string()))
+            }
+            // The token is of another project. Where none was ever accepted, the settings may name the wrong one.
+            (403, "SENDER_ID_MISMATCH") if self.has_worked.load(Ordering::Relaxed) => {
+                Err(NotSent::Gone(answer.to_string()))
+            }
+            // The latter: the project has no key for the platform of this token. Others go on.
+            (403, "SENDER_ID_MISMATCH") | (401, "THIRD_PARTY_AUTH_ERROR") => {
+                Err(NotSent::Refused(answer.to_string()))
+            }
             (404, "UNREGISTERED") => Err(NotSent::Gone(answer.to_string())),
-            (401, code) if code != "THIRD_PARTY_AUTH_ERROR" => return None,
-            (401 | 403 | 404, _) => Err(self.holds.pause(NAME, answer.to_string())),
+            (401, _) => return None,
+            (403 | 404, _) => Err(self.holds.pause(NAME, answer.to_string())),
             (429, _) => {
                 self.holds.hold(NAME, answer.retry_after.unwrap_or(BUSY));
                 Err(answer.later(Some(BUSY)))
@@ -207,6 +195,13 @@ impl Fcm {
             _ => Err(NotSent::Refused(answer.to_string())),
         })
     }
+}
+
+/// Whether the invalid argument is the token of the device: the error names no other field, and not the size.
+fn is_about_token(error: &Value, details: &[Value]) -> bool {
+    let mut violations = details.iter().filter_map(|it| it["fieldViolations"].as_array()).flatten();
+    violations.all(|it| it["field"] == "message.token")
+        && !error["message"].as_str().is_some_and(|it| it.contains("too big"))
 }
 
 impl fmt::Debug for Fcm {

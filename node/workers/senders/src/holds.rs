@@ -24,7 +24,7 @@ impl Holds {
         let until = self.0.with(|holds| holds.get(service).copied());
         match until.and_then(|it| it.checked_duration_since(Instant::now())) {
             None | Some(Duration::ZERO) => Ok(()),
-            after => Err(NotSent::Later { why: format!("{service} is on hold"), after }),
+            Some(left) => Err(NotSent::Held(left)),
         }
     }
 
@@ -63,8 +63,7 @@ mod tests {
         assert!(holds.hold("a", Duration::from_secs(7)));
         assert!(!holds.hold("a", Duration::from_secs(7)));
         assert_eq!(holds.check("b"), Ok(()));
-        let after = Some(Duration::from_secs(7));
-        assert_eq!(holds.check("a"), Err(NotSent::Later { why: "a is on hold".to_owned(), after }));
+        assert_eq!(holds.check("a"), Err(NotSent::Held(Duration::from_secs(7))));
         tokio::time::advance(Duration::from_secs(7)).await;
         assert_eq!(holds.check("a"), Ok(()));
         for number in 0..2 * SERVICES_MAX {

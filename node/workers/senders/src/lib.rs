@@ -9,12 +9,12 @@
 //! - `web_push`, `encryption`, `vapid`: Web Push (RFC 8030, 8291, 8292)
 //! - `apns`: Apple Push Notification service
 //! - `fcm`: Firebase Cloud Messaging
-//! - `mail`, `relay`, `smtp`: mail
+//! - `mail`, `relay`, `smtp`, `login`, `replies`: mail
 //! - `sms`: SMS through a webhook
 //! - [`guard`]: network addresses that users may send requests to
 //! - `http`: HTTP client
 //! - `holds`: services that get nothing for a while
-//! - `jwt`: JSON Web Tokens
+//! - `jwt`: JSON Web Tokens; `oauth`: access tokens
 //! - [`sink`]: a service on this machine, for tests and benchmarks
 
 mod apns;
@@ -24,11 +24,14 @@ pub mod guard;
 mod holds;
 mod http;
 mod jwt;
+mod login;
 mod mail;
 pub mod message;
+mod oauth;
 pub mod outcome;
 mod part;
 mod relay;
+mod replies;
 pub mod senders;
 pub mod settings;
 pub mod sink;

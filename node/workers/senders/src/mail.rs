@@ -13,7 +13,7 @@ use rustls::pki_types::CertificateDer;
 use crate::holds::Holds;
 use crate::message::{Message, short_name};
 use crate::outcome::{NotSent, Sent};
-use crate::relay::{Envelope, Relay};
+use crate::relay::Relay;
 use crate::senders::Ports;
 use crate::settings::{Settings, needed, refuse};
 use config::SettingError;
@@ -60,8 +60,8 @@ impl Mail {
         let from = Mailbox::read(needed("mail_from", &settings.mail_from)?);
         let expected = || refuse("mail_from", "expected Name <name@example.com>");
         let from = from.ok_or_else(expected)?;
-        let relay = Relay::open(settings, from.domain(), ports.deadline, roots)?;
-        let (relay, holds) = (Arc::new(relay), Holds::default());
+        let relay = Relay::open(settings, &from.address, ports, roots)?;
+        let holds = Holds::default();
         Ok(Some(Self { relay, from, holds, ports: ports.clone() }))
     }
 
@@ -74,10 +74,9 @@ impl Mail {
         let to = address(to).ok_or_else(|| NotSent::Gone("it is no mail address".to_owned()))?;
         self.holds.check(NAME)?;
         let content = self.from.write(&to, message, key, (self.ports.clock)());
-        let envelope = Envelope { from: self.from.address.clone(), to, content };
         let relay = Arc::clone(&self.relay);
         // A task of its own goes on when the caller is gone: a mail that is half sent might come twice.
-        let sending = self.ports.context.spawn(async move { relay.deliver(&envelope).await });
+        let sending = self.ports.context.spawn(async move { relay.deliver(&to, &content).await });
         let ended = |_| NotSent::Unknown("the node ended meanwhile".to_owned());
         match sending.await.map_err(ended)? {
             Err(NotSent::Misconfigured(why)) => Err(self.holds.pause(NAME, why)),
@@ -89,11 +88,11 @@ impl Mail {
 impl Mailbox {
     /// Reads `Name <address>`, or an address alone.
     fn read(text: &str) -> Option<Self> {
-        let (name, rest) = text.split_once('<').unwrap_or(("", text));
+        let (name, rest) = text.rsplit_once('<').unwrap_or(("", text));
         // A line break in a name would end the header.
         let name = Some(name.trim()).filter(|it| !it.contains(char::is_control))?;
         let address = address(rest.strip_suffix('>').unwrap_or(rest).trim())?;
-        Some(Self { name: name.to_owned(), address })
+        Some(Self { name: unquoted(name), address })
     }
 
     fn domain(&self) -> &str {
@@ -137,6 +136,17 @@ impl Mailbox {
         }
         mail + "--" + &boundary + "--"
     }
+}
+
+/// A name without the quotes around it and the backslashes within them, which are syntax (RFC 5322, 3.2.4).
+fn unquoted(name: &str) -> String {
+    let Some(quoted) = name.strip_prefix('"').and_then(|it| it.strip_suffix('"')) else {
+        return name.to_owned();
+    };
+    let mut letters = quoted.chars();
+    let unescaped =
+        || letters.next().and_then(|it| if it == '\\' { letters.next() } else { Some(it) });
+    std::iter::from_fn(unescaped).collect()
 }
 
 /// Writes a text for a header: as it is if it is simple, or else encoded (RFC 2047). No text can end the header.
@@ -193,6 +203,19 @@ mod tests {
         ];
         for (text, expected) in cases {
             assert_eq!(address(text).as_deref(), expected, "{text}");
+        }
+    }
+
+    #[test]
+    fn quotes_are_no_part_of_a_name() {
+        let cases = [
+            (r#""Example, Inc." <a@example.com>"#, "Example, Inc."),
+            (r#""The \"<Best>\" \\" <a@example.com>"#, r#"The "<Best>" \"#),
+            ("Example <a@example.com>", "Example"),
+            ("a@example.com", ""),
+        ];
+        for (text, expected) in cases {
+            assert_eq!(Mailbox::read(text).unwrap().name, expected, "{text}");
         }
     }
 

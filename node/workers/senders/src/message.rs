@@ -6,6 +6,10 @@ use entity::Time;
 use entity::digest::sha256;
 use social::notifications::api::{Delivery, Message as Texts, Urgency};
 
+/// Categories that wake a sleeping device: a person has written to the user, and may wait for an answer. Unlike urgent
+/// notifications they keep to quiet hours.
+const WAKING: [&str; 3] = ["chat_mention", "chat_message", "mention"];
+
 /// A message to a user. Each channel takes what it can show.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct Message {
@@ -33,6 +37,7 @@ impl Message {
     /// The message of a delivery, with the texts that were made for it.
     pub fn of(delivery: &Delivery, texts: Texts) -> Self {
         let Texts { title, body, html, link, unsubscribe } = texts;
+        let wakes = delivery.lines.iter().any(|it| WAKING.contains(&it.category.as_str()));
         Self {
             title,
             body,
@@ -41,7 +46,7 @@ impl Message {
             unsubscribe,
             notification: delivery.notification().map(|it| it.0.to_string()),
             collapse: delivery.collapse.clone(),
-            urgency: delivery.urgency,
+            urgency: if wakes { Urgency::Urgent } else { delivery.urgency },
             expires_at: delivery.expires_at,
         }
     }
@@ -69,7 +74,29 @@ pub(crate) fn fit(text: &str, bytes_max: usize, make: impl Fn(&str) -> String) -
 
 #[cfg(test)]
 mod tests {
+    use social::notifications::api::{Category, Language, Line, NotificationId};
+
     use super::*;
+
+    #[test]
+    fn chat_and_mentions_wake_a_device() {
+        for (category, expected) in [("chat_message", Urgency::Urgent), ("like", Urgency::Normal)] {
+            let told = Line {
+                notification: NotificationId::MIN,
+                category: Category::new(category),
+                actors: Vec::new(),
+                others: 0,
+                subject: None,
+                excerpt: String::new(),
+                link: None,
+                at: Time(0),
+            };
+            let (title, body, html, link, unsubscribe) = Default::default();
+            let texts = Texts { title, body, html, link, unsubscribe };
+            let message = Message::of(&Delivery::example(told, Language::default()), texts);
+            assert_eq!(message.urgency, expected, "{category}");
+        }
+    }
 
     #[test]
     fn long_texts_are_cut_until_the_payload_fits() {

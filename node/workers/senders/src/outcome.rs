@@ -24,6 +24,9 @@ pub enum NotSent {
         /// After how long, if the service has said so; an exponential back-off otherwise.
         after: Option<Duration>,
     },
+    /// It was not tried: the service gets nothing for so long.
+    #[error("the service is on hold for {} s", .0.as_secs())]
+    Held(Duration),
     /// The service refuses this message: drop it, and keep the target.
     #[error("message refused: {0}")]
     Refused(String),
@@ -37,6 +40,18 @@ pub enum NotSent {
 }
 
 impl NotSent {
+    /// What metrics and the log call it.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Gone(_) => "gone",
+            Self::Later { .. } => "later",
+            Self::Held(_) => "held",
+            Self::Refused(_) => "refused",
+            Self::Misconfigured(_) => "misconfigured",
+            Self::Unknown(_) => "unknown",
+        }
+    }
+
     /// Another attempt may succeed, after the usual time.
     pub(crate) fn later(why: impl fmt::Display) -> Self {
         Self::Later { why: why.to_string(), after: None }

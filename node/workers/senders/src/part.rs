@@ -37,6 +37,7 @@ impl Part for Notifications {
         let context = node.gateway.client.router().peers().context().clone();
         let secret = node.secret.derive("web push");
         let senders = Senders::open(&self.0, &secret, &Ports::machine(context, world::now))?;
+        node.gateway.metrics.add(senders.attempts());
         node.workers.extend(workers(&senders, &node.gateway.driver));
 
         let summary = "Yields the public key of this site for Web Push: the `applicationServerKey` of a subscription.";

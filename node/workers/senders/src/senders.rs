@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use entity::Time;
 use futures::future::{BoxFuture, FutureExt};
+use prometheus::{IntCounterVec, Opts};
 use social::notifications::api::{Address, Channel};
 use tasks::NodeContext;
 
@@ -56,6 +57,8 @@ struct Channels {
     fcm: Option<Fcm>,
     mail: Option<Mail>,
     sms: Option<Sms>,
+    mail_connections: u32,
+    attempts: IntCounterVec,
 }
 
 impl Ports {
@@ -84,6 +87,8 @@ impl Senders {
             fcm: Fcm::open(settings, ports, &roots)?,
             mail: Mail::open(settings, ports, &roots)?,
             sms: Sms::open(settings, ports, &roots)?,
+            mail_connections: settings.mail_connections_max.max(1),
+            attempts: attempts(),
         };
         let senders = Self(Arc::new(channels));
         let off: Vec<_> = CHANNELS.into_iter().filter(|it| !senders.is_on(*it)).collect();
@@ -101,6 +106,16 @@ impl Senders {
     /// Public URL of the site; empty if it is not known.
     pub fn public_url(&self) -> &str {
         &self.0.public_url
+    }
+
+    /// The counter of attempts, by channel and result.
+    pub fn attempts(&self) -> IntCounterVec {
+        self.0.attempts.clone()
+    }
+
+    /// Most mails that are sent at once.
+    pub(crate) fn mail_connections(&self) -> u32 {
+        self.0.mail_connections
     }
 
     /// Whether a channel has settings.
@@ -121,6 +136,21 @@ impl Senders {
     ///
     /// [`NotSent`] says what to do.
     pub async fn send(&self, to: &Address, message: &Message, key: &str) -> Result<Sent, NotSent> {
+        let sent = self.attempt(to, message, key).await;
+        let channel = name(to.channel());
+        let result = sent.as_ref().map_or_else(NotSent::name, |Sent| "sent");
+        self.0.attempts.with_label_values(&[channel, result]).inc();
+        match &sent {
+            Ok(Sent) | Err(NotSent::Held(_)) => {}
+            Err(why @ NotSent::Gone(_)) => {
+                tracing::info!(channel, result, job = key, %why, "notification not sent");
+            }
+            Err(why) => tracing::warn!(channel, result, job = key, %why, "notification not sent"),
+        }
+        sent
+    }
+
+    async fn attempt(&self, to: &Address, message: &Message, key: &str) -> Result<Sent, NotSent> {
         let Channels { web_push, apns, fcm, mail, sms, .. } = &*self.0;
         match to {
             Address::WebPush { endpoint, p256dh, auth } => {
@@ -135,6 +165,29 @@ impl Senders {
             }
             Address::Phone { number } => on(sms.as_ref(), "sms")?.send(number, message, key).await,
         }
+    }
+}
+
+fn attempts() -> IntCounterVec {
+    let help = "Attempts to send a notification, by channel and result.";
+    let options = Opts::new("roost_notification_attempts_total", help);
+    let attempts = IntCounterVec::new(options, &["channel", "result"]).expect("sound names");
+    // Alerts on an increase miss the first one of a series that was not there before.
+    for channel in CHANNELS {
+        for result in ["sent", "gone", "later", "held", "refused", "misconfigured", "unknown"] {
+            attempts.with_label_values(&[name(channel), result]).reset();
+        }
+    }
+    attempts
+}
+
+fn name(channel: Channel) -> &'static str {
+    match channel {
+        Channel::WebPush => "web_push",
+        Channel::Apns => "apns",
+        Channel::Fcm => "fcm",
+        Channel::Mail => "mail",
+        Channel::Sms => "sms",
     }
 }
 

@@ -41,12 +41,25 @@ pub struct Settings {
     pub fcm_url: String,
     /// The key of a Google service account, as JSON.
     pub fcm_key_file: String,
-    /// The SMTP server that takes mails: `smtps://host:465` with TLS, or `smtp://host:587` with STARTTLS.
+    /// The SMTP server that takes mails: `smtps://host:465` with TLS, `smtp://host:587` with STARTTLS, or
+    /// `smtp+insecure://host:25` with neither.
     pub mail_relay: String,
     /// The user name for it.
     pub mail_user: String,
     /// The password for it.
     pub mail_password_file: String,
+    /// The token endpoint of OAuth 2.0, if the relay wants an access token in place of a password.
+    pub mail_oauth_token_url: String,
+    /// The id of the client there.
+    pub mail_oauth_client_id: String,
+    /// Its secret.
+    pub mail_oauth_client_secret_file: String,
+    /// A refresh token. Without one the grant is `client_credentials`.
+    pub mail_oauth_refresh_token_file: String,
+    /// The scope of the access token.
+    pub mail_oauth_scope: String,
+    /// Most connections of a node to the relay: 1 to 100.
+    pub mail_connections_max: u32,
     /// The sender of mails: `Name <address>`.
     pub mail_from: String,
     /// The webhook that takes text messages.
@@ -72,6 +85,12 @@ impl Default for Settings {
             mail_relay: none(),
             mail_user: none(),
             mail_password_file: none(),
+            mail_oauth_token_url: none(),
+            mail_oauth_client_id: none(),
+            mail_oauth_client_secret_file: none(),
+            mail_oauth_refresh_token_file: none(),
+            mail_oauth_scope: none(),
+            mail_connections_max: 10,
             mail_from: none(),
             sms_url: none(),
             sms_secret_file: none(),

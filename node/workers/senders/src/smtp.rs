@@ -1,178 +1,201 @@
-//! SMTP client (RFC 5321): one connection to a mail relay.
+//! One connection to a mail relay (RFC 5321). `lettre` reads replies and extensions, and makes the logins.
 
-use std::io::{Error, ErrorKind};
+use std::fmt::{Display, Write as _};
+use std::io;
 use std::sync::Arc;
 
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
+use lettre::transport::smtp::authentication::{Credentials, Mechanism};
+use lettre::transport::smtp::commands::{Auth, Ehlo, Quit, Starttls};
+use lettre::transport::smtp::extension::{ClientId, Extension, ServerInfo};
+use lettre::transport::smtp::response::Response;
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
-/// Longest line of a reply, in bytes: four times what RFC 5321, 4.5.3.1.5, allows.
-const LINE_BYTES_MAX: u64 = 2_048;
+/// Longest reply, in bytes: many times what relays say.
+const REPLY_BYTES_MAX: u64 = 64 << 10;
 
-/// Most lines of a reply.
-const LINES_MAX: usize = 100;
+/// Most challenges of a login: LOGIN has two.
+const CHALLENGES_MAX: usize = 2;
+
+/// Where a relay is, and how it is spoken to.
+#[derive(Debug)]
+pub(crate) struct Endpoint {
+    pub(crate) host: String,
+    pub(crate) port: u16,
+    pub(crate) security: Security,
+    pub(crate) tls: Arc<ClientConfig>,
+    /// The domain that it knows us by.
+    pub(crate) hello: String,
+}
+
+/// When a connection uses TLS.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Security {
+    /// From its beginning.
+    Implicit,
+    /// After STARTTLS, if the relay offers that.
+    Opportunistic,
+    /// Never.
+    Off,
+}
 
 /// A connection that has said hello.
 pub(crate) struct Connection {
     stream: BufReader<Box<dyn Stream>>,
-    is_encrypted: bool,
-    /// What the relay can do, in capital letters.
-    extensions: Vec<String>,
+    /// What the relay can do.
+    server: ServerInfo,
+    pub(crate) is_encrypted: bool,
 }
 
 trait Stream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for S {}
 
-/// A user of a relay.
-pub(crate) struct Login {
-    pub(crate) user: String,
-    pub(crate) password: String,
-}
-
-/// What a relay has replied.
-#[derive(Debug)]
-pub(crate) struct Reply {
-    pub(crate) code: u16,
-    lines: Vec<String>,
-}
-
 /// Why a step has failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SmtpError {
     /// The connection is of no use any more.
-    #[error(transparent)]
-    Broken(#[from] Error),
+    #[error("{0}")]
+    Broken(String),
     /// The relay has refused it.
-    #[error("{} {}", .0.code, .0.lines.join(" "))]
-    Refused(Reply),
+    #[error("{code} {text}")]
+    Refused { code: u16, text: String },
     /// The relay cannot do what the settings want.
     #[error("{0}")]
-    Unable(&'static str),
+    Unable(String),
 }
 
-impl Connection {
-    /// Connects, with TLS from the beginning if there is a configuration for it.
-    pub(crate) async fn open(
-        host: &str,
-        port: u16,
-        tls: Option<Arc<ClientConfig>>,
-        hello: &str,
-    ) -> Result<Self, SmtpError> {
-        let stream = TcpStream::connect((host, port)).await?;
-        stream.set_nodelay(true)?;
-        let is_encrypted = tls.is_some();
-        let stream: Box<dyn Stream> = match tls {
-            Some(tls) => Box::new(encrypted(tls, host, stream).await?),
-            None => Box::new(stream),
-        };
-        let (stream, extensions) = (BufReader::new(stream), Vec::new());
-        let mut connection = Self { stream, is_encrypted, extensions };
+impl Endpoint {
+    /// Connects, and says hello.
+    pub(crate) async fn connect(&self) -> Result<Connection, SmtpError> {
+        let socket = TcpStream::connect((self.host.as_str(), self.port)).await?;
+        socket.set_nodelay(true)?;
+        let (stream, server) = (BufReader::new(Box::new(socket) as _), ServerInfo::default());
+        let mut connection = Connection { stream, server, is_encrypted: false };
+        if self.security == Security::Implicit {
+            connection = self.encrypt(connection).await?;
+        }
         connection.reply().await?;
-        connection.greet(hello).await?;
+        self.greet(&mut connection).await?;
+        let can_start = connection.server.supports_feature(Extension::StartTls);
+        if self.security == Security::Opportunistic && can_start {
+            connection.send(Starttls).await?;
+            connection = self.encrypt(connection).await?;
+            self.greet(&mut connection).await?;
+        }
         Ok(connection)
     }
 
-    pub(crate) fn is_encrypted(&self) -> bool {
-        self.is_encrypted
-    }
-
-    /// Whether the relay has an extension.
-    pub(crate) fn has(&self, extension: &str) -> bool {
-        self.extensions.iter().any(|it| it.split(' ').next() == Some(extension))
-    }
-
-    /// Goes on with TLS.
-    pub(crate) async fn start_tls(
-        mut self,
-        tls: Arc<ClientConfig>,
-        host: &str,
-        hello: &str,
-    ) -> Result<Self, SmtpError> {
-        self.command("STARTTLS").await?;
+    async fn encrypt(&self, plain: Connection) -> Result<Connection, SmtpError> {
+        let name = ServerName::try_from(self.host.clone());
+        let name = name.map_err(|error| SmtpError::Unable(format!("{}: {error}", self.host)))?;
         // What came before TLS is dropped with the buffer: anyone could have said it.
-        let stream = encrypted(tls, host, self.stream.into_inner()).await?;
-        self.stream = BufReader::new(Box::new(stream));
-        self.is_encrypted = true;
-        self.greet(hello).await?;
-        Ok(self)
+        let socket = plain.stream.into_inner();
+        let stream = TlsConnector::from(Arc::clone(&self.tls)).connect(name, socket).await?;
+        let (stream, server) = (BufReader::new(Box::new(stream) as _), ServerInfo::default());
+        Ok(Connection { stream, server, is_encrypted: true })
     }
 
-    /// Logs in.
-    pub(crate) async fn log_in(&mut self, login: &Login) -> Result<(), SmtpError> {
-        let Login { user, password } = login;
-        let offered = self.extensions.iter().find_map(|it| it.strip_prefix("AUTH "));
-        let offers = |name: &str| offered.is_some_and(|it| it.split(' ').any(|it| it == name));
-        if offers("PLAIN") {
-            let proof = BASE64_STANDARD.encode(format!("\0{user}\0{password}"));
-            self.command(&format!("AUTH PLAIN {proof}")).await?;
-        } else if offers("LOGIN") {
-            self.command("AUTH LOGIN").await?;
-            self.command(&BASE64_STANDARD.encode(user)).await?;
-            self.command(&BASE64_STANDARD.encode(password)).await?;
-        } else {
-            return Err(SmtpError::Unable("the relay takes no password"));
-        }
+    async fn greet(&self, connection: &mut Connection) -> Result<(), SmtpError> {
+        let reply = connection.send(Ehlo::new(ClientId::Domain(self.hello.clone()))).await?;
+        connection.server = ServerInfo::from_response(&reply).map_err(broken)?;
         Ok(())
-    }
-
-    /// Sends a command, and reads the reply.
-    pub(crate) async fn command(&mut self, line: &str) -> Result<Reply, SmtpError> {
-        if line.contains(['\r', '\n']) {
-            return Err(Error::new(ErrorKind::InvalidInput, "a line break in a command").into());
-        }
-        self.stream.write_all(format!("{line}\r\n").as_bytes()).await?;
-        self.stream.flush().await?;
-        self.reply().await
-    }
-
-    /// Sends the content of a mail, whose lines end with CR and LF.
-    pub(crate) async fn content(&mut self, content: &str) -> Result<Reply, SmtpError> {
-        let content = content.replace("\r\n.", "\r\n..");
-        self.stream.write_all(format!("{content}\r\n.\r\n").as_bytes()).await?;
-        self.stream.flush().await?;
-        self.reply().await
-    }
-
-    async fn greet(&mut self, hello: &str) -> Result<(), SmtpError> {
-        let reply = self.command(&format!("EHLO {hello}")).await?;
-        self.extensions = reply.lines.iter().map(|it| it.to_uppercase()).collect();
-        Ok(())
-    }
-
-    async fn reply(&mut self) -> Result<Reply, SmtpError> {
-        let mut lines = Vec::new();
-        for _ in 0..LINES_MAX {
-            let mut line = Vec::new();
-            (&mut self.stream).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).await?;
-            let line = String::from_utf8_lossy(&line);
-            let parts = line.trim_end().split_at_checked(3);
-            let code = parts.and_then(|(code, rest)| Some((code.parse().ok()?, rest)));
-            let Some((code, rest)) = code.filter(|_| line.ends_with('\n')) else {
-                return Err(Error::new(ErrorKind::InvalidData, "this is no mail relay").into());
-            };
-            lines.push(rest.get(1..).unwrap_or_default().to_owned());
-            if !rest.starts_with('-') {
-                let reply = Reply { code, lines };
-                let is_good = (200..400).contains(&code);
-                return if is_good { Ok(reply) } else { Err(SmtpError::Refused(reply)) };
-            }
-        }
-        Err(Error::new(ErrorKind::InvalidData, "the reply has no end").into())
     }
 }
 
-async fn encrypted<S: Stream + 'static>(
-    tls: Arc<ClientConfig>,
-    host: &str,
-    stream: S,
-) -> Result<impl Stream + use<S>, SmtpError> {
-    let name = ServerName::try_from(host.to_owned());
-    let name = name.map_err(|_malformed| SmtpError::Unable("the host of the relay is no name"))?;
-    Ok(TlsConnector::from(tls).connect(name, stream).await?)
+impl Connection {
+    /// Whether the relay takes addresses that are not ASCII.
+    pub(crate) fn has_utf8(&self) -> bool {
+        self.server.supports_feature(Extension::SmtpUtfEight)
+    }
+
+    /// Logs in with the first of `mechanisms` that the relay offers.
+    pub(crate) async fn log_in(
+        &mut self,
+        mechanisms: &[Mechanism],
+        credentials: &Credentials,
+    ) -> Result<(), SmtpError> {
+        let unable = || SmtpError::Unable(format!("the relay takes no login by {mechanisms:?}"));
+        let mechanism = self.server.get_auth_mechanism(mechanisms).ok_or_else(unable)?;
+        let mut next = Auth::new(mechanism, credentials.clone(), None);
+        for _ in 0..=CHALLENGES_MAX {
+            // Gmail refuses an access token with a challenge, which has no answer.
+            let refused =
+                |error| SmtpError::Unable(format!("the relay refuses the login: {error}"));
+            let reply = self.send(next.map_err(refused)?).await?;
+            if !reply.has_code(334) {
+                return Ok(());
+            }
+            next = Auth::new_from_response(mechanism, credentials.clone(), &reply);
+        }
+        Err(unable())
+    }
+
+    /// Sends a command, and reads the reply.
+    pub(crate) async fn command(&mut self, line: &str) -> Result<(), SmtpError> {
+        if line.contains(['\r', '\n']) {
+            return Err(broken("a line break in a command"));
+        }
+        self.send(format!("{line}\r\n")).await.map(drop)
+    }
+
+    /// Sends the content of a mail, whose lines end with CR and LF.
+    pub(crate) async fn content(&mut self, content: &str) -> Result<(), SmtpError> {
+        self.send(content.replace("\r\n.", "\r\n..") + "\r\n.\r\n").await.map(drop)
+    }
+
+    /// Says QUIT, and closes it.
+    pub(crate) async fn quit(mut self) -> Result<(), SmtpError> {
+        self.send(Quit).await?;
+        Ok(self.stream.shutdown().await?)
+    }
+
+    async fn send(&mut self, lines: impl Display) -> Result<Response, SmtpError> {
+        let lines = lines.to_string();
+        self.stream.write_all(lines.as_bytes()).await?;
+        self.stream.flush().await?;
+        self.reply().await
+    }
+
+    async fn reply(&mut self) -> Result<Response, SmtpError> {
+        let (mut stream, mut text) = ((&mut self.stream).take(REPLY_BYTES_MAX), String::new());
+        loop {
+            let mut line = Vec::new();
+            stream.read_until(b'\n', &mut line).await?;
+            if !line.ends_with(b"\n") {
+                return Err(broken("the reply of the relay has no end"));
+            }
+            // Relays are less strict than the parser: about line ends, encodings, and a code without a text.
+            let words = String::from_utf8_lossy(&line);
+            write!(text, "{:4}\r\n", words.trim_end()).expect("a string takes any text");
+            if line.get(3) != Some(&b'-') {
+                break;
+            }
+        }
+        let reply: Response = text.parse().map_err(broken)?;
+        if reply.is_positive() {
+            return Ok(reply);
+        }
+        let text = reply.message().collect::<Vec<_>>().join(" ");
+        Err(SmtpError::Refused { code: reply.code().into(), text })
+    }
+}
+
+fn broken(why: impl Display) -> SmtpError {
+    SmtpError::Broken(why.to_string())
+}
+
+impl From<io::Error> for SmtpError {
+    fn from(error: io::Error) -> Self {
+        // An untrusted certificate, or a port without TLS: no further attempt changes that.
+        match error.get_ref().and_then(|it| it.downcast_ref::<rustls::Error>()) {
+            Some(error) => Self::Unable(format!(
+                "TLS with the relay failed: {error}; see root_cert_file and the schemes of mail_relay"
+            )),
+            None => Self::Broken(error.to_string()),
+        }
+    }
 }

@@ -112,12 +112,7 @@ impl WebPush {
                 Err(answer.later(Some(BUSY)))
             }
             500..=599 => Err(answer.later(None)),
-            status => {
-                if matches!(status, 401 | 403) {
-                    tracing::warn!(origin, %answer, "push service refuses the VAPID token");
-                }
-                Err(NotSent::Refused(answer.to_string()))
-            }
+            _ => Err(NotSent::Refused(answer.to_string())),
         }
     }
 }

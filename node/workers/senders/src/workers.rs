@@ -18,7 +18,6 @@ use tokio::time::Instant;
 
 use crate::message::Message;
 use crate::outcome::{NotSent, Sent};
-use crate::relay::CONNECTIONS_MAX;
 use crate::senders::{CHANNELS, Senders};
 
 /// Messages of a queue that are sent at once by a node: each mostly waits for a service.
@@ -44,12 +43,12 @@ enum Step {
 /// The workers of all channels. A channel that is off has one as well, which says so.
 pub fn workers(senders: &Senders, driver: &Driver) -> Vec<Worker> {
     let worker = |channel: Channel| {
+        let at_once = if channel == Channel::Mail { senders.mail_connections() } else { AT_ONCE };
         let (senders, driver) = (senders.clone(), driver.clone());
         let run = move |job, handle| {
             let (senders, driver) = (senders.clone(), driver.clone());
             async move { run(&senders, &driver, &job, &handle).await }
         };
-        let at_once = if channel == Channel::Mail { CONNECTIONS_MAX } else { AT_ONCE };
         // A notification ends by its own time, not after some attempts.
         let backoff = Backoff { first_seconds: 5, max_seconds: 600 };
         let settings = QueueSettings { attempts_max: None, backoff, ..QueueSettings::default() };
@@ -131,6 +130,7 @@ fn consequence(
             return Ok(failed(error.to_string()));
         }
         NotSent::Later { after, .. } => *after,
+        NotSent::Held(left) => Some(*left),
         NotSent::Misconfigured(_) => Some(crate::holds::PAUSE),
     };
     // Another channel may be quicker than the next attempt.
@@ -159,7 +159,21 @@ async fn send(
     let templates = templates.flat_map(|it| it.templates).collect();
     let known = Known { handles, templates, origin: origin.to_owned() };
     let message = Message::of(&delivery, compose(&delivery, &known));
-    senders.send(&delivery.address, &message, key).await
+    let sent = senders.send(&delivery.address, &message, key).await;
+    if delivery.address.channel() == Channel::Mail { sent.map_err(for_users) } else { sent }
+}
+
+/// Leaves out the words of a relay, which name hosts and accounts of the operator: users see why a delivery has failed.
+fn for_users(mut error: NotSent) -> NotSent {
+    match &mut error {
+        NotSent::Gone(why)
+        | NotSent::Later { why, .. }
+        | NotSent::Refused(why)
+        | NotSent::Misconfigured(why)
+        | NotSent::Unknown(why) => "the mail relay has not confirmed it".clone_into(why),
+        NotSent::Held(_) => {}
+    }
+    error
 }
 
 /// Reads the notifications of a delivery as its user may read them now: the job may have waited for hours.

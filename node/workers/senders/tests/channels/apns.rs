@@ -109,3 +109,16 @@ async fn a_channel_that_is_misconfigured_pauses() {
     assert_eq!(outcome(&rig.send(&device()).await), ("later", Some(300)));
     assert_eq!(rig.received().len(), 1);
 }
+
+#[tokio::test]
+async fn the_topic_of_another_team_pauses_nothing() {
+    let rig = rig(|it| match it.header("apns-topic") {
+        "com.example.app" => Some(Reply::status(200)),
+        _ => Some(reply(403, "InvalidProviderToken")),
+    });
+    let rig = rig.await;
+    let foreign = Address::Apns { token: "01".to_owned(), topic: "org.other".to_owned() };
+    for (to, expected) in [(device(), "sent"), (foreign, "refused"), (device(), "sent")] {
+        assert_eq!(outcome(&rig.send(&to).await).0, expected);
+    }
+}

@@ -92,9 +92,11 @@ async fn an_app_gets_what_google_expects() {
 async fn each_error_has_its_consequence() {
     let cases = [
         (404, "UNREGISTERED", "gone", 1),
-        (400, "INVALID_ARGUMENT", "refused", 1),
-        (403, "SENDER_ID_MISMATCH", "misconfigured", 1),
-        (401, "THIRD_PARTY_AUTH_ERROR", "misconfigured", 1),
+        (400, "INVALID_ARGUMENT", "gone", 1),
+        (400, "", "refused", 1),
+        (403, "", "misconfigured", 1),
+        (403, "SENDER_ID_MISMATCH", "refused", 1),
+        (401, "THIRD_PARTY_AUTH_ERROR", "refused", 1),
         // The access token has ended early: another one is fetched.
         (401, "", "misconfigured", 2),
         (429, "QUOTA_EXCEEDED", "later", 1),
@@ -111,4 +113,36 @@ async fn each_error_has_its_consequence() {
         let messages = rig.received().into_iter().filter(|it| it.path != "/token").count();
         assert_eq!((outcome(&sent).0, messages), (expected, count), "{code}: {sent:?}");
     }
+}
+
+#[tokio::test]
+async fn a_bad_token_stops_nobody_else_and_is_counted() {
+    let rig = rig(|request| {
+        let body: Value = serde_json::from_slice(&request.body).expect("well-formed");
+        let (status, details) = match body["message"]["token"].as_str() {
+            Some("foreign") => (403, json!([{ "errorCode": "SENDER_ID_MISMATCH" }])),
+            Some("innocent") => {
+                let violation = json!({ "fieldViolations": [{ "field": "message.android.ttl" }] });
+                (400, json!([{ "errorCode": "INVALID_ARGUMENT" }, violation]))
+            }
+            _ => (200, json!([])),
+        };
+        let body = json!({ "error": { "details": details } }).to_string();
+        Some(Reply { body, ..Reply::status(status) })
+    });
+    let rig = rig.await;
+    // A foreign token is deleted only when the project is known to be the right one.
+    let cases = [
+        ("foreign", "refused"),
+        ("app", "sent"),
+        ("foreign", "gone"),
+        ("innocent", "refused"),
+        ("app", "sent"),
+    ];
+    for (token, expected) in cases {
+        let sent = rig.send(&Address::Fcm { token: token.to_owned() }).await;
+        assert_eq!(outcome(&sent).0, expected, "{token}: {sent:?}");
+    }
+    let count = |result| rig.senders.attempts().with_label_values(&["fcm", result]).get();
+    assert_eq!(["sent", "refused", "gone"].map(count), [2, 2, 1]);
 }

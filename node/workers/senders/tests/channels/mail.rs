@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use rcgen::generate_simple_self_signed;
+use senders::sink::{Received, Reply, Sink};
 use senders::{Message, NotSent, Ports, Senders, Sent, Settings};
 use serde_json::{Value, json};
 use social::notifications::api::Address;
@@ -152,14 +153,15 @@ async fn a_mail_is_finished_when_its_sender_is_gone() {
 
 #[tokio::test]
 async fn a_relay_gets_few_connections_however_many_mails() {
-    let Some(mut post) = Post::open(&[], |it| it).await else { return };
+    let few = |it| Settings { mail_connections_max: 3, ..it };
+    let Some(mut post) = Post::open(&[], few).await else { return };
     let sent = futures::future::join_all((0..50).map(|_| post.send("ann@example.com"))).await;
     assert!(sent.iter().all(Result::is_ok), "{sent:?}");
     let mut connections = 0;
     for _ in 0..50 {
         connections = post.mail().await["connections"].as_u64().expect("well-formed");
     }
-    assert!((2..=10).contains(&connections), "{connections}");
+    assert!((2..=3).contains(&connections), "{connections}");
 }
 
 #[tokio::test]
@@ -197,4 +199,72 @@ async fn a_relay_that_is_silent_or_away_is_tried_again() {
     drop(listener);
     let away = senders.send(&address, &message(), "job-1").await;
     assert_eq!(outcome(&away).0, "later", "{away:?}");
+}
+
+#[tokio::test]
+async fn a_refusal_resets_the_connection_and_one_of_the_sender_pauses_the_channel() {
+    let Some(mut post) = Post::open(&[], |it| it).await else { return };
+    assert_eq!(outcome(&post.send("gone@example.com").await).0, "gone");
+    post.send("ann@example.com").await.expect("well-formed");
+    let mail = post.mail().await;
+    assert_eq!((&mail["connections"], &mail["resets"]), (&json!(1), &json!(1)));
+
+    assert_eq!(outcome(&post.send("elsewhere@example.com").await).0, "misconfigured");
+    assert_eq!(post.mail().await, "quit");
+    assert!(matches!(post.send("ann@example.com").await, Err(NotSent::Held(_))));
+}
+
+#[tokio::test]
+async fn an_untrusted_certificate_is_reported_unless_tls_is_off() {
+    let made = generate_simple_self_signed(vec!["127.0.0.1".to_owned()]).expect("well-formed");
+    let (cert, key) = (file(&made.cert.pem()), file(&made.signing_key.serialize_pem()));
+    let arguments = [cert, key, "optional".to_owned()];
+    for (scheme, expected) in [("smtp:", "misconfigured"), ("smtp+insecure:", "sent")] {
+        let with_scheme =
+            |it: Settings| Settings { mail_relay: it.mail_relay.replace("smtp:", scheme), ..it };
+        let Some(post) = Post::open(&arguments, with_scheme).await else { return };
+        let sent = post.send("ann@example.com").await;
+        assert_eq!(outcome(&sent).0, expected, "{sent:?}");
+    }
+}
+
+#[tokio::test]
+async fn an_access_token_takes_the_place_of_a_password() {
+    let answer = |request: Received| {
+        let client = "client_id=roost&client_secret=a%2Bb";
+        let form = String::from_utf8_lossy(&request.body).replace(client, "CLIENT");
+        let token = match form.as_str() {
+            "grant_type=client_credentials&CLIENT&scope=mail"
+            | "grant_type=refresh_token&CLIENT&refresh_token=good&scope=mail" => "granted",
+            "grant_type=refresh_token&CLIENT&refresh_token=other&scope=mail" => "of another user",
+            _ => return Some(Reply::status(400)),
+        };
+        let body = json!({ "access_token": token, "expires_in": 3_599 }).to_string();
+        Some(Reply { body, ..Reply::status(200) })
+    };
+    let ports = Ports { deadline: TIMEOUT, ..ports() };
+    let provider = Sink::start(&ports.context, answer).await.expect("there are ports");
+    let made = generate_simple_self_signed(vec!["127.0.0.1".to_owned()]).expect("well-formed");
+    let files = [file(&made.cert.pem()), file(&made.signing_key.serialize_pem())];
+    let cases = [
+        (String::new(), "sent"),
+        (file("good"), "sent"),
+        (file("other"), "misconfigured"),
+        (file("revoked"), "misconfigured"),
+    ];
+    for (refresh_token, expected) in cases {
+        let with_oauth = |settings| Settings {
+            root_cert_file: file(&(made.cert.pem() + &provider.certificate)),
+            mail_user: "ann@example.com".to_owned(),
+            mail_oauth_token_url: provider.url(),
+            mail_oauth_client_id: "roost".to_owned(),
+            mail_oauth_client_secret_file: file("a+b"),
+            mail_oauth_refresh_token_file: refresh_token,
+            mail_oauth_scope: "mail".to_owned(),
+            ..settings
+        };
+        let Some(relay) = Post::open_with(&files, with_oauth, &ports).await else { return };
+        let sent = relay.send("ann@example.com").await;
+        assert_eq!(outcome(&sent).0, expected, "{sent:?}");
+    }
 }

@@ -110,6 +110,9 @@ pub(crate) fn outcome(sent: &Result<Sent, NotSent>) -> (&'static str, Option<u64
         Err(NotSent::Later { after, .. }) => {
             ("later", after.map(|it| it.as_secs() + u64::from(it.subsec_nanos() > 0)))
         }
+        Err(NotSent::Held(left)) => {
+            ("later", Some(left.as_secs() + u64::from(left.subsec_nanos() > 0)))
+        }
         Err(NotSent::Refused(_)) => ("refused", None),
         Err(NotSent::Misconfigured(_)) => ("misconfigured", None),
         Err(NotSent::Unknown(_)) => ("unknown", None),

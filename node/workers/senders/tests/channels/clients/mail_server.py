@@ -1,10 +1,11 @@
 """Mail server on this machine. Prints its port, then each mail as a line of JSON.
 
-python mail_server.py [CERTIFICATE KEY]: with both it wants STARTTLS and the password "correct horse".
-What it does with a mail depends on the name before the @ of the recipient.
+python mail_server.py [CERTIFICATE KEY [optional]]: with both it wants STARTTLS and the password "correct horse", or the access token "granted".
+With "optional" it takes mails without them, too. What it does with a mail depends on the name before the @ of the recipient.
 """
 
 import asyncio
+import base64
 import json
 import ssl
 import sys
@@ -13,6 +14,7 @@ from email import message_from_bytes, policy
 from aiosmtpd.smtp import SMTP, AuthResult
 
 connections = 0
+resets = 0
 
 
 def say(what):
@@ -27,7 +29,8 @@ class Handler:
         refused = {
             "gone": "550 5.1.1 No such user",
             "full": "452 4.2.2 Mailbox full",
-            "blocked": "550 5.7.1 Blocked by policy",
+            "blocked": "550 5.7.1 Blocked by the policy of 10.5.1.12",
+            "elsewhere": "554 5.7.1 Relay access denied",
         }
         if name in refused:
             return refused[name]
@@ -40,8 +43,21 @@ class Handler:
         mail = message_from_bytes(envelope.content, policy=policy.default)
         parts = {it.get_content_type(): it.get_content() for it in mail.iter_parts()}
         headers = {name.lower(): str(value) for name, value in mail.items()}
-        say({"to": envelope.rcpt_tos, "headers": headers, "parts": parts, "connections": connections})
+        say({"to": envelope.rcpt_tos, "headers": headers, "parts": parts, "connections": connections, "resets": resets})
         return "250 OK"
+
+    async def handle_RSET(self, server, session, envelope):
+        global resets
+        resets += 1
+        return "250 OK"
+
+    async def handle_QUIT(self, server, session, envelope):
+        say("quit")
+        return "221 Bye"
+
+    async def auth_XOAUTH2(self, server, arguments):
+        expected = b"user=ann@example.com\1auth=Bearer granted\1\1"
+        return AuthResult(success=base64.b64decode(arguments[1]) == expected, handled=False)
 
 
 def check(server, session, envelope, mechanism, data):
@@ -54,8 +70,9 @@ def serve():
     if len(sys.argv) == 1:
         return SMTP(Handler(), enable_SMTPUTF8=True)
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
-    context.load_cert_chain(*sys.argv[1:])
-    return SMTP(Handler(), tls_context=context, require_starttls=True, auth_required=True, authenticator=check)
+    context.load_cert_chain(*sys.argv[1:3])
+    is_strict = "optional" not in sys.argv
+    return SMTP(Handler(), tls_context=context, require_starttls=is_strict, auth_required=is_strict, authenticator=check)
 
 
 async def main():
