@@ -37,6 +37,12 @@ pub(crate) async fn stored(
     name: BlobName,
     range: Range<u64>,
 ) -> io::Result<ByteStream> {
+    let bytes = open(store, name, range.clone()).await?;
+    let resuming = Resuming { store: store.clone(), name, range, bytes, has_progressed: false };
+    Ok(stream::try_unfold(resuming, Resuming::next).boxed())
+}
+
+async fn open(store: &BlobStore, name: BlobName, range: Range<u64>) -> io::Result<ByteStream> {
     let options = GetOptions { range: Some(GetRange::Bounded(range)), ..GetOptions::default() };
     let got = store.get(name, options).await?;
     let range = got.range.clone();
@@ -44,6 +50,40 @@ pub(crate) async fn stored(
         GetResultPayload::Stream(bytes) => bytes.map_err(io::Error::from).boxed(),
         GetResultPayload::File(file, _) => stream::try_unfold(Some((file, range)), piece).boxed(),
     })
+}
+
+/// A read that asks for the rest when its request breaks off. A request to S3 has a deadline, and a client may read
+/// for much longer.
+struct Resuming {
+    store: BlobStore,
+    name: BlobName,
+    /// What has not come yet.
+    range: Range<u64>,
+    bytes: ByteStream,
+    /// Whether the present request has brought anything. One that fails without is the last.
+    has_progressed: bool,
+}
+
+impl Resuming {
+    async fn next(mut self) -> io::Result<Option<(Bytes, Self)>> {
+        while !self.range.is_empty() {
+            match self.bytes.try_next().await {
+                Ok(None) => break,
+                Ok(Some(piece)) => {
+                    self.range.start += piece.len() as u64;
+                    self.has_progressed |= !piece.is_empty();
+                    return Ok(Some((piece, self)));
+                }
+                Err(error) if self.has_progressed => {
+                    tracing::debug!(%error, from = self.range.start, "resuming the read of a blob");
+                    self.bytes = open(&self.store, self.name, self.range.clone()).await?;
+                    self.has_progressed = false;
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(None)
+    }
 }
 
 type Rest = Option<(File, Range<u64>)>;

@@ -1,6 +1,6 @@
 //! Clients of S3 services.
 
-use object_store::aws::AmazonS3Builder;
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
 use rustls::crypto::ring::default_provider;
 
 /// Begins a client of an S3 service. Build those of `object_store` with it: they panic if the process has no
@@ -8,5 +8,160 @@ use rustls::crypto::ring::default_provider;
 pub fn s3_client() -> AmazonS3Builder {
     // An error says that the process has one already.
     default_provider().install_default().ok();
-    AmazonS3Builder::new()
+    // Blobs are deleted one by one, and some services have no `DeleteObjects`.
+    AmazonS3Builder::new().with_disable_bulk_delete(true)
+}
+
+/// Gives a client the region and the credentials that the `AWS_` variables of `environment` name: a key, or a web
+/// identity, or the role of a container. With none it asks for the role of the instance.
+///
+/// Other variables, such as the endpoint, are not taken: they may be meant for another of two places.
+pub(crate) fn with_credentials_of(
+    environment: &AmazonS3Builder,
+    client: AmazonS3Builder,
+) -> AmazonS3Builder {
+    let keys = [
+        Key::AccessKeyId,
+        Key::ContainerAuthorizationTokenFile,
+        Key::ContainerCredentialsFullUri,
+        Key::ContainerCredentialsRelativeUri,
+        Key::MetadataEndpoint,
+        Key::Region,
+        Key::RoleArn,
+        Key::RoleSessionName,
+        Key::SecretAccessKey,
+        Key::StsEndpoint,
+        Key::Token,
+        Key::WebIdentityTokenFile,
+    ];
+    let given = keys.into_iter().filter_map(|key| Some((key, environment.get_config_value(&key)?)));
+    given.fold(client, |client, (key, value)| client.with_config(key, value))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+    use std::sync::Arc;
+
+    use entity::Id;
+    use futures::TryStreamExt;
+    use tasks::{Drift, NodeContext, Shared};
+    use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+    use tokio::net::{TcpListener, TcpStream};
+
+    use super::*;
+    use crate::reader::stored;
+    use crate::settings::Place;
+    use crate::store::{BlobName, BlobStore};
+
+    const NAME: BlobName = BlobName { owner: Id(1), blob: Id(2) };
+
+    /// Bytes after which the service breaks off a response.
+    const SENT_BYTES_MAX: usize = 30;
+
+    /// An S3 service that ignores conditions, has no `DeleteObjects`, and breaks off long responses.
+    #[derive(Default)]
+    struct Service {
+        objects: BTreeMap<String, Vec<u8>>,
+        /// Of all requests, in lower case.
+        heads: Vec<String>,
+    }
+
+    impl Service {
+        fn respond(&mut self, head: String, body: Vec<u8>) -> Vec<u8> {
+            let [method, path] = [0, 1].map(|it| head.split(' ').nth(it).unwrap().to_owned());
+            let from = header(&head, "range: bytes=").unwrap_or(0);
+            self.heads.push(head);
+            let head = |status: &str, length: usize, more: &str| {
+                let usual = "connection: close\r\nlast-modified: Thu, 01 Jan 2026 00:00:00 GMT";
+                format!("HTTP/1.1 {status}\r\n{usual}\r\ncontent-length: {length}\r\n{more}\r\n")
+                    .into_bytes()
+            };
+            match (method.as_str(), self.objects.get(&path)) {
+                ("put", _) => {
+                    self.objects.insert(path, body);
+                    head("200 OK", 0, "etag: \"0\"\r\n")
+                }
+                ("delete", _) => {
+                    self.objects.remove(&path);
+                    head("204 No Content", 0, "")
+                }
+                ("get", Some(all)) => {
+                    // Another tag each time: the library gives up, as it does when its retries are used up.
+                    let (size, tag) = (all.len(), self.heads.len());
+                    let more = format!(
+                        "etag: \"{tag}\"\r\ncontent-range: bytes {from}-{}/{size}\r\n",
+                        size - 1
+                    );
+                    let sent = &all[from..size.min(from + SENT_BYTES_MAX)];
+                    [&head("206 Partial Content", size - from, &more), sent].concat()
+                }
+                _ => head("404 Not Found", 0, ""),
+            }
+        }
+    }
+
+    /// The number that follows a text in a head.
+    fn header(head: &str, text: &str) -> Option<usize> {
+        head.split_once(text)?.1.split(['-', '\r']).next()?.parse().ok()
+    }
+
+    async fn serve(stream: TcpStream, service: &Shared<Service>) {
+        let (mut stream, mut head) = (BufReader::new(stream), String::new());
+        while !head.ends_with("\r\n\r\n") {
+            assert_ne!(stream.read_line(&mut head).await.unwrap(), 0);
+        }
+        let head = head.to_lowercase();
+        let mut body = vec![0; header(&head, "content-length: ").unwrap_or(0)];
+        stream.read_exact(&mut body).await.unwrap();
+        stream.write_all(&service.with(|it| it.respond(head, body))).await.unwrap();
+    }
+
+    /// A store without a key in its settings. The environment has one, so that no metadata service is asked.
+    async fn store(context: &NodeContext) -> (BlobStore, Arc<Shared<Service>>) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let endpoint = format!("http://{}", listener.local_addr().unwrap());
+        let service = Arc::new(Shared::new(Service::default()));
+        let served = Arc::clone(&service);
+        context.spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                serve(stream, &served).await;
+            }
+        });
+        let environment = AmazonS3Builder::new()
+            .with_access_key_id("key")
+            .with_secret_access_key("secret")
+            .with_token("session")
+            .with_region("eu-north-1")
+            .with_metadata_endpoint(&endpoint);
+        let store = Place { endpoint, ..Place::default() }.open_s3("bucket", &environment);
+        (store.unwrap(), service)
+    }
+
+    #[tokio::test]
+    async fn the_id_of_a_store_stays_where_conditions_are_ignored() {
+        let context = NodeContext::new(1, Drift::default());
+        let (store, service) = store(&context).await;
+        assert_eq!(store.identify(Id(7)).await.unwrap(), Id(7));
+        assert_eq!(store.identify(Id(8)).await.unwrap(), Id(7));
+
+        let head = service.with(|it| it.heads.remove(0));
+        for signed in ["credential=key/", "/eu-north-1/", "x-amz-security-token: session"] {
+            assert!(head.contains(signed), "{head}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_read_goes_on_where_it_broke_off_and_a_removal_is_a_plain_delete() {
+        let context = NodeContext::new(1, Drift::default());
+        let (store, service) = store(&context).await;
+        let (path, bytes): (_, Vec<u8>) = (format!("/bucket/{}", NAME.path()), (0..70).collect());
+        service.with(|it| it.objects.insert(path.to_lowercase(), bytes.clone()));
+        let pieces: Vec<_> =
+            stored(&store, NAME, 5..70).await.unwrap().try_collect().await.unwrap();
+        assert_eq!(pieces.concat(), bytes[5..]);
+
+        store.remove(vec![NAME]).await.unwrap();
+        assert!(service.with(|it| it.objects.is_empty()));
+    }
 }

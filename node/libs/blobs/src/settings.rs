@@ -5,10 +5,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use config::{Config, Section, SettingError};
+use object_store::aws::AmazonS3Builder;
 use serde::Deserialize;
 
 use crate::cold::Cold;
-use crate::s3::s3_client;
+use crate::s3::{s3_client, with_credentials_of};
 use crate::store::BlobStore;
 
 /// Where these settings are.
@@ -45,7 +46,7 @@ pub struct Place {
     pub endpoint: String,
     /// Its region.
     pub region: String,
-    /// The access key id for it.
+    /// The access key id for it. Without one the credentials are those of the environment, or of a role.
     pub access_key_id: String,
     /// The file with the secret access key.
     pub secret_access_key_file: String,
@@ -122,7 +123,7 @@ impl Place {
     /// Opens a store at this place, or in `folder` if none is set.
     fn open(&self, folder: &Path) -> Result<BlobStore, SettingError> {
         if let Some(place) = self.place.strip_prefix(S3) {
-            return self.open_s3(place);
+            return self.open_s3(place, &AmazonS3Builder::from_env());
         }
         let folder = if self.is_set() { Path::new(&self.place) } else { folder };
         let open = || {
@@ -132,18 +133,28 @@ impl Place {
         open().map_err(|error| SECTION.refuse(format!("place: {}: {error}", folder.display())))
     }
 
-    fn open_s3(&self, place: &str) -> Result<BlobStore, SettingError> {
+    pub(crate) fn open_s3(
+        &self,
+        place: &str,
+        environment: &AmazonS3Builder,
+    ) -> Result<BlobStore, SettingError> {
         let (bucket, prefix) = place.split_once('/').unwrap_or((place, ""));
-        let secret = fs::read_to_string(&self.secret_access_key_file);
-        let secret = secret.map_err(|error| {
+        let mut builder = s3_client().with_bucket_name(bucket).with_region("us-east-1");
+        if self.access_key_id.is_empty() && self.secret_access_key_file.is_empty() {
+            builder = with_credentials_of(environment, builder);
+        } else {
             let file = &self.secret_access_key_file;
-            SECTION.refuse(format!("secret_access_key_file: {file}: {error}"))
-        })?;
-        let mut builder = s3_client()
-            .with_bucket_name(bucket)
-            .with_region(if self.region.is_empty() { "us-east-1" } else { &self.region })
-            .with_access_key_id(&self.access_key_id)
-            .with_secret_access_key(secret.trim());
+            let secret = fs::read_to_string(file);
+            let secret = secret.map_err(|error| {
+                SECTION.refuse(format!("secret_access_key_file: {file}: {error}"))
+            })?;
+            builder = builder
+                .with_access_key_id(&self.access_key_id)
+                .with_secret_access_key(secret.trim());
+        }
+        if !self.region.is_empty() {
+            builder = builder.with_region(&self.region);
+        }
         if !self.endpoint.is_empty() {
             builder = builder.with_endpoint(&self.endpoint).with_allow_http(true);
         }

@@ -13,7 +13,7 @@ use object_store::aws::AmazonS3;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
-use object_store::{GetOptions, GetRange, ObjectStore, ObjectStoreExt, PutPayload};
+use object_store::{GetOptions, GetRange, ObjectStore, ObjectStoreExt, PutMode, PutPayload};
 
 use crate::cold::Cold;
 
@@ -121,14 +121,19 @@ impl BlobStore {
 
     /// Notes an id in a file, and yields the one that was noted first.
     pub(crate) async fn note_once(&self, path: &Path, id: Id) -> io::Result<Id> {
-        let payload = PutPayload::from(id.to_string());
-        let options = object_store::PutMode::Create.into();
-        match self.store.put_opts(path, payload, options).await {
-            Ok(_) => return Ok(id),
-            Err(object_store::Error::AlreadyExists { .. }) => {}
-            Err(error) => return Err(error.into()),
-        }
-        let text = self.store.get(path).await?.bytes().await?;
+        // Read first: some S3 services ignore the condition of a write, and would replace what is there.
+        let found = match self.store.get(path).await {
+            Err(object_store::Error::NotFound { .. }) => {
+                let (payload, options) = (PutPayload::from(id.to_string()), PutMode::Create.into());
+                match self.store.put_opts(path, payload, options).await {
+                    Ok(_) | Err(object_store::Error::AlreadyExists { .. }) => {}
+                    Err(error) => return Err(error.into()),
+                }
+                self.store.get(path).await
+            }
+            found => found,
+        };
+        let text = found?.bytes().await?;
         let id = std::str::from_utf8(&text).ok().and_then(|it| it.trim().parse().ok());
         id.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, format!("{path} is no id")))
     }
