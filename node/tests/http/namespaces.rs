@@ -2,13 +2,15 @@
 //!
 //! Covers: `centrifugo`, `realtime`.
 
+use data_encoding::BASE64URL_NOPAD;
+use entity::digest::sha256;
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::rig::{Answer, Rig, ask, folder, quick, rig};
 use crate::socket::Socket;
 
-const KEY: &str = "the key of the server API";
+const KEY: &str = "the key of the server API, and of tokens";
 
 const NAMESPACES: [&str; 4] = [
     "name = 'room'\nhistory_size = 50\nhistory_ttl = '1h'\nforce_recovery = true\npresence = true
@@ -22,7 +24,9 @@ const NAMESPACES: [&str; 4] = [
 async fn start(name: &str) -> Rig {
     let file = folder(name).join("api.key");
     std::fs::write(&file, format!("{KEY}\n")).expect("it is ours");
-    let config = quick().with("realtime", "api_key_file", file.display().to_string());
+    let file = file.display().to_string();
+    let config = quick().with("realtime", "api_key_file", file.clone());
+    let config = config.with("realtime", "token_hmac_secret_file", file);
     Rig::start(&NAMESPACES.iter().fold(config, |it, table| it.with_table("namespaces", table)))
         .await
 }
@@ -36,6 +40,17 @@ async fn call(rig: &Rig, method: &str, fields: Value) -> Value {
     let answer = post(rig, method, &fields.to_string()).await;
     assert_eq!(answer.status, 200, "{answer:?}");
     answer.json()
+}
+
+/// A token with these claims, signed with HMAC (RFC 2104).
+fn token(claims: &Value) -> String {
+    let encoded = |it: &Value| BASE64URL_NOPAD.encode(it.to_string().as_bytes());
+    let signed = format!("{}.{}", encoded(&json!({ "alg": "HS256" })), encoded(claims));
+    let hash = |pad: u8, text: &[u8]| {
+        let key = KEY.bytes().chain(std::iter::repeat(0)).take(64).map(|it| it ^ pad);
+        sha256(&key.chain(text.iter().copied()).collect::<Vec<_>>())
+    };
+    format!("{signed}.{}", BASE64URL_NOPAD.encode(&hash(0x5c, &hash(0x36, signed.as_bytes()))))
 }
 
 async fn command(socket: &mut Socket, name: &str, fields: Value) -> Value {
@@ -85,6 +100,9 @@ async fn bad_requests_publish_nothing() {
         ("presence", json!({ "channel": "staff:1" }), 108),
         ("disconnect", json!({}), 107),
         ("disconnect", json!({ "user": "1", "disconnect": { "code": 1005 } }), 107),
+        ("disconnect", json!({ "user": "", "all_users": true }), 108),
+        ("publish", json!({ "channel": "room:1", "data": 1, "colour": 1 }), 107),
+        ("subscribe", json!({ "info": 1 }), 104),
         ("nothing", json!({}), 104),
     ];
     for (number, (method, fields, code)) in cases.into_iter().enumerate() {
@@ -172,4 +190,45 @@ async fn presence_lists_more_subscribers_than_fit_an_update_or_a_page() {
     assert_eq!(listed["result"]["presence"].as_object().expect("it is a map").len(), 260);
     let stats = call(&rig, "presence_stats", room).await;
     assert_eq!(stats["result"], json!({ "num_clients": 260, "num_users": 1 }));
+}
+
+#[tokio::test]
+async fn the_server_api_has_its_older_forms_and_error_statuses() {
+    let rig = start("api-forms").await;
+    let key = KEY.replace(' ', "+");
+    let lines = r#"{"id":7,"method":"publish","params":{"channel":"room:1","data":1}}
+        {"method":6,"params":{"channel":"other:1"}}"#;
+    let answer = rig.send(ask(&format!("POST /api?api_key={key}")).json(lines)).await;
+    let replies = answer.text().lines().map(|it| serde_json::from_str(it).unwrap());
+    let replies: Vec<Value> = replies.collect();
+    assert_eq!((&replies[0]["id"], &replies[0]["result"]["offset"]), (&json!(7), &json!(1)));
+    assert_eq!(replies[1]["error"]["code"], 102);
+    assert_eq!(rig.send(ask("POST /api?api_key=other").json(lines)).await.status, 401);
+
+    for (channel, status, code) in [("other:1", 404, 102), ("staff:1", 400, 108)] {
+        let asked = ask(&format!("POST /api/history?api_key={key}"));
+        let asked = asked.header("X-Centrifugo-Error-Mode: transport");
+        let answer = rig.send(asked.json(json!({ "channel": channel }).to_string())).await;
+        assert_eq!((answer.status, &answer.json()["code"]), (status, &json!(code)));
+    }
+    let channels: Vec<_> = (0..400).map(|it| format!("other:{it:0240}")).collect();
+    let reply = call(&rig, "broadcast", json!({ "channels": channels, "data": 1 })).await;
+    assert_eq!(reply["result"]["responses"].as_array().unwrap().len(), 400);
+}
+
+#[tokio::test]
+async fn a_refreshed_token_with_other_channels_has_the_client_reconnect() {
+    let rig = start("namespace-refresh").await;
+    let with = |channels: &[&str]| token(&json!({ "sub": "7", "channels": channels }));
+    for other in [&[][..], &["staff:a", "staff:b"]] {
+        let mut socket = Socket::connected(&rig, &with(&["staff:a"])).await;
+        command(&mut socket, "subscribe", json!({ "channel": "staff:own" })).await;
+        let same = command(&mut socket, "refresh", json!({ "token": with(&["staff:a"]) })).await;
+        assert!(same["refresh"].is_object(), "{same}");
+        socket.say(&json!({ "id": 3, "refresh": { "token": with(other) } })).await;
+        assert_eq!(socket.ended().await, Some(3010), "{other:?}");
+    }
+    let early = token(&json!({ "sub": "7", "nbf": 4e9 }));
+    let reply = command(&mut Socket::open(&rig).await, "connect", json!({ "token": early })).await;
+    assert_eq!(reply["error"]["code"], 109);
 }

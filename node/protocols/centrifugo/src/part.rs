@@ -10,6 +10,7 @@ use gateway::part::{Mount, OpenError, Part};
 use gateway::status::StatusChannel;
 
 use crate::channels::{Hub, described};
+use crate::description::describe;
 use crate::knobs::Knobs;
 use crate::namespaces::{self, Broker, RealtimeSettings};
 use crate::socket::{self, Watchlist};
@@ -61,6 +62,8 @@ impl Part for Centrifugo {
         node.adapter(socket::SSE, &state, socket::server_sent_events);
         node.adapter(socket::EMULATION, &state, socket::emulate);
         node.adapter(namespaces::SERVER_API, &state, namespaces::serve_api);
+        node.adapter(namespaces::LEGACY_API, &state, namespaces::serve_api);
+        describe(&mut node.description);
         Ok(())
     }
 }

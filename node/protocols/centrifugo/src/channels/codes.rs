@@ -21,12 +21,16 @@ pub(crate) const PUBLICATION_TOO_LARGE: Code =
 /// The history or the list of subscribers does not fit a reply.
 pub(crate) const REPLY_TOO_LARGE: Code = (106, "limit exceeded: a reply has at most 2 MiB");
 /// The fields of a request to the server API do not fit its method.
-pub(crate) const BAD_FIELDS: Code = (107, "bad request: a field is missing, or has the wrong type");
+pub(crate) const BAD_FIELDS: Code =
+    (107, "bad request: a field is missing, unknown, or has the wrong type");
 /// What is to be published is no JSON.
 pub(crate) const NO_JSON: Code =
     (107, "bad request: the data have to be JSON, nested at most 32 deep");
 /// A subscriber wants only publications with certain tags.
 pub(crate) const NO_FILTERS: Code = (107, "bad request: tag filters are not supported");
+/// A command is for a kind of channel that has keys.
+pub(crate) const NO_MAPS: Code =
+    (107, "bad request: map and shared poll channels are not supported");
 /// What an rpc says does not fit any route.
 pub(crate) const BAD_DATA: Code =
     (107, "bad request: the data have to be an object with the fields of the route");

@@ -8,6 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use futures::{StreamExt, stream};
 use gateway::middleware::Arrival;
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use serde_json::value::{RawValue, to_raw_value};
@@ -34,9 +35,23 @@ const BAD_CLOSE: Code =
 const NO_SKIPPING: Code = (108, "not available: `skip_history` in a namespace with a history");
 const NO_SESSIONS: Code = (108, "not available: `session`; name the connection by `client`");
 const NO_VERSIONS: Code = (108, "not available: `version`");
+const NO_LABELS: Code = (108, "not available: `label_filter` and `all_users`");
+
+/// The methods that there are.
+const METHODS: [&str; 9] = [
+    "broadcast",
+    "disconnect",
+    "history",
+    "history_remove",
+    "info",
+    "presence",
+    "presence_stats",
+    "publish",
+    "unsubscribe",
+];
 
 /// The result of a method as JSON, or its error.
-type Outcome = Result<Box<RawValue>, Code>;
+pub(super) type Outcome = Result<Box<RawValue>, Code>;
 
 /// A request that has shown the key.
 #[derive(Clone, Copy)]
@@ -45,8 +60,10 @@ pub(super) struct Call<'a> {
     pub(super) arrival: Arrival,
 }
 
-/// The fields of all methods. Clients leave out what is not set, or send null.
+/// The fields of all methods. Clients leave out what is not set, or send null. A field that is not here is
+/// refused; one without effect begins with `_`.
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Fields {
     channel: Option<String>,
     channels: Option<Vec<String>>,
@@ -64,6 +81,14 @@ struct Fields {
     session: Option<String>,
     whitelist: Option<Vec<String>>,
     disconnect: Option<Close>,
+    label_filter: Option<IgnoredAny>,
+    all_users: Option<bool>,
+    /// Subscribers that ask for patches get them in any case.
+    #[serde(default, rename = "delta")]
+    _delta: IgnoredAny,
+    /// It counts only with a `version`, which is refused.
+    #[serde(default, rename = "version_epoch")]
+    _version_epoch: IgnoredAny,
 }
 
 #[derive(Default, Deserialize)]
@@ -76,6 +101,9 @@ struct Since {
 impl Call<'_> {
     /// Runs a method with its fields, which are JSON.
     pub(super) async fn run(self, method: &str, fields: &[u8]) -> Outcome {
+        if !METHODS.contains(&method) {
+            return Err(METHOD_NOT_FOUND);
+        }
         let fields: Fields = serde_json::from_slice(fields).map_err(|_type| BAD_FIELDS)?;
         let (broker, arrival) = (&self.realtime.broker, self.arrival);
         let channel =
@@ -148,6 +176,9 @@ impl Call<'_> {
         if given(fields.session.as_deref()).is_some() {
             return Err(NO_SESSIONS);
         }
+        if fields.label_filter.is_some() || fields.all_users == Some(true) {
+            return Err(NO_LABELS);
+        }
         let (user, client) = (fields.user.ok_or(BAD_FIELDS)?, fields.client.unwrap_or_default());
         let order = Order { user, client, spared: fields.whitelist.unwrap_or_default(), effect };
         self.realtime.broker.connections.order(&order).await.map(|()| nothing())
@@ -193,10 +224,15 @@ fn given(text: Option<&str>) -> Option<&str> {
 
 /// An object with a result under its name, or with an error.
 pub(super) fn outcome(name: &str, outcome: Outcome) -> Box<RawValue> {
-    match outcome {
-        Ok(result) => raw(&BTreeMap::from([(name, result)])),
-        Err((code, message)) => raw(&json!({ "error": { "code": code, "message": message } })),
-    }
+    raw(&named(name, outcome))
+}
+
+/// The fields of that object.
+pub(super) fn named(name: &str, outcome: Outcome) -> BTreeMap<&str, Box<RawValue>> {
+    BTreeMap::from([match outcome {
+        Ok(result) => (name, result),
+        Err((code, message)) => ("error", raw(&json!({ "code": code, "message": message }))),
+    }])
 }
 
 /// As JSON. Data of publications stay as they were written.

@@ -23,6 +23,6 @@ pub(crate) use broker::{Broker, Channel, json_line};
 pub(crate) use connections::Registration;
 pub(crate) use namespace::{Action, Role};
 pub(crate) use presence::Presence;
-pub(crate) use server_api::{SERVER_API, serve_api};
+pub(crate) use server_api::{LEGACY_API, SERVER_API, serve_api};
 pub(crate) use settings::RealtimeSettings;
 pub(crate) use token::{Claims, TokenError};

@@ -1,10 +1,10 @@
-//! Server API: Centrifugo's HTTP API for the operator's back ends, at `/api/METHOD`.
+//! Server API: Centrifugo's HTTP API for the operator's back ends, at `/api/METHOD` and `/api`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::http::header;
+use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use entity::digest::{same, sha256};
@@ -16,9 +16,11 @@ use gateway::door::Credentials;
 use gateway::json;
 use gateway::problem::{MALFORMED_JSON, NOT_FOUND, TOKEN_INVALID};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
+use serde_json::{Value, json};
 
-use super::methods::{Call, outcome, raw};
+use super::methods::{Call, named, outcome, raw};
 use crate::channels::codes::BAD_FIELDS;
 use crate::part::Realtime;
 
@@ -26,10 +28,49 @@ use crate::part::Realtime;
 pub(crate) const SERVER_API: Adapter =
     Adapter { name: "ServerApi", method: MethodFilter::POST, path: "/api/{method}" };
 
+/// Serves the older form, in which the body names the method.
+pub(crate) const LEGACY_API: Adapter =
+    Adapter { name: "LegacyServerApi", method: MethodFilter::POST, path: "/api" };
+
+/// Longest request, in bytes: a broadcast to some ten thousand channels.
+const BODY_BYTES_MAX: usize = 1 << 20;
+
+/// With the value `transport`, errors are HTTP statuses.
+const ERROR_MODE: &str = "x-centrifugo-error-mode";
+
+/// The methods of the older form, by their numbers.
+const NUMBERED: [&str; 10] = [
+    "publish",
+    "broadcast",
+    "unsubscribe",
+    "disconnect",
+    "presence",
+    "presence_stats",
+    "history",
+    "history_remove",
+    "channels",
+    "info",
+];
+
 #[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
 struct Batch {
     /// Each is a method with its fields. The size of a body bounds them.
     commands: Vec<BTreeMap<String, Box<RawValue>>>,
+    /// It allows any order, and so that in which they stand.
+    #[serde(default, rename = "parallel")]
+    _parallel: IgnoredAny,
+}
+
+/// A command of the older form.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct LegacyCommand {
+    id: Option<u32>,
+    /// A name or a number; `publish` when not given.
+    #[serde(default)]
+    method: Value,
+    params: Option<Box<RawValue>>,
 }
 
 pub(crate) async fn serve_api(
@@ -37,35 +78,81 @@ pub(crate) async fn serve_api(
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
-    let credentials = Credentials::Key(verified_key(&realtime, &request)?, Caller::Operator);
-    let _pass = request.enter(Access::Operator, credentials).await?;
-    let body = request.read(body).await?;
-    json::object(&body)?;
+    let key = verified_key(&realtime, &request)?;
+    let _pass = request.enter(Access::Operator, Credentials::Key(&key, Caller::Operator)).await?;
+    let body = request.read_at_most(body, BODY_BYTES_MAX).await?;
     let call = Call { realtime: &realtime, arrival: request.arrival };
-    let json = match request.head.uri.path().trim_start_matches("/api/") {
-        "batch" => batch(call, &body).await?,
-        method => outcome("result", call.run(method, &body).await),
+    let Some(method) = request.head.uri.path().strip_prefix("/api/") else {
+        return Ok(respond(StatusCode::OK, legacy(call, &body).await?));
     };
-    Ok(([(header::CONTENT_TYPE, "application/json")], Box::<str>::from(json)).into_response())
+    json::object(&body)?;
+    if method == "batch" {
+        return Ok(respond(StatusCode::OK, batch(call, &body).await?.to_string()));
+    }
+    let wants_status = request.head.headers.get(ERROR_MODE).is_some_and(|it| it == "transport");
+    Ok(match call.run(method, &body).await {
+        Err((code, message)) if wants_status => {
+            respond(status(code), json!({ "code": code, "message": message }).to_string())
+        }
+        result => respond(StatusCode::OK, outcome("result", result).to_string()),
+    })
+}
+
+fn respond(status: StatusCode, json: String) -> Response {
+    (status, [(header::CONTENT_TYPE, "application/json")], json).into_response()
+}
+
+/// The HTTP status of an error code.
+fn status(code: u16) -> StatusCode {
+    match code {
+        102 | 104 => StatusCode::NOT_FOUND,
+        106..=108 => StatusCode::BAD_REQUEST,
+        112 => StatusCode::RANGE_NOT_SATISFIABLE,
+        _ => StatusCode::INTERNAL_SERVER_ERROR,
+    }
 }
 
 /// The key of the server API, if the request has it.
-fn verified_key<'a>(realtime: &Realtime, request: &'a AdapterRequest) -> Result<&'a str, Problem> {
+fn verified_key(realtime: &Realtime, request: &AdapterRequest) -> Result<String, Problem> {
     let expected = realtime.broker.settings.api_key_digest;
     let expected = expected.ok_or_else(|| NOT_FOUND.because(NOTHING))?;
     let text = |name| request.head.headers.get(name)?.to_str().ok();
-    let given = text("x-api-key").or_else(|| {
+    let in_header = text("x-api-key").or_else(|| {
         let (scheme, key) = text("authorization")?.split_once(' ')?;
         scheme.eq_ignore_ascii_case("apikey").then_some(key)
+    });
+    let given = in_header.map(str::to_owned).or_else(|| {
+        let mut fields = form_urlencoded::parse(request.head.uri.query()?.as_bytes());
+        fields.find(|it| it.0 == "api_key").map(|it| it.1.into_owned())
     });
     let given = given.filter(|it| same(&sha256(it.as_bytes()), &expected));
     given.ok_or_else(|| TOKEN_INVALID.because("Send the key of the server API: `X-API-Key: ...`."))
 }
 
+/// Runs commands of the older form one after the other, and yields a line for each. None runs if one is malformed.
+async fn legacy(call: Call<'_>, body: &[u8]) -> Result<String, Problem> {
+    let wrong = || MALFORMED_JSON.because("Send objects with `method` and `params`, one a line.");
+    let commands = serde_json::Deserializer::from_slice(body).into_iter::<LegacyCommand>();
+    let commands = commands.collect::<Result<Vec<_>, _>>().ok();
+    let commands = commands.filter(|it| !it.is_empty() && json::depth(body) <= json::DEPTH_MAX);
+    let mut lines = Vec::new();
+    for LegacyCommand { id, method, params } in commands.ok_or_else(wrong)? {
+        let number = if method.is_null() { Some(0) } else { method.as_u64() };
+        let numbered = number.and_then(|it| NUMBERED.get(usize::try_from(it).ok()?).copied());
+        let method = numbered.or(method.as_str()).unwrap_or_default().to_lowercase();
+        // PHP writes an empty object as a list.
+        let params = params.as_deref().map(RawValue::get).filter(|it| *it != "[]").unwrap_or("{}");
+        let mut reply = named("result", call.run(&method, params.as_bytes()).await);
+        reply.extend(id.map(|it| ("id", raw(&it))));
+        lines.push(raw(&reply).to_string());
+    }
+    Ok(lines.join("\n"))
+}
+
 /// Runs commands one after the other. One that fails does not stop the rest.
 async fn batch(call: Call<'_>, body: &[u8]) -> Result<Box<RawValue>, Problem> {
     let wrong = |_| MALFORMED_JSON.because("`commands` has to be a list of objects.");
-    let Batch { commands } = serde_json::from_slice(body).map_err(wrong)?;
+    let Batch { commands, .. } = serde_json::from_slice(body).map_err(wrong)?;
     let mut replies = Vec::new();
     for mut command in commands {
         replies.push(match command.pop_first() {

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use base::realtime::api::{INFO_BYTES_MAX, USER_BYTES_MAX};
 use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use entity::Time;
 use ring::hmac;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::Value;
 use serde_json::value::RawValue;
+use serde_json::{Map, Value};
 
 use super::broker::json_line;
 
@@ -54,25 +54,35 @@ struct Header {
     alg: String,
 }
 
+/// The claims of a token. Others are ignored (RFC 7519, 4): among Centrifugo's `meta`, which only proxies get, and
+/// `client`, `iat` and `jti`, which it does not check.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Payload {
-    sub: String,
+    sub: Option<String>,
     aud: Value,
-    iss: String,
+    iss: Option<String>,
     nbf: Option<f64>,
     exp: Option<f64>,
     /// When what it allows ends, if not with `exp`. 0: never.
     expire_at: Option<f64>,
     info: Option<Box<RawValue>>,
+    b64info: Option<String>,
+    r#override: Value,
     channel: Option<String>,
     channels: Option<Vec<String>>,
     subs: Option<BTreeMap<String, Options>>,
 }
 
-#[derive(Deserialize)]
+/// Options of a subscription.
+#[derive(Default, Deserialize)]
+#[serde(default)]
 struct Options {
     info: Option<Box<RawValue>>,
+    b64info: Option<String>,
+    r#override: Value,
+    data: Value,
+    b64data: Value,
 }
 
 impl Verifier {
@@ -95,26 +105,28 @@ impl Verifier {
         let payload = self.open(token).ok_or(TokenError::Invalid)?;
         let now = Duration::from_micros(now.micros()).as_secs_f64();
         let is_valid = self.is_addressed(&payload)
-            && payload.channel.as_deref() == channel
-            && payload.sub.len() <= USER_BYTES_MAX
-            && payload.nbf.is_none_or(|it| it <= now);
+            && payload.channel.as_deref().filter(|it| !it.is_empty()) == channel
+            && payload.sub.as_ref().is_none_or(|it| it.len() <= USER_BYTES_MAX);
         if !is_valid {
             return Err(TokenError::Invalid);
         }
         let ends_at = payload.expire_at.map_or(payload.exp, |it| (it != 0.0).then_some(it));
-        if payload.exp.into_iter().chain(ends_at).any(|it| it <= now) {
+        // Clients try an expired token again, and an invalid one never: the signer's clock may be a little ahead.
+        let is_early = payload.nbf.is_some_and(|it| now < it);
+        if is_early || payload.exp.into_iter().chain(ends_at).any(|it| it <= now) {
             return Err(TokenError::Expired);
         }
 
         let ttl =
             ends_at.map(|it| Duration::from_secs_f64((it - now).ceil().min(TTL_MAX.as_secs_f64())));
         let ttl_seconds = ttl.map(|it| u32::try_from(it.as_secs()).expect("some days"));
-        let mut subscriptions: BTreeMap<_, _> =
-            payload.channels.into_iter().flatten().map(|it| (it, None)).collect();
-        for (channel, options) in payload.subs.into_iter().flatten() {
-            subscriptions.insert(channel, info(options.info)?);
-        }
-        Ok(Claims { user: payload.sub, info: info(payload.info)?, ttl_seconds, subscriptions })
+        let Payload { sub, channels, subs, info, b64info, r#override, .. } = payload;
+        let plain = || channels.into_iter().flatten().map(|it| (it, Options::default())).collect();
+        let subs = subs.filter(|it| !it.is_empty()).unwrap_or_else(plain).into_iter();
+        let subscriptions = subs.map(|(channel, options)| Ok((channel, options.info()?)));
+        let subscriptions = subscriptions.collect::<Result<_, _>>()?;
+        let info = Options { info, b64info, r#override, ..Options::default() }.info()?;
+        Ok(Claims { user: sub.unwrap_or_default(), info, ttl_seconds, subscriptions })
     }
 
     /// The payload, if the signature is right.
@@ -130,7 +142,7 @@ impl Verifier {
     fn is_addressed(&self, Payload { aud, iss, .. }: &Payload) -> bool {
         let mut audiences = aud.as_array().into_iter().flatten().chain([aud]);
         (self.audience.is_empty() || audiences.any(|it| *it == self.audience))
-            && (self.issuer.is_empty() || *iss == self.issuer)
+            && (self.issuer.is_empty() || iss.as_ref() == Some(&self.issuer))
     }
 }
 
@@ -138,10 +150,24 @@ fn decode<T: DeserializeOwned>(part: &str) -> Option<T> {
     serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part).ok()?).ok()
 }
 
-fn info(written: Option<Box<RawValue>>) -> Result<Option<String>, TokenError> {
-    let Some(written) = written else { return Ok(None) };
-    let line = json_line(written.get().as_bytes()).ok().filter(|it| it.len() <= INFO_BYTES_MAX);
-    line.map(Some).ok_or(TokenError::Invalid)
+impl Options {
+    /// The JSON that other subscribers see. Options that cannot be honoured make the token invalid.
+    fn info(self) -> Result<Option<String>, TokenError> {
+        let Self { info, b64info, r#override, data, b64data } = self;
+        let is_empty =
+            |it: &Value| it.is_null() || *it == "" || it.as_object().is_some_and(Map::is_empty);
+        if ![r#override, data, b64data].iter().all(is_empty) {
+            tracing::warn!("token refused: `override`, `data` and `b64data` are not supported");
+            return Err(TokenError::Invalid);
+        }
+        let written = match (b64info.filter(|it| !it.is_empty()), info) {
+            (Some(encoded), _) => STANDARD.decode(encoded).or(Err(TokenError::Invalid))?,
+            (None, Some(info)) => info.get().into(),
+            (None, None) => return Ok(None),
+        };
+        let line = json_line(&written).ok().filter(|it| it.len() <= INFO_BYTES_MAX);
+        line.map(Some).ok_or(TokenError::Invalid)
+    }
 }
 
 #[cfg(test)]
@@ -174,7 +200,12 @@ mod tests {
             (json!({ "exp": 200, "expire_at": 300 }), None, Ok(Some(200))),
             (json!({ "exp": 50, "expire_at": 300 }), None, Err(Expired)),
             (json!({ "expire_at": -1 }), None, Err(Expired)),
-            (json!({ "nbf": 101 }), None, Err(Invalid)),
+            (json!({ "nbf": 101 }), None, Err(Expired)),
+            (json!({ "sub": null, "iss": null, "channel": "", "meta": 1 }), None, Ok(None)),
+            (json!({ "b64info": "e30=", "override": {} }), None, Ok(None)),
+            (json!({ "b64info": "/w==" }), None, Err(Invalid)),
+            (json!({ "subs": { "a": { "data": 1 } } }), None, Err(Invalid)),
+            (json!({ "channel": "a", "override": { "presence": {} } }), Some("a"), Err(Invalid)),
             (json!({ "sub": "x".repeat(256) }), None, Err(Invalid)),
             (json!({ "info": "x".repeat(1_024) }), None, Err(Invalid)),
             (json!({ "channel": "a" }), Some("a"), Ok(None)),
@@ -185,6 +216,16 @@ mod tests {
         for (payload, channel, expected) in cases {
             let claims = verifier.verify(&sign("HS256", b"secret", &payload), channel, NOW);
             assert_eq!(claims.map(|it| it.ttl_seconds), expected, "{payload}");
+        }
+    }
+
+    #[test]
+    fn channels_count_only_without_subs() {
+        let verifier = Verifier::new(b"secret", String::new(), String::new());
+        for (subs, expected) in [(json!({ "b": {} }), "b"), (json!({}), "a")] {
+            let token = sign("HS256", b"secret", &json!({ "channels": ["a"], "subs": subs }));
+            let claims = verifier.verify(&token, None, NOW).unwrap();
+            assert!(claims.subscriptions.keys().eq([expected]), "{claims:?}");
         }
     }
 

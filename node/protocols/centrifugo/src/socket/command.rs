@@ -1,4 +1,13 @@
 //! Commands of clients, whatever they are encoded as, and how they are read from JSON.
+//!
+//! Fields that are read nowhere, and why:
+//!
+//! | fields | reason |
+//! |---|---|
+//! | `data`, `headers` of `connect`; `data` of `subscribe` and `send` | only proxies get them, and there are none |
+//! | `name`, `version` of `connect` | they only label metrics |
+//! | `flag`, `profile`, `dict` of `connect` | they offer encodings; the reply takes up none |
+//! | `phase`, `cursor`, `limit`, `asc`, `key`, `removed`, `track`, `untrack` | they count only with a `type`, which is refused |
 
 use std::collections::BTreeMap;
 
@@ -9,7 +18,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
-use crate::channels::codes::{BAD_DATA, Code};
+use crate::channels::codes::{BAD_DATA, Code, NO_MAPS};
 use crate::channels::{History, Position};
 
 /// What a client says.
@@ -159,7 +168,11 @@ impl Command {
         line: &[u8],
     ) -> Result<Self, Problem> {
         let (channel, token) = (text(&mut fields, "channel"), text(&mut fields, "token"));
+        let has_type = fields.get("type").is_some_and(|it| !it.is_null() && *it != 0);
         Ok(match name {
+            "publish" | "sub_refresh" | "subscribe" if has_type => {
+                Self::Refused { id, why: NO_MAPS }
+            }
             "connect" => {
                 let subs =
                     fields.get_mut("subs").and_then(Value::as_object_mut).into_iter().flatten();
@@ -281,6 +294,8 @@ mod tests {
                 subscribe(Some(position(true))),
             ),
             (r#"{"send":{"data":1}}"#, Command::Send),
+            (r#"{"id":3,"subscribe":{"channel":"c","type":0}}"#, subscribe(None)),
+            (r#"{"id":3,"publish":{"type":1}}"#, Command::Refused { id: 3, why: NO_MAPS }),
             (
                 r#"{"id":4,"presence":{"channel":"c"}}"#,
                 Command::Channel { id: 4, channel: "c".to_owned(), what: ChannelCommand::Presence },

@@ -67,6 +67,9 @@ pub(super) const SLOW: Disconnect = Disconnect::new(3008, "slow");
 /// Another node may hear of what the client follows; this one does not.
 pub(super) const SILENT: Disconnect = Disconnect::new(3010, "insufficient state");
 
+/// A refreshed token names other channels than the one before: the client comes back, and gets those.
+pub(super) const OTHER_CHANNELS: Disconnect = Disconnect::new(3010, "insufficient state");
+
 /// The client has not answered a ping.
 pub(super) const NO_PONG: Disconnect = Disconnect::new(3012, "no pong");
 

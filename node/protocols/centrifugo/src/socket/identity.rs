@@ -11,7 +11,9 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::client::{Client, Unverified};
-use super::disconnect::{BAD_REQUEST, CHANNEL_LIMIT, Disconnect, EXPIRED, INVALID_TOKEN, NOT_NOW};
+use super::disconnect::{
+    BAD_REQUEST, CHANNEL_LIMIT, Disconnect, EXPIRED, INVALID_TOKEN, NOT_NOW, OTHER_CHANNELS,
+};
 use super::encoding::Frame;
 use super::grant::Grant;
 use super::reply::{Connected, Reply, refused};
@@ -148,11 +150,19 @@ impl Session {
     /// The client has another token of the same user.
     pub(super) async fn refresh(&mut self, id: u64, token: String) -> Result<Reply, Disconnect> {
         if let Some(identity) = self.identity.as_mut().filter(|it| it.role == Role::External) {
-            let ttl_seconds = match self.realtime.broker.verify(&token, None) {
-                Ok(claims) if claims.user == identity.registration.user() => claims.ttl_seconds,
-                Ok(_) | Err(TokenError::Invalid) => return Err(INVALID_TOKEN),
-                Err(TokenError::Expired) => return Err(EXPIRED),
-            };
+            let Claims { ttl_seconds, subscriptions, .. } =
+                match self.realtime.broker.verify(&token, None) {
+                    Ok(claims) if claims.user == identity.registration.user() => claims,
+                    Ok(_) | Err(TokenError::Invalid) => return Err(INVALID_TOKEN),
+                    Err(TokenError::Expired) => return Err(EXPIRED),
+                };
+            let has_new = subscriptions.keys().any(|it| !self.subscriptions.contains_key(it));
+            let has_lost = self.subscriptions.iter().any(|(name, it)| {
+                it.extras().is_some_and(|it| it.is_server_side) && !subscriptions.contains_key(name)
+            });
+            if has_new || has_lost {
+                return Err(OTHER_CHANNELS);
+            }
             identity.ends_at = ends_at(&self.realtime, ttl_seconds);
             self.plan_expiry();
             return Ok(Reply::Refreshed { id, ttl_seconds });

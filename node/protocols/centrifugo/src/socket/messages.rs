@@ -88,6 +88,9 @@ pub(super) struct Subscribe {
     pub(super) tf: Option<Empty>,
     #[prost(int64, tag = "14")]
     pub(super) flag: i64,
+    /// `type`: 0 for a stream.
+    #[prost(int32, tag = "15")]
+    pub(super) kind: i32,
 }
 
 /// `SubRefreshRequest`.
@@ -97,6 +100,9 @@ pub(super) struct SubRefresh {
     pub(super) channel: String,
     #[prost(string, tag = "2")]
     pub(super) token: String,
+    /// `type`: 0 for a stream.
+    #[prost(int32, tag = "3")]
+    pub(super) kind: i32,
 }
 
 /// `PublishRequest`.
@@ -106,6 +112,9 @@ pub(super) struct Publish {
     pub(super) channel: String,
     #[prost(bytes = "vec", tag = "2")]
     pub(super) data: Vec<u8>,
+    /// `type`: 0 for a stream.
+    #[prost(int32, tag = "3")]
+    pub(super) kind: i32,
 }
 
 /// `HistoryRequest`.

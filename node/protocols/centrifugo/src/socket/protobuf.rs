@@ -18,7 +18,7 @@ use super::messages::{
 };
 use super::reply::{self, Reply, VERSION};
 use super::upgrade::PING_PERIOD;
-use crate::channels::codes::BAD_DATA;
+use crate::channels::codes::{BAD_DATA, NO_MAPS};
 use crate::channels::{self, Content, HistoryPage, Line, Position};
 
 /// Takes a command from the front of a frame. Yields it with the bytes that it takes.
@@ -46,6 +46,12 @@ fn command(said: Said) -> Result<Command, Problem> {
     if id == 0 {
         return Err(MALFORMED_PROTOBUF.because("A command needs an id above 0."));
     }
+    let has_type = said.subscribe.as_ref().is_some_and(|it| it.kind != 0)
+        || said.publish.as_ref().is_some_and(|it| it.kind != 0)
+        || said.sub_refresh.as_ref().is_some_and(|it| it.kind != 0);
+    if has_type {
+        return Ok(Command::Refused { id, why: NO_MAPS });
+    }
     Ok(if let Some(Connect { token, subs }) = said.connect {
         let positions = subs.into_iter().filter_map(|(name, it)| Some((name, asked(it).since?)));
         Command::Connect { id, token, positions: positions.collect() }
@@ -53,7 +59,7 @@ fn command(said: Said) -> Result<Command, Problem> {
         Command::Subscribe { id, asked: asked(subscribe) }
     } else if let Some(Channel { channel }) = said.unsubscribe {
         Command::Unsubscribe { id, channel }
-    } else if let Some(Publish { channel, data }) = said.publish {
+    } else if let Some(Publish { channel, data, .. }) = said.publish {
         Command::Channel { id, channel, what: ChannelCommand::Publish(data) }
     } else if let Some(Channel { channel }) = said.presence {
         Command::Channel { id, channel, what: ChannelCommand::Presence }
@@ -75,7 +81,7 @@ fn command(said: Said) -> Result<Command, Problem> {
         }
     } else if let Some(Token { token }) = said.refresh {
         Command::Refresh { id, token }
-    } else if let Some(SubRefresh { channel, token }) = said.sub_refresh {
+    } else if let Some(SubRefresh { channel, token, .. }) = said.sub_refresh {
         Command::RefreshSubscription { id, channel, token }
     } else {
         return Err(MALFORMED_PROTOBUF.because("There is no such command."));
