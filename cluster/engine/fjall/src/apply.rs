@@ -22,6 +22,7 @@ impl Shared {
         for (group, Applied { changes, applied, detail }) in batch {
             let sound = self.sound_or_new(&mut visible, group);
             sound.mark = Mark { applied, detail, ..sound.mark };
+            sound.split_gaps(&changes);
             sound.recent.gather(changes);
         }
         Ok(visible.bytes())

@@ -10,7 +10,7 @@ use std::thread::{Builder, JoinHandle};
 
 use bytes::Bytes;
 use engine::keyspace::keyspace_of;
-use engine::limits::{KEY_BYTES_MAX, SCAN_ROWS_MAX};
+use engine::limits::KEY_BYTES_MAX;
 use engine::{
     Applied, Engine, EngineError, GroupId, Install, Pressure, Row, Snapshot, State, check,
 };
@@ -27,7 +27,7 @@ use crate::open::open;
 use crate::options::Options;
 use crate::shared::Shared;
 use crate::snapshot::snapshot;
-use crate::store::{Generation, key_of, mark_of_group};
+use crate::store::{key_of, mark_of_group};
 use crate::visible::{Live, Seen};
 use crate::writeback;
 
@@ -130,7 +130,7 @@ impl Engine for FjallEngine {
         if key.is_empty() || key.len() > KEY_BYTES_MAX {
             return Ok(None);
         }
-        let seen = self.shared.view(group, |recent| recent.get(key))?;
+        let seen = self.shared.view(group, |sound| sound.recent.get(key))?;
         let Some(Seen { mark, newer, older }) = seen else { return Ok(None) };
         if let Some((_, row)) = newer {
             return Ok(row);
@@ -146,14 +146,7 @@ impl Engine for FjallEngine {
             self.shared.view(group, |_| ())?;
             return Ok(Vec::new());
         }
-        let seen = self.shared.view(group, |recent| recent.range(range))?;
-        let Some(Seen { mark, newer, older }) = seen else { return Ok(Vec::new()) };
-        let range = Range { limit: range.limit.min(SCAN_ROWS_MAX), ..range.clone() };
-        let older = Generation { view: &older, number: mark.generation };
-        let rows =
-            || self.shared.store.scan(older, &range, newer.into_iter()).take(range.limit).collect();
-        let rows = guarded(rows);
-        rows.map_err(|error| self.shared.damage(group, mark.generation, &error))
+        self.shared.scan(group, range)
     }
 
     fn flush(&self) -> Result<BTreeMap<GroupId, u64>, EngineError> {

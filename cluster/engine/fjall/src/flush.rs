@@ -89,7 +89,7 @@ impl Shared {
     fn unwritten(&self) -> Vec<Unwritten> {
         let mut visible = self.visible_mut();
         let groups = visible.groups.iter_mut().filter_map(|(group, live)| match live {
-            Live::Sound(Sound { mark, durable, recent }) => {
+            Live::Sound(Sound { mark, durable, recent, .. }) => {
                 let buffers = recent.unwritten()?;
                 let mark = StoredMark { group: *group, mark: mark.clone(), durable: *durable };
                 Some(Unwritten { mark, buffers })
@@ -107,6 +107,7 @@ fn let_go(groups: &mut BTreeMap<GroupId, Live>, written: &[Unwritten]) -> BTreeM
         if let Some(Live::Sound(sound)) = groups.get_mut(&mark.group) {
             sound.durable = mark.mark.applied;
             sound.recent.written(buffers.len());
+            sound.table_gaps = Arc::default();
         }
     }
     let sound = groups.iter().filter_map(|(group, live)| match live {

@@ -12,7 +12,7 @@
 //! - `open`: opens a folder; `inspect`, `found`: checks and recovery of its groups.
 //! - `apply`, `recent`, `buffer`: memtables; `flush`: flush to tables.
 //! - `passing`: short-lived rows, most of which are never written to a table.
-//! - `visible`: read views; `merge`: merge iterator.
+//! - `visible`: read views; `merge`: merge iterator; `scan`, `gaps`: range scans that skip runs of tombstones.
 //! - `store`: the three keyspaces.
 //! - `mark`: encoding of a mark on disk.
 //! - `snapshot`, `install`: group snapshots, read and installed.
@@ -27,6 +27,7 @@ pub mod engine;
 mod fault;
 mod flush;
 mod found;
+mod gaps;
 mod inspect;
 mod install;
 mod keeper;
@@ -37,6 +38,7 @@ pub mod options;
 mod pace;
 mod passing;
 mod recent;
+mod scan;
 mod shared;
 mod snapshot;
 mod store;

@@ -1,14 +1,11 @@
 //! Merge iterator over two sorted sources of rows.
 
 use std::cmp::Ordering;
-use std::ops::Bound::{Excluded, Included};
 
 use bytes::Bytes;
 use engine::Row;
-use entity::transaction::{Order, Range};
+use entity::transaction::Order;
 use itertools::Itertools;
-
-use crate::buffer::Within;
 
 /// A row, or its removal.
 pub(crate) type Change = (Bytes, Option<Bytes>);
@@ -35,9 +32,4 @@ pub(crate) fn merged(
 /// The rows that are there.
 pub(crate) fn present(change: fjall::Result<Change>) -> Option<fjall::Result<Row>> {
     change.map(|(key, value)| value.map(|value| (key, value))).transpose()
-}
-
-/// The keys of a range.
-pub(crate) fn within(range: &Range) -> Within<'_> {
-    (Included(&range.from), Excluded(&range.to))
 }

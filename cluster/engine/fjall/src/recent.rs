@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use engine::Change as Applied;
-use engine::keyspace::span_of;
-use entity::transaction::Range;
+use engine::keyspace::{Keyspace as KeyspaceId, Span};
+use entity::transaction::Order;
 
-use crate::buffer::{Buffer, newest};
-use crate::merge::{Change, within};
+use crate::buffer::{Buffer, Within, newest};
+use crate::gaps::Interval;
+use crate::merge::Change;
 use crate::options::BUFFER_BYTES_MAX;
 
 /// The newest changes of a group. What it does not name is as the tables say.
@@ -65,17 +66,22 @@ impl Recent {
         Some((Bytes::copy_from_slice(key), row.as_ref().map(copied)))
     }
 
-    /// The changes within a range, in its order, as far as they can matter: a range is full when as
-    /// many rows as its limit are there.
-    pub(crate) fn range(&self, range: &Range) -> Vec<Change> {
-        let rows = newest(self.buffers(), span_of(range).keyspaces(), within(range), range.order);
-        let mut left = range.limit;
-        let is_wanted = |(_, row): &(&Bytes, Option<&Bytes>)| {
-            let is_wanted = left > 0;
-            left -= usize::from(is_wanted && row.is_some());
-            is_wanted
-        };
-        rows.take_while(is_wanted).map(|(key, row)| (copied(key), row.map(copied))).collect()
+    /// The changes within some keys, in this order.
+    pub(crate) fn changes<'a>(
+        &'a self,
+        keyspaces: &'static [KeyspaceId],
+        within: Within<'_>,
+        order: Order,
+    ) -> impl Iterator<Item = (&'a Bytes, Option<&'a Bytes>)> {
+        newest(self.buffers(), keyspaces, within, order)
+    }
+
+    /// The changes of all keyspaces within an interval that is not empty.
+    pub(crate) fn all_in<'a>(
+        &'a self,
+        keys: &Interval,
+    ) -> impl Iterator<Item = (&'a Bytes, Option<&'a Bytes>)> {
+        self.changes(Span::Both.keyspaces(), keys.within(), Order::Up)
     }
 }
 
@@ -88,8 +94,6 @@ pub(crate) fn copied(part: &Bytes) -> Bytes {
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-
-    use entity::transaction::Order;
 
     use super::*;
 
@@ -129,18 +133,16 @@ mod tests {
                 continue;
             }
             let order = if next(2) == 0 { Order::Up } else { Order::Down };
-            let range = Range { from: from.clone(), to: to.clone(), order, limit: 5 };
+            let keys = Interval { from: from.clone(), to: to.clone() };
             let within = expected.range(Bytes::from(from)..Bytes::from(to));
             let mut all: Vec<Change> =
                 within.map(|(key, row)| (key.clone(), row.clone())).collect();
             if order == Order::Down {
                 all.reverse();
             }
-            let found = recent.range(&range);
-            let is_row = |(_, row): &&Change| row.is_some();
-            assert_eq!(found, all[..found.len()]);
-            let count = found.iter().filter(is_row).count();
-            assert!(count == 5 || found.len() == all.len(), "{count} of {}", all.len());
+            let found = recent.changes(Span::Both.keyspaces(), keys.within(), order);
+            let found: Vec<_> = found.map(|(key, row)| (key.clone(), row.cloned())).collect();
+            assert_eq!(found, all);
         }
     }
 }

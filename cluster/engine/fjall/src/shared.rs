@@ -16,9 +16,8 @@ use crate::options::{
     WAITING_RISING,
 };
 use crate::passing::Passing;
-use crate::recent::Recent;
 use crate::store::{PAUSE, Store};
-use crate::visible::{Live, Seen, Visible};
+use crate::visible::{Live, Seen, Sound, Visible};
 
 #[expect(clippy::disallowed_types, reason = "an engine is shared by threads")]
 pub(crate) type Lock<T> = std::sync::Mutex<T>;
@@ -140,12 +139,12 @@ impl Shared {
     pub(crate) fn view<T>(
         &self,
         group: GroupId,
-        gather: impl FnOnce(&Recent) -> T,
+        gather: impl FnOnce(&Sound) -> T,
     ) -> Result<Option<Seen<T>>, EngineError> {
         self.check()?;
         let visible = self.visible();
         let Some(sound) = visible.sound(group)? else { return Ok(None) };
-        let (mark, newer) = (sound.mark.clone(), gather(&sound.recent));
+        let (mark, newer) = (sound.mark.clone(), gather(sound));
         Ok(Some(Seen { mark, newer, older: Arc::clone(&visible.view) }))
     }
 

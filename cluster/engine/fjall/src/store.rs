@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use engine::keyspace::{Keyspace as KeyspaceId, span_of};
+use engine::keyspace::Keyspace as KeyspaceId;
 use engine::{EngineError, GroupId, Row};
-use entity::transaction::{Order, Range};
+use entity::transaction::Order;
 use fjall::{
     AbstractTree, Database, Keyspace, PersistMode, Readable, Snapshot, UserKey, UserValue,
 };
@@ -19,7 +19,7 @@ use fjall::{
 use crate::buffer::Within;
 use crate::fault::{failed, guarded};
 use crate::mark::StoredMark;
-use crate::merge::{Change, merged, present, within};
+use crate::merge::{Change, merged, present};
 use crate::pace::Pace;
 
 /// Poll interval while waiting for background work.
@@ -54,6 +54,9 @@ pub(crate) struct Part<'a> {
     pub(crate) within: Within<'a>,
     pub(crate) order: Order,
 }
+
+/// Rows as tables yield them.
+pub(crate) type Stored = Box<dyn Iterator<Item = fjall::Result<Change>>>;
 
 /// A row to write to a table, or its removal.
 pub(crate) type Write = (UserKey, Option<UserValue>);
@@ -90,35 +93,30 @@ impl Store {
         self.db.persist(PersistMode::Buffer).map_err(|error| failed(&error))
     }
 
-    /// The rows of a range of a generation, where `newer` does not say otherwise.
-    pub(crate) fn scan(
-        &self,
-        of: Generation<'_>,
-        range: &Range,
-        newer: impl Iterator<Item = Change>,
-    ) -> impl Iterator<Item = fjall::Result<Row>> {
-        let (keyspaces, within) = (span_of(range).keyspaces(), within(range));
-        self.rows(of, Part { keyspaces, within, order: range.order }, newer)
-    }
-
     /// The rows of a part of a generation, where `newer` does not say otherwise.
     pub(crate) fn rows(
         &self,
         of: Generation<'_>,
-        Part { keyspaces, within, order }: Part<'_>,
+        part: Part<'_>,
         newer: impl Iterator<Item = Change>,
     ) -> impl Iterator<Item = fjall::Result<Row>> {
-        let stored = |keyspace: &KeyspaceId| {
+        merged(part.order, newer.map(Ok), self.stored(of, part)).filter_map(present)
+    }
+
+    /// The rows of a part of a generation that are in tables.
+    pub(crate) fn stored(&self, of: Generation<'_>, part: Part<'_>) -> Stored {
+        let Part { keyspaces, within, order } = part;
+        let stored = |keyspace: &KeyspaceId| -> Stored {
             let rows = of.view.range(self.keyspace(*keyspace), between(of.number, within));
-            let rows: Box<dyn Iterator<Item = _>> = match order {
+            match order {
                 Order::Up => Box::new(rows.map(row)),
                 Order::Down => Box::new(rows.rev().map(row)),
-            };
-            rows
+            }
         };
         let stored = keyspaces.iter().map(stored);
-        let stored = stored.reduce(|one, other| Box::new(merged(order, one, other)));
-        merged(order, newer.map(Ok), stored.into_iter().flatten()).filter_map(present)
+        stored
+            .reduce(|one, other| Box::new(merged(order, one, other)))
+            .expect("there is a keyspace")
     }
 
     /// Reads everything, for the checksums.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use engine::{EngineError, GroupId, Mark, State};
 use fjall::Snapshot;
 
+use crate::gaps::Gaps;
 use crate::recent::Recent;
 
 /// Every group, and a view of the tables.
@@ -33,6 +34,10 @@ pub(crate) struct Sound {
     pub(crate) durable: u64,
     /// What is newer than the view.
     pub(crate) recent: Recent,
+    /// Intervals without a row, in memory or in tables.
+    pub(crate) gaps: Gaps,
+    /// Intervals without a row in tables.
+    pub(crate) table_gaps: Arc<Gaps>,
 }
 
 /// What a reader sees of a group.
@@ -68,7 +73,8 @@ impl Visible {
 
 impl Live {
     pub(crate) fn sound(mark: Mark, durable: u64) -> Self {
-        Self::Sound(Sound { mark, durable, recent: Recent::default() })
+        let (recent, gaps, table_gaps) = Default::default();
+        Self::Sound(Sound { mark, durable, recent, gaps, table_gaps })
     }
 
     pub(crate) fn state(&self) -> State {

@@ -1,0 +1,152 @@
+//! Gaps: key intervals that are known to hold no row, so that scans skip the tombstones in them.
+
+use std::collections::BTreeMap;
+use std::iter::from_fn;
+use std::ops::Bound::{Excluded, Included, Unbounded};
+
+use entity::transaction::Order;
+
+use crate::buffer::Within;
+
+/// Most gaps in one set. Bounds its memory; a scan finds an evicted gap again.
+const GAPS_MAX: usize = 1_024;
+
+/// The keys from `from` on and before `to`.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub(crate) struct Interval {
+    pub(crate) from: Vec<u8>,
+    pub(crate) to: Vec<u8>,
+}
+
+/// A set of intervals that do not touch each other: the end of each, by its start.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Gaps(BTreeMap<Vec<u8>, Vec<u8>>);
+
+impl Interval {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.from >= self.to
+    }
+
+    pub(crate) fn within(&self) -> Within<'_> {
+        (Included(&self.from), Excluded(&self.to))
+    }
+
+    /// Its keys between two that follow each other in this order. Without one, up to that end.
+    pub(crate) fn between(&self, order: Order, passed: Option<&[u8]>, next: Option<&[u8]>) -> Self {
+        let (low, high) = match order {
+            Order::Up => (passed, next),
+            Order::Down => (next, passed),
+        };
+        let from = low.map_or_else(|| self.from.clone(), successor);
+        Self { from, to: high.unwrap_or(&self.to).to_vec() }
+    }
+
+    /// Its keys in this order up to `last`, which is included.
+    pub(crate) fn through(&self, order: Order, last: &[u8]) -> Self {
+        match order {
+            Order::Up => Self { from: self.from.clone(), to: successor(last) },
+            Order::Down => Self { from: last.to_vec(), to: self.to.clone() },
+        }
+    }
+}
+
+/// The smallest key above this one.
+fn successor(key: &[u8]) -> Vec<u8> {
+    [key, &[0]].concat()
+}
+
+impl Gaps {
+    /// Adds a gap, and merges it with those that it touches.
+    pub(crate) fn insert(&mut self, mut gap: Interval) {
+        while let Some((from, to)) = self.last_from(&gap.to).filter(|(_, to)| **to >= gap.from) {
+            let (from, to) = (from.clone(), to.clone());
+            self.0.remove(&from);
+            gap = Interval { from: gap.from.min(from), to: gap.to.max(to) };
+        }
+        if self.0.len() == GAPS_MAX {
+            let neighbour = self.last_from(&gap.from).or_else(|| self.0.last_key_value());
+            let neighbour = neighbour.expect("it is full").0.clone();
+            self.0.remove(&neighbour);
+        }
+        self.0.insert(gap.from, gap.to);
+    }
+
+    /// Removes the gap that has this key, and returns its parts below and above the key.
+    pub(crate) fn split(&mut self, key: &[u8]) -> Option<[Interval; 2]> {
+        let from = self.last_from(key).filter(|(_, to)| *key < to[..])?.0.clone();
+        let to = self.0.remove(&from)?;
+        Some([Interval { from, to: key.to_vec() }, Interval { from: successor(key), to }])
+    }
+
+    /// The parts of an interval that are in no gap, in this order.
+    pub(crate) fn around(
+        &self,
+        mut rest: Interval,
+        order: Order,
+    ) -> impl Iterator<Item = Interval> {
+        let next = move || {
+            if rest.is_empty() {
+                return None;
+            }
+            let mut part = rest.clone();
+            match (order, self.first_in(&rest, order)) {
+                (_, None) => rest.to.clear(),
+                (Order::Up, Some((from, to))) => (part.to, rest.from) = (from.clone(), to.clone()),
+                (Order::Down, Some((from, to))) => {
+                    (part.from, rest.to) = (to.clone(), from.clone());
+                }
+            }
+            Some(part)
+        };
+        from_fn(next).filter(|it| !it.is_empty())
+    }
+
+    /// The first gap in this order that overlaps an interval, which is not empty.
+    fn first_in(&self, keys: &Interval, order: Order) -> Option<(&Vec<u8>, &Vec<u8>)> {
+        let overlaps = |(_, to): &(&Vec<u8>, &Vec<u8>)| **to > keys.from;
+        let at_start = self.last_from(&keys.from).filter(overlaps);
+        let mut inside = self.0.range::<[u8], _>(keys.within());
+        match order {
+            Order::Up => at_start.or_else(|| inside.next()),
+            Order::Down => inside.next_back().or(at_start),
+        }
+    }
+
+    /// The last gap that starts at this key or before it.
+    fn last_from(&self, key: &[u8]) -> Option<(&Vec<u8>, &Vec<u8>)> {
+        self.0.range::<[u8], _>((Unbounded, Included(key))).next_back()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn keys(from: u8, to: u8) -> Interval {
+        Interval { from: vec![from], to: vec![to] }
+    }
+
+    #[test]
+    fn gaps_are_merged_and_skipped_in_both_orders() {
+        let mut gaps = Gaps::default();
+        for gap in [keys(1, 3), keys(5, 6), keys(7, 8), keys(6, 7), keys(12, 20)] {
+            gaps.insert(gap);
+        }
+        let around = |order| gaps.around(keys(2, 15), order).collect::<Vec<_>>();
+        assert_eq!(around(Order::Up), [keys(3, 5), keys(8, 12)]);
+        assert_eq!(around(Order::Down), [keys(8, 12), keys(3, 5)]);
+        assert_eq!(gaps.split(&[8]), None);
+        let above = Interval { from: vec![6, 0], to: vec![8] };
+        assert_eq!(gaps.split(&[6]), Some([keys(5, 6), above]));
+    }
+
+    #[test]
+    fn a_full_set_evicts_a_gap() {
+        let mut gaps = Gaps::default();
+        for number in 0..2 * GAPS_MAX {
+            let from = number.to_be_bytes().to_vec();
+            gaps.insert(Interval { to: successor(&from), from });
+        }
+        assert_eq!(gaps.0.len(), GAPS_MAX);
+    }
+}
