@@ -4,6 +4,7 @@ mod accounts;
 mod changes;
 mod feeds;
 mod home;
+mod lifecycle;
 mod notifications;
 mod sagas;
 mod world;

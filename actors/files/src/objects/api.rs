@@ -16,11 +16,12 @@ pub use crate::objects::bucket::{
     ExpiryRule, ListBuckets, ReadBucket, Versioning, is_service_bucket,
 };
 pub use crate::objects::closing::CloseStorage;
+pub use crate::objects::conditions::{CopyIf, DeleteIfUnchanged};
 pub use crate::objects::content::{
     AreKnown, COLLECT_QUEUE, CollectBlobs, CollectJob, Discard, GRACE, Garbage, KnownBlob,
     KnownBlobs, ListGarbage, RemovedBlobs,
 };
-pub use crate::objects::expiry::Expire;
+pub use crate::objects::expiry::{Expire, ExpireVersions, PassedVersion};
 pub use crate::objects::kinds::{BlobKind, BlobKinds, ReadKinds};
 pub use crate::objects::object::{
     Blob, BlobForm, Checksum, ChecksumKind, Condition, Content, ContentHash, CopyObject,
@@ -29,19 +30,24 @@ pub use crate::objects::object::{
     ObjectNotes, ObjectPlace, ObjectPut, PutObject, StoredBlob, TagObject, TextPair, VersionList,
     VersionName,
 };
+pub use crate::objects::options::{
+    BucketOption, BucketOptions, Expiration, LifecycleFilter, LifecycleRule, NamedCorsRule,
+    NoncurrentExpiration, ReadOptions, SetOption,
+};
 pub use crate::objects::reads::{FindReads, ForgetReads, FoundReads, NoteReads};
 pub use crate::objects::refusals::{
     AddKeyError, BucketError, CompleteUploadError, CopyObjectError, CreateBucketError,
-    DeleteBucketError, JoinUploadError, PartError, ReadObjectError, StoreError, UnknownKeyError,
-    UploadError,
+    DeleteBucketError, DeleteIfError, JoinUploadError, PartError, ReadObjectError, SetOptionError,
+    StoreError, UnknownKeyError, UploadError,
 };
 pub use crate::objects::space::{NoteSpace, ReadSpace, StoreSpace};
 pub use crate::objects::storage::UploadMinutes;
 pub use crate::objects::upload::{
     AbortUpload, AppendPart, AppendedPart, BeginUpload, CompleteUpload, FindUpload, JoinUpload,
-    ListParts, ListUploads, Part, PartList, PartNumbers, PartView, PutPart, RemoveParts, TakeOver,
-    UploadId, UploadList, UploadView,
+    ListParts, ListUploads, MergeParts, Part, PartList, PartNumbers, PartView, PutPart,
+    RemoveParts, SetLength, TakeOver, UPLOAD_NOTE, UploadId, UploadList, UploadView,
 };
+pub use crate::objects::version_lists::PageVersions;
 
 contract! {
     /// The family of object storages, one per account.
@@ -81,6 +87,14 @@ contract! {
             22: JoinUpload -> () | JoinUploadError,
             #[frees_space]
             23: DeleteAllKeys -> (),
+            24: SetOption -> () | SetOptionError,
+            #[frees_space]
+            25: DeleteIfUnchanged -> DeletedObject | DeleteIfError,
+            26: CopyIf -> ObjectPut | CopyObjectError,
+            #[frees_space]
+            27: ExpireVersions -> (),
+            28: SetLength -> () | PartError,
+            29: MergeParts -> () | PartError,
         }
         queries {
             1: ListBuckets -> BucketList,
@@ -97,6 +111,8 @@ contract! {
             12: ListGarbage -> Garbage,
             13: AreKnown -> KnownBlobs,
             14: ReadKinds -> BlobKinds,
+            15: ReadOptions -> BucketOptions | BucketError,
+            16: PageVersions -> VersionList | BucketError,
         }
     }
 
@@ -160,6 +176,9 @@ pub const KEY_BYTES_MAX: usize = 1_024;
 
 /// Most bytes of all metadata of an object. Source: S3.
 pub const METADATA_BYTES_MAX: usize = 2_048;
+
+/// The same in the bucket of a service. Holds two headers that a client of tus gets back, and what was read from them.
+pub const SERVICE_METADATA_BYTES_MAX: usize = 24 * 1024;
 
 /// Most tags of an object. Source: S3.
 pub const TAGS_MAX: usize = 10;

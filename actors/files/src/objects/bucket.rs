@@ -22,7 +22,7 @@ pub struct DeleteBucket {
     pub bucket: String,
 }
 
-/// Replaces the rules of a bucket.
+/// Replaces the rules of a bucket. Nodes of release 2 send it; later ones [`crate::objects::api::SetOption`].
 #[data]
 pub struct ConfigureBucket {
     /// Its name, at most 63 characters.

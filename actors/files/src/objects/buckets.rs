@@ -7,6 +7,7 @@ use crate::objects::api::{
     CreateBucketError, DeleteBucket, DeleteBucketError, ListBuckets, ReadBucket, is_service_bucket,
 };
 use crate::objects::expiry::PERIOD;
+use crate::objects::options::remove_bucket;
 use crate::objects::storage::{Cx, Storage};
 use crate::objects::tables::{Bucket, Buckets, ObjectKey, Objects, Uploads, VersionKey, Versions};
 
@@ -80,7 +81,7 @@ impl Handle<DeleteBucket> for Storage {
             return Err(DeleteBucketError::NotEmpty);
         }
 
-        cx.remove::<Buckets>(&delete.bucket);
+        remove_bucket(&delete.bucket, cx);
         Ok(())
     }
 }

@@ -4,6 +4,7 @@ use base::closing::go_on;
 use entity::{Handle, Never, data};
 
 use crate::objects::api::{BUCKETS_MAX, DeleteAllKeys};
+use crate::objects::options::remove_bucket;
 use crate::objects::storage::{Cx, Storage};
 use crate::objects::tables::{Buckets, Objects, Uploads, Version, Versions};
 
@@ -22,7 +23,7 @@ impl Handle<CloseStorage> for Storage {
     fn handle(&mut self, close: CloseStorage, cx: &mut Cx<'_>) -> Result<(), Never> {
         self.handle(DeleteAllKeys {}, cx)?;
         for (name, _) in cx.scan_all::<Buckets>(BUCKETS_MAX) {
-            cx.remove::<Buckets>(&name);
+            remove_bucket(&name, cx);
         }
         let uploads = cx.scan_all::<Uploads>(PAGE);
         for (upload, _) in &uploads {

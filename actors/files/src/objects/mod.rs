@@ -3,10 +3,11 @@
 //! - [`api`]: contract of object storage, with all `refusals`
 //! - `bucket`, `object`, `upload`, `access_key`: its types, by subject
 //! - [`Storage`]: storage entity, one per account; `tables` has its tables
-//! - `buckets`, `writing`, `versions`, `listing`, `uploads`, `parts`: what it handles, by subject
+//! - `buckets`, `options`, `writing`, `conditions`, `versions`, `listing`, `version_lists`, `uploads`, `parts`: what it
+//!   handles, by subject
 //! - `content`: references to stored bytes, and the collection of those that nothing refers to
 //! - `kinds`: what blobs are for
-//! - `expiry`: deletion by age
+//! - `expiry`: deletion by age, as lifecycle rules say
 //! - [`BlobStore`]: blob store that all nodes use; `space`: how much of it is taken
 //! - [`ReadRecord`]: when blobs were read, for cold storage
 //! - `access_keys`, `create_key`: access keys of an account
@@ -22,12 +23,14 @@ mod blob_store;
 mod bucket;
 mod buckets;
 mod closing;
+mod conditions;
 pub mod content;
 pub mod create_key;
 mod expiry;
 pub mod kinds;
 mod listing;
 mod object;
+pub mod options;
 mod parts;
 pub mod reads;
 mod refusals;
@@ -37,6 +40,7 @@ mod storage;
 pub mod tables;
 mod upload;
 mod uploads;
+mod version_lists;
 mod versions;
 #[cfg(feature = "simulated")]
 pub mod workload;

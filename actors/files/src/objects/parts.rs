@@ -4,7 +4,7 @@ use entity::{Answer, Handle, Never};
 
 use crate::objects::api::{
     AppendPart, AppendedPart, JOINED_MAX, JoinUpload, JoinUploadError, LISTED_MAX, ListParts,
-    PARTS_MAX, Part, PartError, PartList, PartView, PutPart, RemoveParts, UploadId,
+    MergeParts, PARTS_MAX, Part, PartError, PartList, PartView, PutPart, RemoveParts, UploadId,
 };
 use crate::objects::content::find_blob;
 use crate::objects::kinds::BlobKind;
@@ -88,6 +88,35 @@ impl Handle<AppendPart> for Storage {
 
         self.put_part(upload, &mut row, PutPart { upload, number, part }, cx)?;
         Ok(AppendedPart { offset: row.offset })
+    }
+}
+
+impl Handle<MergeParts> for Storage {
+    fn handle(&mut self, merge: MergeParts, cx: &mut Cx<'_>) -> Result<(), PartError> {
+        let MergeParts { upload, changes, first, part } = merge;
+        let mut row = cx.get::<Uploads>(&upload).ok_or(PartError::Unknown)?;
+        if row.changes != changes {
+            return Err(PartError::TakenOver);
+        }
+        let mut parts = cx.scan::<Parts>(&PartKey { upload, number: first }, PAGE + 1);
+        parts.retain(|(key, _)| key.upload == upload);
+        let size: u64 = parts.iter().map(|(_, it)| it.size).sum();
+        if !(1..=PAGE).contains(&parts.len()) || size != part.stored.blob.size {
+            return Err(PartError::Number);
+        }
+
+        // The quota is not checked: an upload that fills it may still be completed.
+        let Part { stored, md5, checksum } = part;
+        let blob = self.take_blob(stored, BlobKind::of(&row.place), cx).id;
+        for (key, part) in parts {
+            cx.remove::<Parts>(&key);
+            self.release_blob(part.blob, cx);
+        }
+        let merged = PartRow { blob, size, md5, checksum, at: cx.now() };
+        cx.put::<Parts>(&PartKey { upload, number: first }, &merged);
+        row.changes += 1;
+        cx.put::<Uploads>(&upload, &row);
+        Ok(())
     }
 }
 

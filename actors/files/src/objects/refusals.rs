@@ -26,6 +26,18 @@ refusals! {
         Unknown => 404 "bucket_unknown" "You have no such bucket.",
     }
 
+    /// Why an option of a bucket is not set.
+    pub SetOptionError {
+        Unknown => 404 "bucket_unknown" "You have no such bucket.",
+        NotFinalized => 409 "cluster_not_finalized" "This option works once the upgrade of the cluster is finalized; operators do that with `roost finalize`.",
+    }
+
+    /// Why an object is not deleted.
+    pub DeleteIfError {
+        UnknownBucket => 404 "bucket_unknown" "You have no such bucket.",
+        Changed => 412 "object_changed" "The object was replaced meanwhile; try again.",
+    }
+
     /// Why there is nothing to say of an object.
     pub ReadObjectError {
         UnknownBucket => 404 "bucket_unknown" "You have no such bucket.",
@@ -52,6 +64,7 @@ refusals! {
         Key => 422 "object_key" "The key of an object has 1 to {KEY_BYTES_MAX} bytes, and no zero byte.",
         Metadata => 422 "object_metadata" "Metadata has at most {METADATA_BYTES_MAX} bytes, and there are at most {TAGS_MAX} tags.",
         Quota { quota_mib: u64 } => 507 "storage_quota" "Your storage of {quota_mib} MiB would be exceeded; delete something first.",
+        Condition => 412 "object_condition" "The object is not as the condition says.",
     }
 
     /// Why an upload does not begin.

@@ -5,6 +5,7 @@ use entity::{Answer, Context, Entity, Never, Setting, Time, data};
 
 use crate::objects::api::{ReadUsage, Storages, Usage};
 use crate::objects::kinds::Kinds;
+use crate::objects::options::Options;
 use crate::objects::tables::{
     Abandoned, AccessKeys, Blobs, Buckets, Hashes, Inline, Joined, Objects, Parts, Unreferenced,
     Uploads, Versions,
@@ -51,6 +52,7 @@ impl Entity for Storage {
         Rows<AccessKeys>,
         Rows<Abandoned>,
         Rows<Kinds>,
+        Rows<Options>,
     );
 }
 

@@ -86,6 +86,11 @@ impl VersionKey {
         Self { object, complement: 0 }
     }
 
+    /// Before the versions of an object that are earlier than this one.
+    pub(super) fn behind(object: ObjectKey, version: Id) -> Self {
+        Self { object, complement: (!version.0).saturating_add(1) }
+    }
+
     /// The version.
     pub(super) fn version(&self) -> Id {
         Id(!self.complement)
@@ -111,6 +116,8 @@ pub enum Version {
     Object(Object),
     /// It was deleted.
     Marker(Time),
+    /// It was deleted while versioning was suspended: clients call this marker `null`.
+    NullMarker(Time),
 }
 
 /// Contents of at most [`crate::objects::api::INLINE_BYTES_MAX`].

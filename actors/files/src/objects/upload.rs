@@ -14,6 +14,9 @@ pub struct UploadId(pub Id);
 
 entity::key! { UploadId(Id) }
 
+/// Name of metadata that belongs to an upload alone: its object does not get it. No client can give this name.
+pub const UPLOAD_NOTE: &str = "";
+
 /// Begins an upload in parts. A repeat changes nothing.
 #[data]
 pub struct BeginUpload {
@@ -82,6 +85,29 @@ pub struct AppendPart {
 pub struct AppendedPart {
     /// Where the next one begins.
     pub offset: u64,
+}
+
+/// Says how long an upload will be that began without a length. A repeat changes nothing.
+#[data]
+#[derive(Copy)]
+pub struct SetLength {
+    /// Which one.
+    pub upload: UploadId,
+    /// In bytes, at least as many as it has.
+    pub length: u64,
+}
+
+/// Replaces the last parts of an upload that comes in one stream by one part with the same bytes.
+#[data]
+pub struct MergeParts {
+    /// Of which upload.
+    pub upload: UploadId,
+    /// [`UploadView::changes`] when the parts were listed.
+    pub changes: u32,
+    /// The number of the first one. At most 250 parts are merged.
+    pub first: u16,
+    /// Their content.
+    pub part: Part,
 }
 
 /// Adds all parts of an upload behind those of another one, and ends it.

@@ -4,8 +4,8 @@ use entity::{Answer, Handle};
 
 use crate::objects::api::{
     AbortUpload, BeginUpload, BucketError, CompleteUpload, CompleteUploadError, Content,
-    FindUpload, ListUploads, ObjectNotes, ObjectPut, PartError, PartNumbers, TakeOver, UPLOADS_MAX,
-    UploadError, UploadId, UploadList, UploadView,
+    FindUpload, ListUploads, ObjectNotes, ObjectPut, PartError, PartNumbers, SetLength, TakeOver,
+    UPLOAD_NOTE, UPLOADS_MAX, UploadError, UploadId, UploadList, UploadView,
 };
 use crate::objects::buckets::find_bucket;
 use crate::objects::content::find_blob;
@@ -27,7 +27,7 @@ impl Handle<BeginUpload> for Storage {
         if !is_key(&place.key) {
             return Err(UploadError::Key);
         }
-        if !are_notes(&metadata, &tags) {
+        if !are_notes(&place, &metadata, &tags) {
             return Err(UploadError::Metadata);
         }
         let over = |it: OverQuota| UploadError::Quota { quota_mib: it.quota_mib };
@@ -65,6 +65,22 @@ impl Handle<TakeOver> for Storage {
         row.turn += 1;
         cx.put::<Uploads>(&take.upload, &row);
         Ok(row.view(take.upload, cx))
+    }
+}
+
+impl Handle<SetLength> for Storage {
+    fn handle(&mut self, set: SetLength, cx: &mut Cx<'_>) -> Result<(), PartError> {
+        let row = cx.get::<Uploads>(&set.upload).ok_or(PartError::Unknown)?;
+        if let Some(bytes) = row.length.filter(|it| *it != set.length) {
+            return Err(PartError::Length { bytes });
+        }
+        let rest = set.length.checked_sub(row.offset);
+        let rest = rest.ok_or(PartError::Offset { offset: row.offset })?;
+        let over = |it: OverQuota| PartError::Quota { quota_mib: it.quota_mib };
+        self.check_room(rest, cx).map_err(over)?;
+
+        cx.put::<Uploads>(&set.upload, &Upload { length: Some(set.length), ..row });
+        Ok(())
     }
 }
 
@@ -129,7 +145,8 @@ impl Handle<CompleteUpload> for Storage {
             cx.put::<Joined>(&upload, &1);
             Content::Parts(upload)
         };
-        let notes = ObjectNotes { headers: row.headers, metadata: row.metadata };
+        let metadata = row.metadata.into_iter().filter(|it| it.name != UPLOAD_NOTE).collect();
+        let notes = ObjectNotes { headers: row.headers, metadata };
         let new = NewObject { content, size, etag, notes, tags: row.tags, checksum };
         Ok(self.replace(&bucket, &key, new, cx))
     }

@@ -1,20 +1,18 @@
 //! Storage entity: versions of objects, and deletion.
 
-use std::collections::BTreeMap;
-
-use entity::{Answer, Handle};
+use entity::{Handle, Time};
 
 use crate::objects::api::{
-    BucketError, DELETED_MAX, DeleteObjects, DeletedKey, DeletedObject, DeletedObjects, LISTED_MAX,
-    ListVersions, ListedObject, ListedVersion, Object, VersionList, VersionName, Versioning,
+    BucketError, DELETED_MAX, DeleteObjects, DeletedKey, DeletedObject, DeletedObjects, Object,
+    VersionName, Versioning,
 };
 use crate::objects::buckets::find_bucket;
-use crate::objects::listing::first_key;
+use crate::objects::options::SINCE;
 use crate::objects::storage::{Cx, Storage};
 use crate::objects::tables::{Bucket, ObjectKey, Objects, Version, VersionKey, Versions};
 
-/// Most earlier versions of one object that are looked through for the one called `null`.
-const LOOKED_THROUGH: usize = 1_000;
+/// Versions that the first scan for the one called `null` reads, and each further one. Most objects have few.
+const SCANNED: [usize; 2] = [16, 1_000];
 
 /// A version that was found.
 pub(super) enum Found {
@@ -31,7 +29,7 @@ impl Found {
             Self::Present(object) | Self::Earlier { version: Version::Object(object), .. } => {
                 Some(object)
             }
-            Self::Earlier { version: Version::Marker(_), .. } => None,
+            Self::Earlier { .. } => None,
         }
     }
 }
@@ -43,8 +41,27 @@ impl Object {
     }
 }
 
+impl Version {
+    /// What clients call it.
+    pub(super) fn name(&self, key: &VersionKey) -> VersionName {
+        match self {
+            Self::Object(object) => object.version_name(),
+            Self::Marker(_) => VersionName::Id(key.version()),
+            Self::NullMarker(_) => VersionName::Null,
+        }
+    }
+
+    /// When it was stored.
+    pub(super) fn modified_at(&self) -> Time {
+        match self {
+            Self::Object(object) => object.modified_at,
+            Self::Marker(at) | Self::NullMarker(at) => *at,
+        }
+    }
+}
+
 /// Earlier versions of an object, the latest first.
-fn earlier(key: &ObjectKey, limit: usize, cx: &Cx<'_>) -> Vec<(VersionKey, Version)> {
+pub(super) fn earlier(key: &ObjectKey, limit: usize, cx: &Cx<'_>) -> Vec<(VersionKey, Version)> {
     let mut found = cx.scan::<Versions>(&VersionKey::first(key.clone()), limit);
     found.retain(|(it, _)| it.object == *key);
     found
@@ -73,8 +90,17 @@ pub(super) fn find_version(
 }
 
 fn find_null(key: &ObjectKey, cx: &Cx<'_>) -> Option<(VersionKey, Version)> {
-    let is_null = |it: &Version| matches!(it, Version::Object(it) if !it.is_versioned);
-    earlier(key, LOOKED_THROUGH, cx).into_iter().find(|(_, it)| is_null(it))
+    let [mut limit, further] = SCANNED;
+    let mut from = VersionKey::first(key.clone());
+    loop {
+        let mut rows = cx.scan::<Versions>(&from, limit);
+        rows.retain(|(it, _)| it.object == *key);
+        if let Some(at) = rows.iter().position(|(key, it)| it.name(key) == VersionName::Null) {
+            return Some(rows.swap_remove(at));
+        }
+        let (last, _) = rows.get(limit - 1)?;
+        (from, limit) = (VersionKey::behind(key.clone(), last.version()), further);
+    }
 }
 
 /// Makes the present object an earlier version, or forgets it if the bucket keeps none.
@@ -95,13 +121,20 @@ pub(super) fn archive(
 
 /// Removes the version called `null`: another one takes its name.
 pub(super) fn drop_null(storage: &mut Storage, key: &ObjectKey, cx: &mut Cx<'_>) {
-    if let Some((key, Version::Object(object))) = find_null(key, cx) {
-        storage.release(object.content, cx);
-        cx.remove::<Versions>(&key);
+    if let Some((key, version)) = find_null(key, cx) {
+        storage.remove_version(&key, &version, cx);
     }
 }
 
 impl Storage {
+    /// Removes an earlier version or a delete marker.
+    pub(super) fn remove_version(&mut self, key: &VersionKey, version: &Version, cx: &mut Cx<'_>) {
+        cx.remove::<Versions>(key);
+        if let Version::Object(object) = version {
+            self.release(object.content, cx);
+        }
+    }
+
     /// Deletes an object, or one of its versions.
     pub(super) fn delete(
         &mut self,
@@ -114,18 +147,22 @@ impl Storage {
             return self.delete_version(&key, name, cx);
         }
         let present = cx.get::<Objects>(&key);
-        let is_kept = bucket.rules.versioning != Versioning::Off;
         if let Some(object) = present {
             cx.remove::<Objects>(&key);
             self.objects -= 1;
             archive(self, bucket, &key, object, cx);
         }
-        let marker = is_kept.then(|| cx.id());
-        if let Some(version) = marker {
-            let marker = Version::Marker(cx.now());
-            cx.put::<Versions>(&VersionKey::new(key, version), &marker);
-        }
-        DeletedObject { marker: marker.map(VersionName::Id) }
+        let marker = match bucket.rules.versioning {
+            Versioning::Off => return DeletedObject { marker: None },
+            Versioning::Suspended if cx.release() >= SINCE => {
+                drop_null(self, &key, cx);
+                Version::NullMarker(cx.now())
+            }
+            Versioning::On | Versioning::Suspended => Version::Marker(cx.now()),
+        };
+        let key = VersionKey::new(key, cx.id());
+        cx.put::<Versions>(&key, &marker);
+        DeletedObject { marker: Some(marker.name(&key)) }
     }
 
     fn delete_version(
@@ -143,11 +180,8 @@ impl Storage {
                 self.release(object.content, cx);
             }
             Some(Found::Earlier { key, version }) => {
-                cx.remove::<Versions>(&key);
-                match version {
-                    Version::Object(object) => self.release(object.content, cx),
-                    Version::Marker(_) => marker = Some(name),
-                }
+                self.remove_version(&key, &version, cx);
+                marker = (!matches!(version, Version::Object(_))).then_some(name);
             }
         }
         self.promote(key, cx);
@@ -178,77 +212,4 @@ impl Handle<DeleteObjects> for Storage {
         let objects = wanted.map(|it| self.delete(&bucket, it, cx)).collect();
         Ok(DeletedObjects { objects })
     }
-}
-
-impl Answer<ListVersions> for Storage {
-    fn answer(&self, list: ListVersions, view: &Cx<'_>) -> Result<VersionList, BucketError> {
-        let bucket = find_bucket(&list.bucket, view).ok_or(BucketError::Unknown)?;
-        let limit = list.limit.clamp(1, LISTED_MAX) as usize;
-        let from = first_key(bucket.number, &list.prefix, list.after.as_deref());
-        let present = view.scan::<Objects>(&from, limit);
-        let earlier = view.scan::<Versions>(&VersionKey::first(from), limit);
-        // All versions are known of keys before this one.
-        let cut = [
-            present.last().filter(|_| present.len() == limit).map(|(key, _)| key.clone()),
-            earlier.last().filter(|_| earlier.len() == limit).map(|(key, _)| key.object.clone()),
-        ];
-        let cut = cut.into_iter().flatten().min();
-
-        let mut versions = merge(present, earlier);
-        versions.retain(|(key, _)| {
-            key.object.bucket == bucket.number && key.object.key.starts_with(&list.prefix)
-        });
-        let is_whole = |key: &VersionKey| cut.as_ref().is_none_or(|it| key.object < *it);
-        if versions.first().is_some_and(|(key, _)| is_whole(key)) {
-            versions.retain(|(key, _)| is_whole(key));
-        } else if let Some((first, _)) = versions.first() {
-            // The page ends within its first key: it has all versions of that one, and no other key.
-            let only = first.object.clone();
-            let earlier =
-                view.scan::<Versions>(&VersionKey::first(only.clone()), LISTED_MAX as usize);
-            versions = merge(view.scan::<Objects>(&only, 1), earlier);
-            versions.retain(|(key, _)| key.object == only);
-        }
-        let reached = versions.last().map(|(key, _)| key.object.key.clone());
-        let next = reached.filter(|_| cut.is_some());
-        Ok(VersionList { versions: versions.into_iter().map(|(_, it)| it).collect(), next })
-    }
-}
-
-/// All versions by key, the latest first.
-fn merge(
-    present: Vec<(ObjectKey, Object)>,
-    earlier: Vec<(VersionKey, Version)>,
-) -> Vec<(VersionKey, ListedVersion)> {
-    let mut versions = BTreeMap::new();
-    for (key, object) in present {
-        let listed = list_object(&key, &object);
-        versions.insert(VersionKey::new(key, object.version), listed);
-    }
-    for (key, version) in earlier {
-        let listed = match version {
-            Version::Object(object) => list_object(&key.object, &object),
-            Version::Marker(modified_at) => {
-                let key_text = key.object.key.clone();
-                let object =
-                    ListedObject { key: key_text, size: 0, etag: String::new(), modified_at };
-                let version = VersionName::Id(key.version());
-                ListedVersion { object, version, is_latest: false, is_marker: true }
-            }
-        };
-        versions.insert(key, listed);
-    }
-    let mut listed: Vec<(VersionKey, ListedVersion)> = versions.into_iter().collect();
-    let mut before: Option<ObjectKey> = None;
-    for (key, version) in &mut listed {
-        version.is_latest = before.as_ref() != Some(&key.object);
-        before = Some(key.object.clone());
-    }
-    listed
-}
-
-fn list_object(key: &ObjectKey, object: &Object) -> ListedVersion {
-    let version = object.version_name();
-    let object = ListedObject::new(key.key.clone(), object);
-    ListedVersion { object, version, is_latest: false, is_marker: false }
 }

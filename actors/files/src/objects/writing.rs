@@ -4,8 +4,9 @@ use entity::{Answer, Handle};
 
 use crate::objects::api::{
     Condition, Content, CopyObject, CopyObjectError, FindObject, FoundObject, KEY_BYTES_MAX,
-    METADATA_BYTES_MAX, NewBody, Object, ObjectNotes, ObjectPut, PutObject, ReadObjectError,
-    StoreError, TAGS_MAX, TagObject, TextPair, Versioning,
+    METADATA_BYTES_MAX, NewBody, Object, ObjectNotes, ObjectPlace, ObjectPut, PutObject,
+    ReadObjectError, SERVICE_METADATA_BYTES_MAX, StoreError, TAGS_MAX, TagObject, TextPair,
+    Versioning, is_service_bucket,
 };
 use crate::objects::buckets::find_bucket;
 use crate::objects::kinds::BlobKind;
@@ -19,9 +20,11 @@ pub(super) fn is_key(key: &str) -> bool {
 }
 
 /// Whether notes of a client are within their limits.
-pub(super) fn are_notes(metadata: &[TextPair], tags: &[TextPair]) -> bool {
+pub(super) fn are_notes(place: &ObjectPlace, metadata: &[TextPair], tags: &[TextPair]) -> bool {
     let bytes: usize = metadata.iter().map(|it| it.name.len() + it.text.len()).sum();
-    bytes <= METADATA_BYTES_MAX && tags.len() <= TAGS_MAX
+    let is_service = is_service_bucket(&place.bucket);
+    let bytes_max = if is_service { SERVICE_METADATA_BYTES_MAX } else { METADATA_BYTES_MAX };
+    bytes <= bytes_max && tags.len() <= TAGS_MAX
 }
 
 impl Condition {
@@ -100,7 +103,7 @@ impl Handle<PutObject> for Storage {
         if !is_key(&place.key) {
             return Err(StoreError::Key);
         }
-        if !are_notes(&metadata, &tags) {
+        if !are_notes(&place, &metadata, &tags) {
             return Err(StoreError::Metadata);
         }
         let bucket = self.open_bucket(&place.bucket, cx).ok_or(StoreError::UnknownBucket)?;
@@ -136,7 +139,7 @@ impl Handle<CopyObject> for Storage {
         }
         let notes = ObjectNotes { headers: object.headers, metadata: object.metadata };
         let (notes, tags) = (replaced.unwrap_or(notes), tags.unwrap_or(object.tags));
-        if !are_notes(&notes.metadata, &tags) {
+        if !are_notes(&to, &notes.metadata, &tags) {
             return Err(CopyObjectError::Metadata);
         }
         let bucket = self.open_bucket(&to.bucket, cx).ok_or(CopyObjectError::UnknownBucket)?;
@@ -166,7 +169,7 @@ impl Handle<TagObject> for Storage {
             Found::Earlier { key, version: Version::Object(object) } => {
                 cx.put::<Versions>(&key, &Version::Object(Object { tags, ..object }));
             }
-            Found::Earlier { version: Version::Marker(_), .. } => {
+            Found::Earlier { .. } => {
                 return Err(ReadObjectError::IsMarker);
             }
         }
@@ -179,17 +182,10 @@ impl Answer<FindObject> for Storage {
         let FindObject { place, version } = find;
         let bucket = find_bucket(&place.bucket, view).ok_or(ReadObjectError::UnknownBucket)?;
         let key = ObjectKey { bucket: bucket.number, key: place.key };
-        let object = match find_version(&key, version, view).ok_or(ReadObjectError::Unknown)? {
-            Found::Present(object) | Found::Earlier { version: Version::Object(object), .. } => {
-                object
-            }
-            Found::Earlier { version: Version::Marker(_), .. } if version.is_none() => {
-                return Err(ReadObjectError::Deleted);
-            }
-            Found::Earlier { version: Version::Marker(_), .. } => {
-                return Err(ReadObjectError::IsMarker);
-            }
-        };
+        let found = find_version(&key, version, view).ok_or(ReadObjectError::Unknown)?;
+        let marker =
+            if version.is_none() { ReadObjectError::Deleted } else { ReadObjectError::IsMarker };
+        let object = found.into_object().ok_or(marker)?;
         let bytes = match object.content {
             Content::Inline(id) => view.get::<Inline>(&id).map(|it| it.0),
             Content::Blob(_) | Content::Parts(_) => None,

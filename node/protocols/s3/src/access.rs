@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use base::accounts::api::UserId;
+use base::accounts::api::{Profile, UserId};
 use blobs::ObjectClient;
 use cluster::request::Trace;
 use entity::route::Access;
 use entity::{Caller, Problem};
-use files::objects::api::{AccessKey, AccessKeyId, FindKey, StorageId};
+use files::objects::api::{AccessKey, AccessKeyId, FindKey, ReadOptions, StorageId};
 use gateway::Gateway;
 use gateway::door::{Credentials, Entry, Pass};
+use http::HeaderMap;
 use s3s::access::{S3Access, S3AccessContext};
 use s3s::auth::{S3Auth, SecretKey};
 use s3s::path::S3Path;
@@ -17,7 +18,9 @@ use s3s::{S3Request, S3Result, s3_error};
 
 use crate::backend::Backend;
 use crate::errors::failed;
-use crate::requests::lasts_too_long;
+use crate::fields::judge_names;
+use crate::public::{Anonymous, Policy};
+use crate::text::read_query;
 
 /// Finds keys, and decides what they open.
 #[derive(Clone)]
@@ -51,6 +54,43 @@ impl Gate {
     async fn find(&self, id: AccessKeyId) -> Result<AccessKey, Problem> {
         self.objects.ask_recent(StorageId(id.owner), FindKey { number: id.number }).await
     }
+
+    /// Lets in a request without a signature, if the policy of its bucket allows it and its owner is active.
+    async fn check_anonymous(
+        &self,
+        owner: StorageId,
+        query: &[(String, String)],
+        cx: &mut S3AccessContext<'_>,
+    ) -> S3Result<()> {
+        let (method, uri) = (cx.method().clone(), cx.uri().clone());
+        let entry = Entry::of(&method, &uri, cx.extensions_mut(), Access::Anyone);
+        let pass = self
+            .gateway
+            .enter(entry, Credentials::Public(&HeaderMap::new()))
+            .await
+            .map_err(failed)?;
+        // Whether there is such an account or bucket is not told.
+        let denied =
+            || s3_error!(AccessDenied, "No bucket policy allows this without a signature.");
+        let hidden = |it: Problem| if it.class.status >= 500 { failed(it) } else { denied() };
+        let bucket = cx.s3_path().get_bucket_name().ok_or_else(denied)?.to_owned();
+        let options = self.objects.ask_recent(owner, ReadOptions { bucket: bucket.clone() }).await;
+        let policy = Policy::read(&options.map_err(hidden)?.policy.ok_or_else(denied)?, &bucket)?;
+        if !policy.allows(cx.s3_op().name(), cx.s3_path(), query) {
+            return Err(denied());
+        }
+        let profiles = pass.run(|cx| cx.ask_many_recent([(owner.0, Profile {})])).await;
+        if profiles.map_err(hidden)?.iter().any(Result::is_err) {
+            return Err(denied());
+        }
+        let objects = self.objects.on_behalf(pass.caller(), pass.trace());
+        cx.extensions_mut().insert(Arc::new(Admitted {
+            owner,
+            backend: Backend { objects },
+            _pass: pass,
+        }));
+        Ok(())
+    }
 }
 
 #[async_trait::async_trait]
@@ -67,15 +107,15 @@ impl S3Auth for Gate {
 #[async_trait::async_trait]
 impl S3Access for Gate {
     async fn check(&self, cx: &mut S3AccessContext<'_>) -> S3Result<()> {
+        let query = read_query(cx.uri().query().unwrap_or_default())
+            .ok_or_else(|| s3_error!(InvalidURI))?;
+        if let Some(&Anonymous(owner)) = cx.extensions_mut().get() {
+            return self.check_anonymous(owner, &query, cx).await;
+        }
         let Some(credentials) = cx.credentials() else {
             return Err(s3_error!(AccessDenied, "Sign the request with an access key."));
         };
-        if lasts_too_long(cx.uri().query().unwrap_or_default()) {
-            return Err(s3_error!(
-                AuthorizationQueryParametersError,
-                "X-Amz-Expires must be less than a week (in seconds)"
-            ));
-        }
+        judge_names(cx.s3_op().name(), cx.method(), &query, cx.headers())?;
         let access_key = credentials.access_key.clone();
         let credentials = if let Ok(id) = access_key.parse::<AccessKeyId>() {
             check(&self.find(id).await.map_err(failed)?, cx)?;

@@ -1,26 +1,32 @@
-//! Buckets and their rules.
+//! Buckets, their versioning and their CORS rules.
 
 use files::objects::api::{
-    BucketRules, BucketView, ConfigureBucket, CorsRule, CreateBucket, DeleteBucket, ExpiryRule,
-    ListBuckets, ReadBucket, StorageId, Versioning,
+    BucketOption, BucketOptions, BucketView, CorsRule, CreateBucket, DeleteBucket, ListBuckets,
+    NamedCorsRule, ReadBucket, ReadOptions, SetOption, StorageId, Versioning,
 };
 use s3s::dto::{
-    Bucket, BucketVersioningStatus, CORSRule, CreateBucketInput, CreateBucketOutput,
-    DeleteBucketCorsInput, DeleteBucketCorsOutput, DeleteBucketInput, DeleteBucketLifecycleInput,
-    DeleteBucketLifecycleOutput, DeleteBucketOutput, ExpirationStatus, GetBucketCorsInput,
-    GetBucketCorsOutput, GetBucketLifecycleConfigurationInput,
-    GetBucketLifecycleConfigurationOutput, GetBucketLocationInput, GetBucketLocationOutput,
-    GetBucketVersioningInput, GetBucketVersioningOutput, HeadBucketInput, HeadBucketOutput,
-    LifecycleExpiration, LifecycleRule, LifecycleRuleFilter, ListBucketsInput, ListBucketsOutput,
-    PutBucketCorsInput, PutBucketCorsOutput, PutBucketLifecycleConfigurationInput,
-    PutBucketLifecycleConfigurationOutput, PutBucketVersioningInput, PutBucketVersioningOutput,
+    Bucket, BucketVersioningStatus, CORSConfiguration, CORSRule, CreateBucketConfiguration,
+    CreateBucketInput, CreateBucketOutput, DeleteBucketCorsInput, DeleteBucketCorsOutput,
+    DeleteBucketInput, DeleteBucketOutput, GetBucketCorsInput, GetBucketCorsOutput,
+    GetBucketLocationInput, GetBucketLocationOutput, GetBucketVersioningInput,
+    GetBucketVersioningOutput, HeadBucketInput, HeadBucketOutput, ListBucketsInput,
+    ListBucketsOutput, PutBucketCorsInput, PutBucketCorsOutput, PutBucketVersioningInput,
+    PutBucketVersioningOutput, VersioningConfiguration,
 };
 use s3s::{S3Request, S3Result, s3_error};
 
 use crate::access::owner;
 use crate::backend::Backend;
 use crate::errors::failed;
+use crate::fields::judge;
+use crate::lists::{limit, write_owner};
 use crate::text::timestamp;
+
+/// Most CORS rules of a bucket, and most lifecycle rules. Each kind is stored in one row.
+pub(crate) const RULES_MAX: usize = 100;
+
+/// Longest name of a rule, in characters. Source: S3.
+pub(crate) const RULE_NAME_CHARS_MAX: usize = 255;
 
 impl Backend {
     pub(crate) async fn create_bucket(
@@ -28,6 +34,12 @@ impl Backend {
         request: S3Request<CreateBucketInput>,
     ) -> S3Result<CreateBucketOutput> {
         let (owner, bucket) = (owner(&request)?, request.input.bucket);
+        // Every bucket is in every region.
+        let CreateBucketConfiguration { bucket: kind, location: zone, location_constraint: _ } =
+            request.input.create_bucket_configuration.unwrap_or_default();
+        if kind.is_some() || zone.is_some() {
+            return Err(s3_error!(NotImplemented, "There are no directory buckets."));
+        }
         let location = Some(format!("/{bucket}"));
         self.objects.call(owner, &CreateBucket { bucket }).await.map_err(failed)?;
         Ok(CreateBucketOutput { location })
@@ -62,30 +74,47 @@ impl Backend {
         &self,
         request: S3Request<ListBucketsInput>,
     ) -> S3Result<ListBucketsOutput> {
-        let found = self.objects.ask(owner(&request)?, &ListBuckets {}).await.map_err(failed)?;
+        let (owner, input) = (owner(&request)?, request.input);
+        let mut buckets = self.objects.ask(owner, &ListBuckets {}).await.map_err(failed)?.buckets;
+        buckets.retain(|it| {
+            it.name.starts_with(input.prefix.as_deref().unwrap_or_default())
+                && Some(&it.name) > input.continuation_token.as_ref()
+        });
+        let limit = limit(input.max_buckets)?.max(1) as usize;
+        let continuation_token = buckets.get(limit).map(|_| buckets[limit - 1].name.clone());
         let listed = |it: BucketView| Bucket {
             name: Some(it.name),
             creation_date: Some(timestamp(it.created_at)),
             ..Bucket::default()
         };
-        let buckets = found.buckets.into_iter().map(listed).collect();
-        Ok(ListBucketsOutput { buckets: Some(buckets), ..ListBucketsOutput::default() })
+        let buckets = Some(buckets.into_iter().take(limit).map(listed).collect());
+        Ok(ListBucketsOutput {
+            buckets,
+            continuation_token,
+            owner: Some(write_owner(owner)),
+            prefix: input.prefix,
+        })
     }
 
     async fn bucket(&self, owner: StorageId, bucket: String) -> S3Result<BucketView> {
         self.objects.ask(owner, &ReadBucket { bucket }).await.map_err(failed)
     }
 
-    /// Changes the rules of a bucket.
-    async fn change(
+    pub(crate) async fn options(
         &self,
         owner: StorageId,
         bucket: String,
-        change: impl FnOnce(&mut BucketRules) + Send,
+    ) -> S3Result<BucketOptions> {
+        self.objects.ask(owner, &ReadOptions { bucket }).await.map_err(failed)
+    }
+
+    pub(crate) async fn set(
+        &self,
+        owner: StorageId,
+        bucket: String,
+        option: BucketOption,
     ) -> S3Result<()> {
-        let mut rules = self.bucket(owner, bucket.clone()).await?.rules;
-        change(&mut rules);
-        self.objects.call(owner, &ConfigureBucket { bucket, rules }).await.map_err(failed)
+        self.objects.call(owner, &SetOption { bucket, option }).await.map_err(failed)
     }
 
     pub(crate) async fn get_bucket_versioning(
@@ -110,13 +139,14 @@ impl Backend {
         request: S3Request<PutBucketVersioningInput>,
     ) -> S3Result<PutBucketVersioningOutput> {
         let (owner, input) = (owner(&request)?, request.input);
-        let status = input.versioning_configuration.status;
+        let VersioningConfiguration { mfa_delete, status } = input.versioning_configuration;
+        judge("mfa_delete", mfa_delete.as_ref(), owner)?;
         let versioning = match status.as_ref().map(BucketVersioningStatus::as_str) {
             Some(BucketVersioningStatus::ENABLED) => Versioning::On,
             Some(BucketVersioningStatus::SUSPENDED) => Versioning::Suspended,
             _ => return Err(s3_error!(MalformedXML, "Status is Enabled or Suspended.")),
         };
-        self.change(owner, input.bucket, |rules| rules.versioning = versioning).await?;
+        self.set(owner, input.bucket, BucketOption::Versioning(versioning)).await?;
         Ok(PutBucketVersioningOutput {})
     }
 
@@ -124,16 +154,18 @@ impl Backend {
         &self,
         request: S3Request<GetBucketCorsInput>,
     ) -> S3Result<GetBucketCorsOutput> {
-        let rules = self.bucket(owner(&request)?, request.input.bucket).await?.rules.cors;
+        let (owner, bucket) = (owner(&request)?, request.input.bucket);
+        let rules = self.bucket(owner, bucket.clone()).await?.rules.cors;
         if rules.is_empty() {
             return Err(s3_error!(NoSuchCORSConfiguration));
         }
+        let mut names = self.options(owner, bucket).await?.cors_names.into_iter();
         let rule = |it: CorsRule| CORSRule {
             allowed_headers: Some(it.headers),
             allowed_methods: it.methods,
             allowed_origins: it.origins,
             expose_headers: Some(it.exposed),
-            id: None,
+            id: names.next().flatten(),
             max_age_seconds: it.max_age_seconds.and_then(|it| it.try_into().ok()),
         };
         Ok(GetBucketCorsOutput { cors_rules: Some(rules.into_iter().map(rule).collect()) })
@@ -144,15 +176,12 @@ impl Backend {
         request: S3Request<PutBucketCorsInput>,
     ) -> S3Result<PutBucketCorsOutput> {
         let (owner, input) = (owner(&request)?, request.input);
-        let rule = |it: CORSRule| CorsRule {
-            origins: it.allowed_origins,
-            methods: it.allowed_methods,
-            headers: it.allowed_headers.unwrap_or_default(),
-            exposed: it.expose_headers.unwrap_or_default(),
-            max_age_seconds: it.max_age_seconds.and_then(|it| it.try_into().ok()),
-        };
-        let cors = input.cors_configuration.cors_rules.into_iter().map(rule).collect();
-        self.change(owner, input.bucket, |rules| rules.cors = cors).await?;
+        let CORSConfiguration { cors_rules } = input.cors_configuration;
+        if cors_rules.len() > RULES_MAX {
+            return Err(s3_error!(InvalidRequest, "A bucket has at most {RULES_MAX} CORS rules."));
+        }
+        let rules = cors_rules.into_iter().map(read_cors).collect::<S3Result<_>>()?;
+        self.set(owner, input.bucket, BucketOption::Cors(rules)).await?;
         Ok(PutBucketCorsOutput {})
     }
 
@@ -161,81 +190,36 @@ impl Backend {
         request: S3Request<DeleteBucketCorsInput>,
     ) -> S3Result<DeleteBucketCorsOutput> {
         let (owner, bucket) = (owner(&request)?, request.input.bucket);
-        self.change(owner, bucket, |rules| rules.cors.clear()).await?;
+        self.set(owner, bucket, BucketOption::Cors(Vec::new())).await?;
         Ok(DeleteBucketCorsOutput {})
     }
-
-    pub(crate) async fn get_bucket_lifecycle_configuration(
-        &self,
-        request: S3Request<GetBucketLifecycleConfigurationInput>,
-    ) -> S3Result<GetBucketLifecycleConfigurationOutput> {
-        let rules = self.bucket(owner(&request)?, request.input.bucket).await?.rules.expiry;
-        if rules.is_empty() {
-            return Err(s3_error!(NoSuchLifecycleConfiguration));
-        }
-        let rules = rules.into_iter().map(write_expiry).collect();
-        Ok(GetBucketLifecycleConfigurationOutput { rules: Some(rules), ..Default::default() })
-    }
-
-    pub(crate) async fn put_bucket_lifecycle_configuration(
-        &self,
-        request: S3Request<PutBucketLifecycleConfigurationInput>,
-    ) -> S3Result<PutBucketLifecycleConfigurationOutput> {
-        let (owner, input) = (owner(&request)?, request.input);
-        let rules = input.lifecycle_configuration.ok_or_else(|| s3_error!(MalformedXML))?.rules;
-        let expiry = rules.into_iter().map(read_expiry).collect::<S3Result<_>>()?;
-        self.change(owner, input.bucket, |rules| rules.expiry = expiry).await?;
-        Ok(PutBucketLifecycleConfigurationOutput::default())
-    }
-
-    pub(crate) async fn delete_bucket_lifecycle(
-        &self,
-        request: S3Request<DeleteBucketLifecycleInput>,
-    ) -> S3Result<DeleteBucketLifecycleOutput> {
-        let (owner, bucket) = (owner(&request)?, request.input.bucket);
-        self.change(owner, bucket, |rules| rules.expiry.clear()).await?;
-        Ok(DeleteBucketLifecycleOutput {})
-    }
 }
 
-fn write_expiry(rule: ExpiryRule) -> LifecycleRule {
-    let ExpiryRule { name, prefix, days, is_enabled } = rule;
-    let status = if is_enabled { ExpirationStatus::ENABLED } else { ExpirationStatus::DISABLED };
-    LifecycleRule {
-        abort_incomplete_multipart_upload: None,
-        expiration: Some(LifecycleExpiration { days: days.try_into().ok(), ..Default::default() }),
-        filter: Some(LifecycleRuleFilter { prefix: Some(prefix), ..Default::default() }),
-        id: Some(name),
-        noncurrent_version_expiration: None,
-        noncurrent_version_transitions: None,
-        prefix: None,
-        status: ExpirationStatus::from_static(status),
-        transitions: None,
+fn read_cors(rule: CORSRule) -> S3Result<NamedCorsRule> {
+    let CORSRule {
+        allowed_headers,
+        allowed_methods: methods,
+        allowed_origins: origins,
+        expose_headers,
+        id: name,
+        max_age_seconds,
+    } = rule;
+    let (headers, exposed) =
+        (allowed_headers.unwrap_or_default(), expose_headers.unwrap_or_default());
+    let is_rule =
+        methods.iter().all(|it| ["DELETE", "GET", "HEAD", "POST", "PUT"].contains(&it.as_str()))
+            && origins.iter().chain(&headers).all(|it| it.matches('*').count() <= 1)
+            && name.as_ref().is_none_or(|it| it.chars().count() <= RULE_NAME_CHARS_MAX)
+            && max_age_seconds.is_none_or(|it| it >= 0);
+    if !is_rule {
+        return Err(s3_error!(
+            InvalidRequest,
+            "A CORS rule has an unknown method, several wildcards in a pattern, too long an ID or a negative age."
+        ));
     }
-}
-
-/// Reads a rule. One that would do more than delete by prefix and age is refused, and not applied in part.
-fn read_expiry(rule: LifecycleRule) -> S3Result<ExpiryRule> {
-    let days =
-        rule.expiration.as_ref().and_then(|it| it.days).and_then(|it| u32::try_from(it).ok());
-    let filter = rule.filter.unwrap_or_default();
-    let has_other = filter.and.is_some()
-        || filter.tag.is_some()
-        || filter.object_size_greater_than.is_some()
-        || filter.object_size_less_than.is_some()
-        || rule.transitions.is_some()
-        || rule.noncurrent_version_expiration.is_some()
-        || rule.noncurrent_version_transitions.is_some();
-    match days.filter(|it| *it > 0 && !has_other) {
-        Some(days) => Ok(ExpiryRule {
-            name: rule.id.unwrap_or_default(),
-            prefix: filter.prefix.or(rule.prefix).unwrap_or_default(),
-            days,
-            is_enabled: rule.status.as_str() == ExpirationStatus::ENABLED,
-        }),
-        None => Err(s3_error!(
-            NotImplemented,
-            "Rules can delete objects with a prefix after some days, and nothing else."
-        )),
-    }
+    let max_age_seconds = max_age_seconds.map(i32::unsigned_abs);
+    Ok(NamedCorsRule {
+        name,
+        rule: CorsRule { origins, methods, headers, exposed, max_age_seconds },
+    })
 }

@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use entity::digest::hex;
-use files::objects::api::{Checksum, ChecksumKind};
+use files::objects::api::{Checksum, ChecksumKind, Object};
 use http::HeaderMap;
 use md5::{Digest, Md5};
 use s3s::checksum::ChecksumHasher;
@@ -26,9 +26,46 @@ const TRAILER: &str = "x-amz-trailer";
 pub(crate) struct Digests {
     md5: Md5,
     sums: ChecksumHasher,
-    /// Which checksum the client sends.
+    /// Which checksum the client sends, before the content or behind it.
     kind: Option<ChecksumKind>,
+    claimed: Claimed,
 }
+
+/// What a client says of content before it sends it, in headers or in the fields of a form.
+#[derive(Default)]
+pub(crate) struct Claimed {
+    pub(crate) md5: Option<String>,
+    pub(crate) checksum: Option<Checksum>,
+    /// The kind that is to be stored, also if the client sends none.
+    pub(crate) kind: Option<ChecksumKind>,
+}
+
+/// The checksum among the fields of an input that has one for each kind.
+macro_rules! checksum_of {
+    ($input:expr) => {
+        $crate::checksums::read_one(&s3s::dto::Checksum {
+            checksum_crc32: $input.checksum_crc32.clone(),
+            checksum_crc32c: $input.checksum_crc32c.clone(),
+            checksum_crc64nvme: $input.checksum_crc64nvme.clone(),
+            checksum_sha1: $input.checksum_sha1.clone(),
+            checksum_sha256: $input.checksum_sha256.clone(),
+            checksum_type: None,
+        })?
+    };
+}
+pub(crate) use checksum_of;
+
+/// What the input of an upload claims.
+macro_rules! claimed {
+    ($input:expr) => {
+        $crate::checksums::Claimed {
+            md5: $input.content_md5.clone(),
+            checksum: $crate::checksums::checksum_of!($input),
+            kind: $input.checksum_algorithm.as_ref().map($crate::checksums::kind_of).transpose()?,
+        }
+    };
+}
+pub(crate) use claimed;
 
 /// Digests of content that has come, as its client says that they are.
 #[derive(Clone, Debug)]
@@ -38,14 +75,30 @@ pub(crate) struct Verified {
 }
 
 impl Digests {
-    /// The digests that a request needs. If it sends no checksum, that of the kind `otherwise` is computed.
-    pub(crate) fn of(headers: &HeaderMap, otherwise: Option<ChecksumKind>) -> Self {
+    /// The digests that a request needs. `begun` is the kind of checksum that its upload in parts has.
+    pub(crate) fn of(
+        headers: &HeaderMap,
+        claimed: Claimed,
+        begun: Option<ChecksumKind>,
+    ) -> S3Result<Self> {
+        let is_md5 =
+            |it: &String| BASE64_STANDARD.decode(it).is_ok_and(|it| it.len() == Md5::output_size());
+        if !claimed.md5.as_ref().is_none_or(is_md5) {
+            return Err(s3_error!(InvalidDigest, "The Content-MD5 is malformed."));
+        }
         let announced = headers.get(TRAILER).and_then(|it| it.to_str().ok()).unwrap_or_default();
-        let is_sent =
-            |name: &str| headers.contains_key(name) || announced.eq_ignore_ascii_case(name);
-        let kind = HEADERS.iter().find(|(name, _)| is_sent(name)).map(|(_, kind)| *kind);
-        let sums = kind.or(otherwise).map(hasher).unwrap_or_default();
-        Self { md5: Md5::new(), sums, kind }
+        let trailing =
+            HEADERS.iter().find(|it| announced.eq_ignore_ascii_case(it.0)).map(|it| it.1);
+        let kind = claimed.checksum.as_ref().map(|it| it.kind).or(trailing);
+        let mut kinds = [kind, trailing, claimed.kind, begun].into_iter().flatten();
+        let computed = kinds.next();
+        if kinds.any(|it| Some(it) != computed) {
+            return Err(s3_error!(
+                InvalidRequest,
+                "Use one checksum algorithm: for a part, that of its upload."
+            ));
+        }
+        Ok(Self { md5: Md5::new(), sums: computed.map(hasher).unwrap_or_default(), kind, claimed })
     }
 
     pub(crate) fn update(&mut self, piece: &[u8]) {
@@ -58,15 +111,14 @@ impl Digests {
         let md5: [u8; 16] = self.md5.finalize().into();
         let text =
             |headers: &HeaderMap, name: &str| Some(headers.get(name)?.to_str().ok()?.to_owned());
-        let stated = text(&request.headers, "content-md5");
-        if stated.is_some_and(|it| it != BASE64_STANDARD.encode(md5)) {
+        if self.claimed.md5.is_some_and(|it| it != BASE64_STANDARD.encode(md5)) {
             return Err(s3_error!(BadDigest, "The Content-MD5 is not that of the content."));
         }
         let checksum = read(&self.sums.finalize());
         let Some(kind) = self.kind else { return Ok(Verified { md5, checksum }) };
         let (name, _) = HEADERS.iter().find(|it| it.1 == kind).expect("it has a header");
         let trailer = || request.trailing_headers.as_ref()?.read(|it| text(it, name)).flatten();
-        let stated = text(&request.headers, name).or_else(trailer);
+        let stated = self.claimed.checksum.map(|it| it.text).or_else(trailer);
         if stated.as_ref() != checksum.as_ref().map(|it| &it.text) {
             return Err(s3_error!(BadDigest, "The {name} is not that of the content."));
         }
@@ -102,11 +154,22 @@ pub(crate) fn etag_of_parts<'a>(parts: impl ExactSizeIterator<Item = &'a [u8; 16
     format!("{}-{count}", hex(&md5.finalize()))
 }
 
-pub(crate) fn kind_of(algorithm: &dto::ChecksumAlgorithm) -> Option<ChecksumKind> {
-    HEADERS
-        .iter()
-        .find(|it| it.0.ends_with(&format!("-{}", algorithm.as_str().to_ascii_lowercase())))
-        .map(|it| it.1)
+/// Whether an object was uploaded in parts, and has only one. It is stored like one that came at once.
+pub(crate) fn has_one_part(object: &Object) -> bool {
+    object.etag.ends_with("-1")
+}
+
+pub(crate) fn is_checksum_header(name: &str) -> bool {
+    HEADERS.iter().any(|it| it.0.eq_ignore_ascii_case(name))
+}
+
+pub(crate) fn kind_of(algorithm: &dto::ChecksumAlgorithm) -> S3Result<ChecksumKind> {
+    let name = algorithm.as_str();
+    let mut kinds = HEADERS.iter().map(|it| it.1);
+    let kind = kinds.find(|it| algorithm_of(*it).as_str().eq_ignore_ascii_case(name));
+    kind.ok_or_else(|| {
+        s3_error!(NotImplemented, "The checksum algorithm {name:?} is not supported.")
+    })
 }
 
 pub(crate) fn algorithm_of(kind: ChecksumKind) -> dto::ChecksumAlgorithm {
@@ -130,6 +193,15 @@ pub(crate) fn read(sums: &dto::Checksum) -> Option<Checksum> {
     ];
     let found = fields.into_iter().find_map(|(text, kind)| Some((text.clone()?, kind)));
     found.map(|(text, kind)| Checksum { kind, text, is_of_whole: true })
+}
+
+/// The same of a request, which may have no more than one.
+pub(crate) fn read_one(sums: &dto::Checksum) -> S3Result<Option<Checksum>> {
+    let checksum = read(sums);
+    if write(checksum.as_ref()) != *sums {
+        return Err(s3_error!(InvalidRequest, "Send one checksum, not several."));
+    }
+    Ok(checksum)
 }
 
 /// A checksum as the fields of the protocol.

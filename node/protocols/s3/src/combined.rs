@@ -3,11 +3,11 @@
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use crc_fast::{CrcAlgorithm, checksum_combine};
-use files::objects::api::{Checksum, ChecksumKind, PartView};
-use s3s::dto::{self, ChecksumType, CompleteMultipartUploadInput};
+use files::objects::api::{Checksum, ChecksumKind, PartView, TextPair, UPLOAD_NOTE, UploadView};
+use s3s::dto::{ChecksumType, CompleteMultipartUploadInput};
 use s3s::{S3Result, s3_error};
 
-use crate::checksums::{hasher, read};
+use crate::checksums::{checksum_of, hasher, read, type_of};
 
 /// The checksum of a part.
 struct PartSum {
@@ -16,22 +16,33 @@ struct PartSum {
     size: u64,
 }
 
-/// The checksum of an upload that was begun with this kind, compared with what its client says. None if a part has no
-/// checksum of the kind.
+/// The note with which an upload keeps the type of checksum that it is created with.
+pub(crate) fn type_note(kind: Option<ChecksumKind>, named: &ChecksumType) -> S3Result<TextPair> {
+    let is_possible = match (named.as_str(), kind) {
+        (ChecksumType::FULL_OBJECT, Some(kind)) => {
+            !matches!(kind, ChecksumKind::Sha1 | ChecksumKind::Sha256)
+        }
+        (ChecksumType::COMPOSITE, Some(kind)) => kind != ChecksumKind::Crc64Nvme,
+        _ => false,
+    };
+    let note = is_possible
+        .then(|| TextPair { name: UPLOAD_NOTE.to_owned(), text: named.as_str().to_owned() });
+    note.ok_or_else(|| s3_error!(InvalidRequest, "The checksum type does not fit the algorithm."))
+}
+
+/// The checksum of an upload, compared with what its client says. None if a part has no checksum of its kind.
 pub(crate) fn combined(
-    begun: Option<ChecksumKind>,
+    upload: &UploadView,
     parts: &[&PartView],
     input: &CompleteMultipartUploadInput,
 ) -> S3Result<Option<Checksum>> {
-    let stated = read(&dto::Checksum {
-        checksum_crc32: input.checksum_crc32.clone(),
-        checksum_crc32c: input.checksum_crc32c.clone(),
-        checksum_crc64nvme: input.checksum_crc64nvme.clone(),
-        checksum_sha1: input.checksum_sha1.clone(),
-        checksum_sha256: input.checksum_sha256.clone(),
-        checksum_type: None,
-    });
-    let Some(kind) = stated.as_ref().map(|it| it.kind).or(begun) else { return Ok(None) };
+    let stated = checksum_of!(input);
+    let noted = upload.metadata.iter().find(|it| it.name == UPLOAD_NOTE).map(|it| it.text.as_str());
+    let named = input.checksum_type.as_ref().map(ChecksumType::as_str).or(noted);
+    if noted.is_some() && named != noted {
+        return Err(s3_error!(BadDigest, "The upload was created with another checksum type."));
+    }
+    let Some(kind) = stated.as_ref().map(|it| it.kind).or(upload.checksum) else { return Ok(None) };
     let sums: Option<Vec<PartSum>> = parts.iter().map(|it| part_sum(kind, it)).collect();
     match (sums, stated) {
         (None, None) => Ok(None),
@@ -39,7 +50,6 @@ pub(crate) fn combined(
             Err(s3_error!(InvalidRequest, "Create the upload with the algorithm of this checksum."))
         }
         (Some(sums), None) => {
-            let named = input.checksum_type.as_ref().map(ChecksumType::as_str);
             let is_full =
                 kind == ChecksumKind::Crc64Nvme || named == Some(ChecksumType::FULL_OBJECT);
             Ok(if is_full { full(kind, &sums) } else { Some(composite(kind, &sums)) })
@@ -48,7 +58,8 @@ pub(crate) fn combined(
             // Clients may leave out the number of parts.
             let counted = format!("{text}-{}", sums.len());
             let mut both = full(kind, &sums).into_iter().chain([composite(kind, &sums)]);
-            let found = both.find(|it| it.text == text || it.text == counted);
+            let is_named = |it: &Checksum| named.is_none_or(|named| type_of(it).as_str() == named);
+            let found = both.find(|it| is_named(it) && (it.text == text || it.text == counted));
             found
                 .map(Some)
                 .ok_or_else(|| s3_error!(BadDigest, "The checksum is not that of the parts."))

@@ -1,6 +1,6 @@
 //! Cross-origin requests: pages of other sites use a bucket as its CORS rules allow.
 //!
-//! A preflight has no signature. It names the account only if the URL is presigned.
+//! A preflight has no signature. It names the account only if the URL is presigned or public.
 
 use files::objects::api::CorsRule;
 use http::header::{
@@ -11,8 +11,6 @@ use http::header::{
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 
-use crate::requests::access_key;
-
 /// A request of a page from another site.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct CrossOrigin {
@@ -21,8 +19,6 @@ pub(crate) struct CrossOrigin {
     /// Headers that the page wants to send, in lower case.
     headers: Vec<String>,
     pub(crate) is_preflight: bool,
-    /// The access key that signed it.
-    pub(crate) access_key: String,
     pub(crate) bucket: String,
 }
 
@@ -37,7 +33,6 @@ impl CrossOrigin {
             is_preflight: wanted.is_some(),
             method: wanted.unwrap_or_else(|| head.method.to_string()),
             headers: headers.filter(|it| !it.is_empty()).collect(),
-            access_key: access_key(head)?,
             bucket: head.uri.path().split('/').nth(1)?.to_owned(),
         })
     }
@@ -67,8 +62,8 @@ impl CrossOrigin {
         let is_any = rule.origins.iter().any(|it| it == "*");
         set(ACCESS_CONTROL_ALLOW_ORIGIN, if is_any { "*".to_owned() } else { self.origin.clone() });
         set(ACCESS_CONTROL_EXPOSE_HEADERS, rule.exposed.join(", "));
+        set(ACCESS_CONTROL_ALLOW_METHODS, rule.methods.join(", "));
         if self.is_preflight {
-            set(ACCESS_CONTROL_ALLOW_METHODS, rule.methods.join(", "));
             set(ACCESS_CONTROL_ALLOW_HEADERS, self.headers.join(", "));
             if let Some(seconds) = rule.max_age_seconds {
                 set(ACCESS_CONTROL_MAX_AGE, seconds.to_string());
@@ -126,7 +121,7 @@ mod tests {
         ];
         for (origin, method, headers, expected) in cases {
             let asked = preflight(origin, method, headers);
-            assert_eq!((&*asked.access_key, &*asked.bucket), ("KEY", "photos"));
+            assert_eq!(asked.bucket, "photos");
             let mut answer = HeaderMap::new();
             assert_eq!(
                 asked.answer(std::slice::from_ref(&rule), &mut answer),

@@ -1,7 +1,7 @@
 //! Errors as clients of S3 know them.
 
 use entity::Problem;
-use http::StatusCode;
+use http::{HeaderName, StatusCode};
 use s3s::{S3Error, S3ErrorCode};
 
 /// The S3 error for a problem.
@@ -11,18 +11,41 @@ pub(crate) fn failed(problem: Problem) -> S3Error {
         tracing::warn!(code = problem.class.code, error = problem.detail, "S3 request failed");
     }
     let mut error = S3Error::with_message(code, problem.detail);
-    if problem.class.code == "storage_quota" {
+    match problem.class.code {
         // Clients repeat what fails with 507.
-        error.set_status_code(StatusCode::FORBIDDEN);
+        "storage_quota" => error.set_status_code(StatusCode::FORBIDDEN),
+        "object_changed" => error.set_status_code(StatusCode::CONFLICT),
+        _ => {}
     }
     error
 }
 
 /// The S3 error for reading a part after the last one.
 pub(crate) fn no_part(last: usize) -> S3Error {
-    let code = S3ErrorCode::Custom("InvalidPartNumber".into());
-    let mut error = S3Error::with_message(code, format!("The last part of the object is {last}."));
-    error.set_status_code(StatusCode::RANGE_NOT_SATISFIABLE);
+    let message = format!("The last part of the object is {last}.");
+    custom("InvalidPartNumber", StatusCode::RANGE_NOT_SATISFIABLE, &message)
+}
+
+/// The S3 error for content that the blob store does not yield.
+pub(crate) fn unread(error: &std::io::Error) -> S3Error {
+    tracing::error!(%error, "reading an object from the blob store failed");
+    S3Error::with_message(S3ErrorCode::InternalError, "The content of the object cannot be read.")
+}
+
+/// An error whose code `s3s` does not know.
+pub(crate) fn custom(code: &'static str, status: StatusCode, message: &str) -> S3Error {
+    let mut error = S3Error::with_message(S3ErrorCode::Custom(code.into()), message.to_owned());
+    error.set_status_code(status);
+    error
+}
+
+/// An error with these headers, of those that have a value.
+pub(crate) fn with_headers(
+    mut error: S3Error,
+    headers: impl IntoIterator<Item = (HeaderName, Option<String>)>,
+) -> S3Error {
+    let headers = headers.into_iter().filter_map(|(name, it)| Some((name, it?.try_into().ok()?)));
+    error.set_headers(headers.collect());
     error
 }
 
@@ -34,8 +57,12 @@ fn code(problem: &Problem) -> S3ErrorCode {
         "bucket_not_empty" => S3ErrorCode::BucketNotEmpty,
         "bucket_unknown" => S3ErrorCode::NoSuchBucket,
         "buckets_full" => S3ErrorCode::TooManyBuckets,
+        "cluster_not_finalized" => S3ErrorCode::InvalidBucketState,
         "content_incomplete" => S3ErrorCode::IncompleteBody,
-        "object_changed" | "object_condition" => S3ErrorCode::PreconditionFailed,
+        // A leader of the release before does not know every command.
+        "malformed" => S3ErrorCode::ServiceUnavailable,
+        "object_changed" => S3ErrorCode::Custom("ConditionalRequestConflict".into()),
+        "object_condition" => S3ErrorCode::PreconditionFailed,
         "object_delete_marker" => S3ErrorCode::MethodNotAllowed,
         "object_deleted" | "object_unknown" => S3ErrorCode::NoSuchKey,
         "object_key" => S3ErrorCode::KeyTooLongError,
@@ -47,6 +74,7 @@ fn code(problem: &Problem) -> S3ErrorCode {
         "upload_empty" => S3ErrorCode::InvalidPart,
         "upload_unknown" => S3ErrorCode::NoSuchUpload,
         _ if problem.class.status == 401 => S3ErrorCode::InvalidAccessKeyId,
+        _ if matches!(problem.class.status, 413 | 422) => S3ErrorCode::InvalidRequest,
         _ if matches!(problem.class.status, 429 | 503) => S3ErrorCode::SlowDown,
         _ => S3ErrorCode::InternalError,
     }

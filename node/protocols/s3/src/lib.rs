@@ -8,33 +8,51 @@
 //! |--------------|-----------------------------------------------------------------------------|
 //! | `part`       | the part, which claims these requests                                       |
 //! | `requests`   | recognition of requests of this protocol                                    |
-//! | `service`    | the service, which serves no request without a valid signature              |
+//! | `service`    | the service, which serves only what a signature or a bucket policy allows   |
+//! | `signed`     | what a signature covers: headers, and links of versions 2 and 4             |
+//! | `form`       | uploads by forms of browsers                                                |
 //! | `access`     | access keys: whose request it is, and what it may do                        |
+//! | `public`     | bucket policies, and requests without a signature                           |
 //! | `cors`       | cross-origin requests of pages                                              |
 //! | `errors`     | errors as clients of S3 know them                                           |
 //! | `checksums`  | `ETag`s and checksums of content                                            |
 //! | `combined`   | checksums of objects that are uploaded in parts                             |
+//! | `conditions` | conditions on what is read, copied or replaced                              |
 //! | `text`       | texts of the protocol: versions, times, URL encoding                        |
-//! | `backend`    | the operations, one line each                                               |
-//! | `buckets`    | buckets and their rules                                                     |
-//! | `objects`    | objects: put, copy, delete, tags                                            |
-//! | `reading`    | objects: get and head, with ranges and conditions                           |
-//! | `lists`      | lists of objects and versions                                               |
+//! | `backend`    | the table of operations, with every field of their inputs                   |
+//! | `fields`     | inputs that are refused, and those that are harmless                        |
+//! | `buckets`    | buckets, their versioning and CORS rules                                    |
+//! | `lifecycle`  | lifecycle rules                                                             |
+//! | `objects`    | objects: put and copy                                                       |
+//! | `reading`    | objects: get and head, with ranges                                          |
+//! | `attributes` | objects: `GetObjectAttributes`                                              |
+//! | `deleting`   | objects: delete one and many                                                |
+//! | `tags`       | tags of objects and buckets                                                 |
+//! | `lists`      | lists of objects, versions and uploads                                      |
 //! | `uploads`    | uploads in parts                                                            |
 
 mod access;
+mod attributes;
 mod backend;
 mod buckets;
 mod checksums;
 mod combined;
+mod conditions;
 mod cors;
+mod deleting;
 mod errors;
+mod fields;
+mod form;
+mod lifecycle;
 mod lists;
 mod objects;
 mod part;
+mod public;
 mod reading;
 mod requests;
 mod service;
+mod signed;
+mod tags;
 mod text;
 mod uploads;
 

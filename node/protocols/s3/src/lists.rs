@@ -1,20 +1,22 @@
-//! Lists of objects and versions.
+//! Lists of objects, versions and uploads.
 
 use files::objects::api::{
-    KEY_BYTES_MAX, LISTED_MAX, ListObjects, ListVersions, ListedObject, ListedVersion,
-    ObjectList as Page, StorageId,
+    KEY_BYTES_MAX, LISTED_MAX, ListObjects, ListUploads, ListVersions, ListedObject, ListedVersion,
+    ObjectList as Page, PageVersions, StorageId, VersionList, VersionName,
 };
 use s3s::dto::{
-    CommonPrefix, CommonPrefixList, DeleteMarkerEntry, ListObjectVersionsInput,
-    ListObjectVersionsOutput, ListObjectsInput, ListObjectsOutput, ListObjectsV2Input,
-    ListObjectsV2Output, Object, ObjectStorageClass, ObjectVersion, ObjectVersionStorageClass,
+    CommonPrefix, CommonPrefixList, DeleteMarkerEntry, ListMultipartUploadsInput,
+    ListMultipartUploadsOutput, ListObjectVersionsInput, ListObjectVersionsOutput,
+    ListObjectsInput, ListObjectsOutput, ListObjectsV2Input, ListObjectsV2Output, MultipartUpload,
+    Object, ObjectStorageClass, ObjectVersion, ObjectVersionStorageClass, Owner,
 };
 use s3s::{S3Request, S3Result, s3_error};
 
 use crate::access::owner;
 use crate::backend::Backend;
+use crate::checksums::algorithm_of;
 use crate::errors::failed;
-use crate::text::{Encoding, decode, encode, etag, timestamp, write_version};
+use crate::text::{Encoding, decode, encode, etag, read_version, timestamp, write_version};
 
 /// The only storage class.
 const STANDARD: &str = "STANDARD";
@@ -27,8 +29,8 @@ const VERSION_QUERIES_MAX: usize = 16;
 struct VersionPage {
     versions: Vec<ListedVersion>,
     folders: Vec<String>,
-    /// The last key or folder, when there is more.
-    next: Option<String>,
+    /// The last key with its version, or the last folder, when there is more.
+    next: Option<(String, Option<VersionName>)>,
 }
 
 /// The folder that a key belongs to: up to the first delimiter behind the prefix.
@@ -47,15 +49,25 @@ fn end_of(mut folder: String) -> String {
 }
 
 /// How many entries a client wants.
-fn limit(wanted: Option<i32>) -> S3Result<u32> {
+pub(crate) fn limit(wanted: Option<i32>) -> S3Result<u32> {
     let Some(wanted) = wanted else { return Ok(LISTED_MAX) };
     let wanted = u32::try_from(wanted)
-        .map_err(|_unknown| s3_error!(InvalidArgument, "max-keys is negative"))?;
+        .map_err(|_unknown| s3_error!(InvalidArgument, "The size of a page is negative."))?;
     Ok(wanted.min(LISTED_MAX))
 }
 
-fn listed(object: ListedObject, encoding: Encoding) -> Object {
+pub(crate) fn write_owner(owner: StorageId) -> Owner {
+    Owner { display_name: None, id: Some(owner.to_string()) }
+}
+
+/// The delimiter as a response repeats it.
+fn write_delimiter(delimiter: Option<String>, encoding: Encoding) -> Option<String> {
+    delimiter.filter(|it| !it.is_empty()).map(|it| encoding.write(it))
+}
+
+fn listed(object: ListedObject, owner: Option<StorageId>, encoding: Encoding) -> Object {
     Object {
+        owner: owner.map(write_owner),
         e_tag: Some(etag(&object.etag)),
         key: Some(encoding.write(object.key)),
         last_modified: Some(timestamp(object.modified_at)),
@@ -94,9 +106,9 @@ impl Backend {
         request: S3Request<ListObjectsV2Input>,
     ) -> S3Result<ListObjectsV2Output> {
         let (owner, input) = (owner(&request)?, request.input);
-        let encoding = Encoding::of(input.encoding_type.as_ref());
+        let encoding = Encoding::of(input.encoding_type.as_ref())?;
         let limit = limit(input.max_keys)?;
-        let token = input.continuation_token.as_deref().map(decode);
+        let token = input.continuation_token.as_deref().filter(|it| !it.is_empty()).map(decode);
         let token = token.map(|it| {
             it.ok_or_else(|| s3_error!(InvalidArgument, "The continuation token is incorrect"))
         });
@@ -109,10 +121,11 @@ impl Backend {
         };
         let page = self.page(owner, list).await?;
         let key_count = (page.objects.len() + page.folders.len()).try_into().ok();
-        let contents = page.objects.into_iter().map(|it| listed(it, encoding)).collect();
+        let shown = (input.fetch_owner == Some(true)).then_some(owner);
+        let contents = page.objects.into_iter().map(|it| listed(it, shown, encoding)).collect();
         Ok(ListObjectsV2Output {
             name: Some(input.bucket),
-            prefix: input.prefix.map(|it| encoding.write(it)),
+            prefix: Some(encoding.write(input.prefix.unwrap_or_default())),
             max_keys: limit.try_into().ok(),
             key_count,
             continuation_token: input.continuation_token,
@@ -120,7 +133,7 @@ impl Backend {
             next_continuation_token: page.next.as_deref().map(encode),
             contents: Some(contents),
             common_prefixes: Some(folders(page.folders, encoding)),
-            delimiter: input.delimiter.map(|it| encoding.write(it)),
+            delimiter: write_delimiter(input.delimiter, encoding),
             encoding_type: input.encoding_type,
             start_after: input.start_after.map(|it| encoding.write(it)),
             ..ListObjectsV2Output::default()
@@ -132,7 +145,7 @@ impl Backend {
         request: S3Request<ListObjectsInput>,
     ) -> S3Result<ListObjectsOutput> {
         let (owner, input) = (owner(&request)?, request.input);
-        let encoding = Encoding::of(input.encoding_type.as_ref());
+        let encoding = Encoding::of(input.encoding_type.as_ref())?;
         let limit = limit(input.max_keys)?;
         let list = ListObjects {
             bucket: input.bucket.clone(),
@@ -142,35 +155,58 @@ impl Backend {
             limit,
         };
         let page = self.page(owner, list).await?;
-        let contents = page.objects.into_iter().map(|it| listed(it, encoding)).collect();
+        let contents =
+            page.objects.into_iter().map(|it| listed(it, Some(owner), encoding)).collect();
         Ok(ListObjectsOutput {
             name: Some(input.bucket),
-            prefix: input.prefix.map(|it| encoding.write(it)),
-            marker: input.marker.map(|it| encoding.write(it)),
+            prefix: Some(encoding.write(input.prefix.unwrap_or_default())),
+            marker: Some(encoding.write(input.marker.unwrap_or_default())),
             max_keys: limit.try_into().ok(),
             is_truncated: Some(page.next.is_some()),
             next_marker: page.next.map(|it| encoding.write(it)),
             contents: Some(contents),
             common_prefixes: Some(folders(page.folders, encoding)),
-            delimiter: input.delimiter.map(|it| encoding.write(it)),
+            delimiter: write_delimiter(input.delimiter, encoding),
             encoding_type: input.encoding_type,
             ..ListObjectsOutput::default()
         })
+    }
+
+    /// Asks for versions. A leader of the release before knows only pages that end behind a key.
+    pub(crate) async fn page_versions(
+        &self,
+        owner: StorageId,
+        page: &PageVersions,
+    ) -> S3Result<VersionList> {
+        match self.objects.ask(owner, page).await {
+            Err(problem) if problem.class.code == "malformed" => {
+                self.objects.ask(owner, &page.list).await
+            }
+            found => found,
+        }
+        .map_err(failed)
     }
 
     /// Reads a page of versions, with those in a folder as one entry.
     async fn version_page(
         &self,
         owner: StorageId,
-        mut list: ListVersions,
+        mut asked: PageVersions,
         delimiter: Option<&str>,
     ) -> S3Result<VersionPage> {
-        let (prefix, limit) = (list.prefix.clone(), list.limit);
+        let (prefix, limit) = (asked.list.prefix.clone(), asked.list.limit);
         let folder = |key: &str| folder_of(key, &prefix, delimiter);
-        let mut page = VersionPage { next: list.after.take(), ..VersionPage::default() };
+        let mut page = VersionPage::default();
         for _ in 0..VERSION_QUERIES_MAX {
-            list.after = page.next.map(|it| folder(&it).map_or(it, end_of));
-            let found = self.objects.ask(owner, &list).await.map_err(failed)?;
+            if asked.list.limit == 0 {
+                break;
+            }
+            if let Some(folder) = asked.list.after.as_deref().and_then(folder) {
+                (asked.list.after, asked.after_version) = (Some(end_of(folder)), None);
+            }
+            let found = self.page_versions(owner, &asked).await?;
+            (asked.list.after, asked.after_version) =
+                (found.next, found.versions.last().map(|it| it.version));
             for version in found.versions {
                 match folder(&version.object.key) {
                     Some(folder) => page.folders.push(folder),
@@ -178,10 +214,12 @@ impl Backend {
                 }
             }
             page.folders.dedup();
-            page.next = found.next.map(|it| folder(&it).unwrap_or(it));
+            let next =
+                |key: String| folder(&key).map_or((key, asked.after_version), |it| (it, None));
+            page.next = asked.list.after.clone().map(next);
             let entries = u32::try_from(page.versions.len() + page.folders.len());
-            list.limit = limit.saturating_sub(entries.expect("a few pages"));
-            if page.next.is_none() || list.limit == 0 {
+            asked.list.limit = limit.saturating_sub(entries.expect("a few pages"));
+            if page.next.is_none() {
                 break;
             }
         }
@@ -193,7 +231,7 @@ impl Backend {
         request: S3Request<ListObjectVersionsInput>,
     ) -> S3Result<ListObjectVersionsOutput> {
         let (owner, input) = (owner(&request)?, request.input);
-        let encoding = Encoding::of(input.encoding_type.as_ref());
+        let encoding = Encoding::of(input.encoding_type.as_ref())?;
         let limit = limit(input.max_keys)?;
         let list = ListVersions {
             bucket: input.bucket.clone(),
@@ -201,14 +239,21 @@ impl Backend {
             after: input.key_marker.clone().filter(|it| !it.is_empty()),
             limit,
         };
-        let page = self.version_page(owner, list, input.delimiter.as_deref()).await?;
+        let after_version = read_version(input.version_id_marker.as_deref());
+        let after_version = after_version.ok().filter(|it| it.is_none() || list.after.is_some());
+        let after_version = after_version.ok_or_else(|| {
+            s3_error!(InvalidArgument, "version-id-marker names a version of key-marker.")
+        })?;
+        let page = self
+            .version_page(owner, PageVersions { list, after_version }, input.delimiter.as_deref())
+            .await?;
         let (markers, versions): (Vec<_>, Vec<_>) =
             page.versions.into_iter().partition(|it| it.is_marker);
         let marker = |it: ListedVersion| DeleteMarkerEntry {
             is_latest: Some(it.is_latest),
             key: Some(encoding.write(it.object.key)),
             last_modified: Some(timestamp(it.object.modified_at)),
-            owner: None,
+            owner: Some(write_owner(owner)),
             version_id: Some(write_version(it.version)),
         };
         let version = |it: ListedVersion| ObjectVersion {
@@ -219,21 +264,86 @@ impl Backend {
             size: it.object.size.try_into().ok(),
             storage_class: Some(ObjectVersionStorageClass::from_static(STANDARD)),
             version_id: Some(write_version(it.version)),
+            owner: Some(write_owner(owner)),
             ..ObjectVersion::default()
         };
         Ok(ListObjectVersionsOutput {
             name: Some(input.bucket),
-            prefix: input.prefix.map(|it| encoding.write(it)),
-            key_marker: input.key_marker.map(|it| encoding.write(it)),
+            prefix: Some(encoding.write(input.prefix.unwrap_or_default())),
+            key_marker: Some(encoding.write(input.key_marker.unwrap_or_default())),
+            version_id_marker: Some(input.version_id_marker.unwrap_or_default()),
             max_keys: limit.try_into().ok(),
             is_truncated: Some(page.next.is_some()),
-            next_key_marker: page.next.map(|it| encoding.write(it)),
+            next_version_id_marker: page.next.as_ref().and_then(|it| it.1).map(write_version),
+            next_key_marker: page.next.map(|it| encoding.write(it.0)),
             versions: Some(versions.into_iter().map(version).collect()),
             common_prefixes: Some(folders(page.folders, encoding)),
-            delimiter: input.delimiter.map(|it| encoding.write(it)),
+            delimiter: write_delimiter(input.delimiter, encoding),
             delete_markers: Some(markers.into_iter().map(marker).collect()),
             encoding_type: input.encoding_type,
             ..ListObjectVersionsOutput::default()
+        })
+    }
+
+    pub(crate) async fn list_multipart_uploads(
+        &self,
+        request: S3Request<ListMultipartUploadsInput>,
+    ) -> S3Result<ListMultipartUploadsOutput> {
+        let (owner, input) = (owner(&request)?, request.input);
+        let (encoding, limit) =
+            (Encoding::of(input.encoding_type.as_ref())?, limit(input.max_uploads)?);
+        let prefix = input.prefix.unwrap_or_default();
+        let list = ListUploads { bucket: input.bucket.clone(), prefix: prefix.clone() };
+        let after = input.key_marker.unwrap_or_default();
+        let after_id = input.upload_id_marker.unwrap_or_default();
+        // Each entry is a folder, or a key with its upload. Texts of ids sort as the ids do.
+        let mut entries = Vec::new();
+        for upload in self.objects.ask(owner, &list).await.map_err(failed)?.uploads {
+            let (key, id) = (&upload.place.key, upload.upload.to_string());
+            match folder_of(key, &prefix, input.delimiter.as_deref()) {
+                Some(folder) if folder > after => entries.push((folder, None)),
+                None if *key > after
+                    || (*key == after && !after_id.is_empty() && id > after_id) =>
+                {
+                    entries.push((key.clone(), Some(upload)));
+                }
+                Some(_) | None => {}
+            }
+        }
+        entries.dedup();
+        let is_truncated = limit > 0 && entries.len() > limit as usize;
+        entries.truncate(limit as usize);
+        let next = entries.last().filter(|_| is_truncated).cloned();
+        let (mut uploads, mut names) = (Vec::new(), Vec::new());
+        for (name, upload) in entries {
+            match upload {
+                None => names.push(name),
+                Some(it) => uploads.push(MultipartUpload {
+                    checksum_algorithm: it.checksum.map(algorithm_of),
+                    initiated: Some(timestamp(it.begun_at)),
+                    key: Some(encoding.write(name)),
+                    owner: Some(write_owner(owner)),
+                    upload_id: Some(it.upload.to_string()),
+                    ..MultipartUpload::default()
+                }),
+            }
+        }
+        Ok(ListMultipartUploadsOutput {
+            bucket: Some(input.bucket),
+            common_prefixes: Some(folders(names, encoding)),
+            delimiter: write_delimiter(input.delimiter, encoding),
+            encoding_type: input.encoding_type,
+            is_truncated: Some(is_truncated),
+            key_marker: Some(encoding.write(after)),
+            max_uploads: limit.try_into().ok(),
+            next_upload_id_marker: next
+                .as_ref()
+                .and_then(|it| Some(it.1.as_ref()?.upload.to_string())),
+            next_key_marker: next.map(|it| encoding.write(it.0)),
+            prefix: Some(encoding.write(prefix)),
+            request_charged: None,
+            upload_id_marker: Some(after_id),
+            uploads: Some(uploads),
         })
     }
 }

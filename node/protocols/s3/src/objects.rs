@@ -1,4 +1,4 @@
-//! Objects: put, copy, delete, tags.
+//! Objects: put and copy.
 
 use std::io;
 
@@ -6,71 +6,95 @@ use blobs::Received;
 use bytes::Bytes;
 use entity::digest::hex;
 use files::objects::api::{
-    Condition, CopyObject, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, INLINE_BYTES_MAX,
-    NewBody, ObjectNotes, ObjectPlace, PutObject, ReadUsage, StorageId, TagObject, TextPair,
-    VersionName,
+    Condition, CopyIf, CopyObject, FindObject, INLINE_BYTES_MAX, NewBody, Object, ObjectHeaders,
+    ObjectNotes, ObjectPlace, ObjectPut, PutObject, ReadUsage, StorageId, TextPair, VersionName,
 };
 use futures::TryStreamExt;
+use http::{HeaderName, HeaderValue};
 use s3s::dto::{
-    CopyObjectInput, CopyObjectOutput, CopyObjectResult, CopySource, DeleteObjectInput,
-    DeleteObjectOutput, DeleteObjectTaggingInput, DeleteObjectTaggingOutput, DeleteObjectsInput,
-    DeleteObjectsOutput, DeletedObject, ETag, ETagCondition, GetObjectTaggingInput,
-    GetObjectTaggingOutput, Metadata, MetadataDirective, ObjectIdentifier, PutObjectInput,
-    PutObjectOutput, PutObjectTaggingInput, PutObjectTaggingOutput, Tag, TaggingDirective,
-    Timestamp, TimestampFormat,
+    CopyObjectInput, CopyObjectOutput, CopyObjectResult, CopySource, Metadata, MetadataDirective,
+    PutObjectInput, PutObjectOutput, TaggingDirective,
 };
 use s3s::{S3Request, S3Result, s3_error};
 
 use crate::access::owner;
 use crate::backend::Backend;
-use crate::checksums::{Digests, Verified, set_checksum};
+use crate::checksums::{Digests, Verified, claimed, kind_of, set_checksum, type_of};
+use crate::conditions::{condition, condition_of, source_conditions};
 use crate::errors::failed;
-use crate::text::{etag, read_tags, read_version, timestamp, write_version};
+use crate::fields::judge;
+use crate::form::Form;
+use crate::tags::{read_form_tags, read_tags};
+use crate::text::{etag, read_version, timestamp, write_version};
+
+/// How often a copy is tried while its source is being replaced.
+const COPY_ATTEMPTS_MAX: usize = 5;
+
+/// The content coding that says how a request is framed, and nothing about its object.
+const FRAMED: &str = "aws-chunked";
 
 /// Notes of the requests that store something.
 macro_rules! notes {
     ($input:expr) => {
-        files::objects::api::ObjectNotes {
-            headers: files::objects::api::ObjectHeaders {
+        $crate::objects::read_notes(
+            files::objects::api::ObjectHeaders {
                 content_type: $input.content_type.take(),
                 content_disposition: $input.content_disposition.take(),
                 content_encoding: $input.content_encoding.take(),
                 content_language: $input.content_language.take(),
                 cache_control: $input.cache_control.take(),
-                expires: $input.expires.take().and_then(|it| $crate::objects::http_date(&it)),
+                expires: $input.expires.take().and_then(|it| $crate::text::http_date(&it)),
             },
-            metadata: $crate::objects::read_metadata($input.metadata.take()),
-        }
+            $input.metadata.take(),
+        )?
     };
 }
 pub(crate) use notes;
 
-pub(crate) fn http_date(at: &Timestamp) -> Option<String> {
-    let mut text = Vec::new();
-    at.format(TimestampFormat::HttpDate, &mut text).ok()?;
-    String::from_utf8(text).ok()
-}
-
-pub(crate) fn read_metadata(metadata: Option<Metadata>) -> Vec<TextPair> {
+/// What is stored with an object. A form can send what no header can say; that is refused.
+pub(crate) fn read_notes(
+    mut headers: ObjectHeaders,
+    metadata: Option<Metadata>,
+) -> S3Result<ObjectNotes> {
+    if let Some(codings) = headers.content_encoding.take() {
+        let codings: Vec<_> =
+            codings.split(',').filter(|it| !it.trim().eq_ignore_ascii_case(FRAMED)).collect();
+        headers.content_encoding =
+            Some(codings.join(",").trim().to_owned()).filter(|it| !it.is_empty());
+    }
     let pairs = metadata.into_iter().flatten().map(|(name, text)| TextPair { name, text });
-    let mut pairs: Vec<_> = pairs.collect();
-    pairs.sort();
-    pairs
+    let mut metadata: Vec<_> = pairs.collect();
+    metadata.sort();
+    let ObjectHeaders {
+        content_type,
+        content_disposition,
+        content_encoding,
+        content_language,
+        cache_control,
+        expires,
+    } = &headers;
+    let values = [
+        content_type,
+        content_disposition,
+        content_encoding,
+        content_language,
+        cache_control,
+        expires,
+    ];
+    let are_headers = values.into_iter().flatten().all(|it| HeaderValue::try_from(it).is_ok())
+        && metadata.iter().all(|it| HeaderName::try_from(&it.name).is_ok());
+    if !are_headers {
+        return Err(s3_error!(InvalidArgument, "A field cannot be sent as a header."));
+    }
+    Ok(ObjectNotes { headers, metadata })
 }
 
-/// How the object has to be for a put.
-pub(crate) fn condition(
-    matches: Option<ETagCondition>,
-    differs: Option<ETagCondition>,
-) -> S3Result<Condition> {
-    let value = |it: ETagCondition| it.into_etag().map(ETag::into_value);
-    match (matches, differs) {
-        (None, None) => Ok(Condition::Any),
-        (Some(it), None) => Ok(value(it).map_or(Condition::Present, Condition::Matches)),
-        (None, Some(it)) => Ok(value(it).map_or(Condition::Absent, Condition::Differs)),
-        (Some(_), Some(_)) => {
-            Err(s3_error!(NotImplemented, "Use If-Match or If-None-Match, not both."))
-        }
+/// Whether a directive of a copy replaces what the source has.
+fn is_replaced(directive: Option<&str>) -> S3Result<bool> {
+    match directive {
+        None | Some(MetadataDirective::COPY) => Ok(false),
+        Some(MetadataDirective::REPLACE) => Ok(true),
+        Some(_) => Err(s3_error!(InvalidArgument, "A directive is COPY or REPLACE.")),
     }
 }
 
@@ -100,7 +124,7 @@ impl Backend {
         owner: StorageId,
         request: &mut S3Request<PutObjectInput>,
     ) -> S3Result<(Received, Verified)> {
-        let mut digests = Digests::of(&request.headers, None);
+        let mut digests = Digests::of(&request.headers, claimed!(request.input), None)?;
         let mut inspect = |piece: &Bytes| digests.update(piece);
         let received = match request.input.body.take() {
             Some(body) => {
@@ -126,12 +150,17 @@ impl Backend {
     ) -> S3Result<PutObjectOutput> {
         let owner = owner(&request)?;
         self.check_room(owner, request.input.content_length).await?;
-        let tags = read_tags(request.input.tagging.as_deref())?;
+        let field = |name| request.extensions.get::<Form>()?.field(name);
+        judge("acl", field("acl"), owner)?;
+        let tags = match field("tagging") {
+            Some(xml) => read_form_tags(xml)?,
+            None => read_tags(request.input.tagging.as_deref())?,
+        };
+        let ObjectNotes { headers, metadata } = notes!(request.input);
         let condition =
             condition(request.input.if_match.take(), request.input.if_none_match.take())?;
         let (received, verified) = self.receive(owner, &mut request).await?;
-        let mut input = request.input;
-        let ObjectNotes { headers, metadata } = notes!(input);
+        let input = request.input;
         let put = PutObject {
             place: ObjectPlace { bucket: input.bucket, key: input.key },
             body: received.body,
@@ -142,10 +171,16 @@ impl Backend {
             checksum: verified.checksum,
             condition,
         };
-        let done = self.objects.put(owner, &put).await.map_err(failed)?;
+        let done = match self.objects.put(owner, &put).await {
+            Ok(done) => done,
+            Err(problem) => {
+                return Err(self.not_stored(owner, put.place, &put.condition, problem).await);
+            }
+        };
         let mut output = PutObjectOutput {
             e_tag: Some(etag(&put.etag)),
             version_id: done.version.map(|it| write_version(VersionName::Id(it))),
+            checksum_type: put.checksum.as_ref().map(type_of),
             ..PutObjectOutput::default()
         };
         set_checksum!(output, put.checksum.as_ref());
@@ -159,43 +194,28 @@ impl Backend {
         let (owner, mut input) = (owner(&request)?, request.input);
         let (from, version) = read_source(&input.copy_source)?;
         let to = ObjectPlace { bucket: input.bucket.clone(), key: input.key.clone() };
-        let is_replaced = input
-            .metadata_directive
-            .as_ref()
-            .is_some_and(|it| it.as_str() == MetadataDirective::REPLACE);
-        if from == to && version.is_none() && !is_replaced {
+        let are_notes_replaced =
+            is_replaced(input.metadata_directive.as_ref().map(MetadataDirective::as_str))?;
+        let are_tags_replaced =
+            is_replaced(input.tagging_directive.as_ref().map(TaggingDirective::as_str))?;
+        if from == to && version.is_none() && !are_notes_replaced {
             return Err(s3_error!(
                 InvalidRequest,
                 "A copy onto itself has to replace the metadata."
             ));
         }
-        let find = FindObject { place: from.clone(), version };
-        let object = self.objects.ask(owner, &find).await.map_err(failed)?.object;
-        let (matches, differs) =
-            (input.copy_source_if_match.take(), input.copy_source_if_none_match.take());
-        let holds = |it: Condition| match it {
-            Condition::Any | Condition::Present => true,
-            Condition::Absent => false,
-            Condition::Matches(etag) => etag == object.etag,
-            Condition::Differs(etag) => etag != object.etag,
-        };
-        if !holds(condition(matches, None)?) || !holds(condition(None, differs)?) {
-            return Err(s3_error!(PreconditionFailed));
-        }
-        let are_tags_replaced = input
-            .tagging_directive
-            .as_ref()
-            .is_some_and(|it| it.as_str() == TaggingDirective::REPLACE);
         let tags = are_tags_replaced.then(|| read_tags(input.tagging.as_deref())).transpose()?;
-        let replaced = is_replaced.then(|| notes!(input));
-        let copy =
-            CopyObject { from, version, to, replaced, tags, etag: Some(object.etag.clone()) };
-        let done = self.objects.call(owner, &copy).await.map_err(failed)?;
-        let result = CopyObjectResult {
+        let replaced = if are_notes_replaced { Some(notes!(input)) } else { None };
+        let copy = CopyObject { from, version, to, replaced, tags, etag: None };
+        let copy = CopyIf { copy, condition: condition_of(&request.headers)? };
+        let (object, done) = self.copy(owner, copy, &input).await?;
+        let mut result = CopyObjectResult {
             e_tag: Some(etag(&object.etag)),
             last_modified: Some(timestamp(done.modified_at)),
+            checksum_type: object.checksum.as_ref().map(type_of),
             ..CopyObjectResult::default()
         };
+        set_checksum!(result, object.checksum.as_ref());
         Ok(CopyObjectOutput {
             copy_object_result: Some(result),
             copy_source_version_id: object.is_versioned.then(|| object.version.to_string()),
@@ -204,92 +224,43 @@ impl Backend {
         })
     }
 
-    pub(crate) async fn delete_object(
+    /// Copies the source that the conditions were checked on. Returns that, and the copy.
+    async fn copy(
         &self,
-        request: S3Request<DeleteObjectInput>,
-    ) -> S3Result<DeleteObjectOutput> {
-        let (owner, input) = (owner(&request)?, request.input);
-        let version = read_version(input.version_id.as_deref())?;
-        let objects = vec![DeletedKey { key: input.key, version }];
-        let delete = DeleteObjects { bucket: input.bucket, objects };
-        let deleted = self.objects.call(owner, &delete).await.map_err(failed)?.objects.pop();
-        let marker = deleted.and_then(|it| it.marker);
-        Ok(DeleteObjectOutput {
-            delete_marker: marker.map(|_| true),
-            version_id: marker.or(version).map(write_version),
-            ..DeleteObjectOutput::default()
-        })
-    }
-
-    pub(crate) async fn delete_objects(
-        &self,
-        request: S3Request<DeleteObjectsInput>,
-    ) -> S3Result<DeleteObjectsOutput> {
-        let (owner, input) = (owner(&request)?, request.input);
-        let mut deleted = Vec::new();
-        for batch in input.delete.objects.chunks(DELETED_MAX) {
-            let key = |it: &ObjectIdentifier| {
-                Ok(DeletedKey {
-                    key: it.key.clone(),
-                    version: read_version(it.version_id.as_deref())?,
-                })
+        owner: StorageId,
+        mut copy: CopyIf,
+        input: &CopyObjectInput,
+    ) -> S3Result<(Object, ObjectPut)> {
+        let kind = input.checksum_algorithm.as_ref().map(kind_of).transpose()?;
+        let find = FindObject { place: copy.copy.from.clone(), version: copy.copy.version };
+        let mut attempts = 0;
+        loop {
+            let object = self.find(owner, &find).await?.object;
+            source_conditions!(input).check_source(&object)?;
+            if kind.is_some() && kind != object.checksum.as_ref().map(|it| it.kind) {
+                return Err(s3_error!(
+                    NotImplemented,
+                    "A copy has the checksum of its source, and no other."
+                ));
+            }
+            copy.copy.etag = Some(object.etag.clone());
+            attempts += 1;
+            let done = if copy.condition == Condition::Any {
+                self.objects.call(owner, &copy.copy).await
+            } else {
+                self.objects.call(owner, &copy).await
             };
-            let objects = batch.iter().map(key).collect::<S3Result<_>>()?;
-            let delete = DeleteObjects { bucket: input.bucket.clone(), objects };
-            let done = self.objects.call(owner, &delete).await.map_err(failed)?.objects;
-            deleted.extend(batch.iter().zip(done).map(|(wanted, done)| DeletedObject {
-                key: Some(wanted.key.clone()),
-                version_id: wanted.version_id.clone(),
-                delete_marker: done.marker.map(|_| true),
-                delete_marker_version_id: done.marker.map(write_version),
-            }));
+            match done {
+                Ok(done) => return Ok((object, done)),
+                Err(problem)
+                    if problem.class.code == "object_changed" && attempts < COPY_ATTEMPTS_MAX => {}
+                Err(problem) => {
+                    return Err(self
+                        .not_stored(owner, copy.copy.to, &copy.condition, problem)
+                        .await);
+                }
+            }
         }
-        let deleted = (!input.delete.quiet.unwrap_or(false)).then_some(deleted);
-        Ok(DeleteObjectsOutput { deleted, ..DeleteObjectsOutput::default() })
-    }
-
-    pub(crate) async fn get_object_tagging(
-        &self,
-        request: S3Request<GetObjectTaggingInput>,
-    ) -> S3Result<GetObjectTaggingOutput> {
-        let (owner, input) = (owner(&request)?, request.input);
-        let version = read_version(input.version_id.as_deref())?;
-        let find =
-            FindObject { place: ObjectPlace { bucket: input.bucket, key: input.key }, version };
-        let tags = self.objects.ask(owner, &find).await.map_err(failed)?.object.tags;
-        let tag = |it: TextPair| Tag { key: Some(it.name), value: Some(it.text) };
-        Ok(GetObjectTaggingOutput {
-            tag_set: tags.into_iter().map(tag).collect(),
-            version_id: input.version_id,
-        })
-    }
-
-    pub(crate) async fn put_object_tagging(
-        &self,
-        request: S3Request<PutObjectTaggingInput>,
-    ) -> S3Result<PutObjectTaggingOutput> {
-        let (owner, input) = (owner(&request)?, request.input);
-        let tag = |it: Tag| Some(TextPair { name: it.key?, text: it.value? });
-        let tags = input.tagging.tag_set.into_iter().map(tag).collect::<Option<_>>();
-        let place = ObjectPlace { bucket: input.bucket, key: input.key };
-        let version = read_version(input.version_id.as_deref())?;
-        let tags = tags.ok_or_else(|| s3_error!(InvalidTag))?;
-        self.objects.call(owner, &TagObject { place, version, tags }).await.map_err(failed)?;
-        Ok(PutObjectTaggingOutput { version_id: input.version_id })
-    }
-
-    pub(crate) async fn delete_object_tagging(
-        &self,
-        request: S3Request<DeleteObjectTaggingInput>,
-    ) -> S3Result<DeleteObjectTaggingOutput> {
-        let (owner, input) = (owner(&request)?, request.input);
-        let place = ObjectPlace { bucket: input.bucket, key: input.key };
-        let version = read_version(input.version_id.as_deref())?;
-        self.objects
-            .call(owner, &TagObject { place, version, tags: Vec::new() })
-            .await
-            .map_err(failed)?;
-        Ok(DeleteObjectTaggingOutput { version_id: input.version_id })
     }
 }
 

@@ -1,9 +1,8 @@
-//! The part: requests that are signed for S3, whatever their path, which is a bucket and a key.
+//! The part: requests that are signed for S3, whatever their path, and those for public buckets.
 
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::extract::Request;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use config::{Config, SettingError};
@@ -40,7 +39,7 @@ async fn serve(
     body: Body,
 ) -> Result<Response, Problem> {
     let AdapterRequest { arrival, head, .. } = request;
-    let served = service.serve(Request::from_parts(head, s3s::Body::http_body_unsync(body))).await;
+    let served = service.serve(head, body).await;
     Ok(match served {
         Ok(response) => sandboxed(response.map(Body::new)),
         Err(error) => {

@@ -3,56 +3,39 @@
 use std::ops;
 
 use files::objects::api::{
-    Checksum, Content, FindObject, FoundObject, Object, ObjectPlace, StorageId, TextPair,
+    Checksum, Content, FindObject, FoundObject, ListVersions, Object, ObjectPlace, PageVersions,
+    StorageId, TextPair,
 };
+use futures::{StreamExt, TryStreamExt, stream};
+use http::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, ETAG, EXPIRES, LAST_MODIFIED};
 use s3s::dto::{
-    ETagCondition, GetObjectInput, GetObjectOutput, HeadObjectInput, HeadObjectOutput, Metadata,
-    Range, StreamingBlob, Timestamp, TimestampFormat,
+    GetObjectInput, GetObjectOutput, HeadObjectInput, HeadObjectOutput, Metadata, Range,
+    StreamingBlob, Timestamp, TimestampFormat,
 };
-use s3s::{S3Request, S3Result, s3_error};
+use s3s::header::{X_AMZ_DELETE_MARKER, X_AMZ_VERSION_ID};
+use s3s::{S3Error, S3Request, S3Result, s3_error};
 use sync_wrapper::SyncStream;
 
 use crate::access::owner;
 use crate::backend::Backend;
-use crate::checksums::{set_checksum, type_of};
-use crate::errors::{failed, no_part};
-use crate::text::{etag, read_version, timestamp, write_version};
+use crate::checksums::{has_one_part, set_checksum, type_of};
+use crate::conditions::{Conditions, is_range_current};
+use crate::errors::{failed, no_part, unread, with_headers};
+use crate::text::{etag, http_date, read_version, timestamp, write_version};
 
-/// What a client already has, or wants to go on with.
-struct Conditions {
-    matches: Option<ETagCondition>,
-    differs: Option<ETagCondition>,
-    modified_since: Option<Timestamp>,
-    unmodified_since: Option<Timestamp>,
-}
+/// The media type of an object that was stored without one. Source: S3.
+const UNTYPED: &str = "binary/octet-stream";
 
-impl Conditions {
-    /// Checks them in the order of RFC 9110, section 13.2.2.
-    fn check(&self, object: &Object) -> S3Result<()> {
-        let tag = etag(&object.etag);
-        let is_same =
-            |it: &ETagCondition| it.is_any() || it.as_etag().is_some_and(|it| it.weak_cmp(&tag));
-        let modified = timestamp(whole_second(object));
-        let is_as_expected = match (&self.matches, &self.unmodified_since) {
-            (Some(expected), _) => is_same(expected),
-            (None, Some(since)) => modified <= *since,
-            (None, None) => true,
-        };
-        if !is_as_expected {
-            return Err(s3_error!(PreconditionFailed));
-        }
-        let is_known = match (&self.differs, &self.modified_since) {
-            (Some(known), _) => is_same(known),
-            (None, Some(since)) => modified <= *since,
-            (None, None) => false,
-        };
-        if is_known { Err(s3_error!(NotModified)) } else { Ok(()) }
-    }
-}
-
-/// Times in headers have no fractions.
-fn whole_second(object: &Object) -> entity::Time {
-    entity::Time(object.modified_at.0 / 1_000_000 * 1_000_000)
+/// The response for an object that the client has: with the headers that renew a cached copy (RFC 9110, 15.4.5).
+fn not_modified(object: Object) -> S3Error {
+    let headers = [
+        (CACHE_CONTROL, object.headers.cache_control),
+        (CONTENT_TYPE, object.headers.content_type),
+        (ETAG, Some(format!("\"{}\"", object.etag))),
+        (EXPIRES, object.headers.expires),
+        (LAST_MODIFIED, http_date(&timestamp(object.modified_at))),
+    ];
+    with_headers(s3_error!(NotModified), headers)
 }
 
 /// A part of an object, as a response says it.
@@ -86,7 +69,7 @@ fn write_metadata(metadata: Vec<TextPair>) -> Metadata {
     metadata.into_iter().map(|it| (it.name, it.text)).collect()
 }
 
-/// Reads the conditions of a request, and finds its object.
+/// Reads the conditions of a request, and finds its object, with the headers that the request wants.
 macro_rules! found {
     ($backend:expr, $owner:expr, $input:expr) => {{
         let conditions = Conditions {
@@ -97,9 +80,21 @@ macro_rules! found {
         };
         let place = ObjectPlace { bucket: $input.bucket.clone(), key: $input.key.clone() };
         let version = read_version($input.version_id.as_deref())?;
-        let asked = $backend.objects.ask($owner, &FindObject { place, version }).await;
-        let found = asked.map_err(failed)?;
-        conditions.check(&found.object)?;
+        let mut found = $backend.find($owner, &FindObject { place, version }).await?;
+        let headers = &mut found.object.headers;
+        for (stored, wanted) in [
+            (&mut headers.cache_control, $input.response_cache_control.take()),
+            (&mut headers.content_disposition, $input.response_content_disposition.take()),
+            (&mut headers.content_encoding, $input.response_content_encoding.take()),
+            (&mut headers.content_language, $input.response_content_language.take()),
+            (&mut headers.content_type, $input.response_content_type.take()),
+            (&mut headers.expires, $input.response_expires.as_ref().and_then(http_date)),
+        ] {
+            *stored = wanted.or(stored.take());
+        }
+        if conditions.is_known(&found.object)? {
+            return Err(not_modified(found.object));
+        }
         found
     }};
 }
@@ -113,17 +108,16 @@ macro_rules! describe {
         $output.content_range = $slice.header.clone();
         $output.e_tag = Some(etag(&object.etag));
         $output.last_modified = Some(timestamp(object.modified_at));
-        $output.version_id = object.is_versioned.then(|| write_version(object.version_name()));
+        let has_version = object.is_versioned || $input.version_id.is_some();
+        $output.version_id = has_version.then(|| write_version(object.version_name()));
         let headers = object.headers;
-        $output.content_type = $input.response_content_type.or(headers.content_type);
-        $output.content_disposition =
-            $input.response_content_disposition.or(headers.content_disposition);
-        $output.content_encoding = $input.response_content_encoding.or(headers.content_encoding);
-        $output.content_language = $input.response_content_language.or(headers.content_language);
-        $output.cache_control = $input.response_cache_control.or(headers.cache_control);
-        let expires =
+        $output.content_type = headers.content_type.or_else(|| Some(UNTYPED.to_owned()));
+        $output.content_disposition = headers.content_disposition;
+        $output.content_encoding = headers.content_encoding;
+        $output.content_language = headers.content_language;
+        $output.cache_control = headers.cache_control;
+        $output.expires =
             headers.expires.and_then(|it| Timestamp::parse(TimestampFormat::HttpDate, &it).ok());
-        $output.expires = $input.response_expires.or(expires);
         $output.metadata = Some(write_metadata(object.metadata));
         $output.parts_count = $slice.parts_count;
         if $input.checksum_mode.is_some() && $slice.checksum.is_some() {
@@ -134,6 +128,38 @@ macro_rules! describe {
 }
 
 impl Backend {
+    /// Finds an object. The error for a delete marker names it.
+    pub(crate) async fn find(&self, owner: StorageId, find: &FindObject) -> S3Result<FoundObject> {
+        let problem = match self.objects.ask(owner, find).await {
+            Ok(found) => return Ok(found),
+            Err(problem) => problem,
+        };
+        let marker = match (problem.class.code, find.version) {
+            ("object_unknown", Some(_)) => return Err(s3_error!(NoSuchVersion)),
+            ("object_delete_marker", version) => version,
+            ("object_deleted", _) => {
+                let ObjectPlace { bucket, key: prefix } = find.place.clone();
+                let list = ListVersions { bucket, prefix, after: None, limit: 1 };
+                let latest = self
+                    .page_versions(owner, &PageVersions { list, after_version: None })
+                    .await?
+                    .versions;
+                latest
+                    .first()
+                    .filter(|it| it.is_marker && it.object.key == find.place.key)
+                    .map(|it| it.version)
+            }
+            _ => return Err(failed(problem)),
+        };
+        let headers = [
+            (ALLOW, find.version.map(|_| "DELETE".to_owned())),
+            (CONTENT_TYPE, Some("application/xml".to_owned())),
+            (X_AMZ_DELETE_MARKER, Some(true.to_string())),
+            (X_AMZ_VERSION_ID, marker.map(write_version)),
+        ];
+        Err(with_headers(failed(problem), headers))
+    }
+
     /// What a client wants of an object: a range, a part counted from 1, or all.
     async fn slice(
         &self,
@@ -154,8 +180,9 @@ impl Backend {
         let before =
             before.ok_or_else(|| s3_error!(InvalidArgument, "Parts are counted from 1."))?;
         let Content::Parts(upload) = object.content else {
-            let checksum = object.checksum.clone();
-            let only = Slice { checksum, ..Slice::of(0..object.size, object.size) };
+            let checksum = object.checksum.clone().filter(|it| it.is_of_whole);
+            let parts_count = has_one_part(object).then_some(1);
+            let only = Slice { checksum, parts_count, ..Slice::of(0..object.size, object.size) };
             return if before == 0 { Ok(only) } else { Err(no_part(1)) };
         };
         let parts = self.parts(owner, upload).await?;
@@ -171,8 +198,12 @@ impl Backend {
     ) -> S3Result<GetObjectOutput> {
         let (owner, mut input) = (owner(&request)?, request.input);
         let found: FoundObject = found!(self, owner, input);
-        let slice = self.slice(owner, &found.object, input.range, input.part_number).await?;
-        let bytes = self.objects.read(owner, &found, slice.range.clone());
+        let range = input.range.filter(|_| is_range_current(&request.headers, &found.object));
+        let slice = self.slice(owner, &found.object, range, input.part_number).await?;
+        let mut bytes = self.objects.read(owner, &found, slice.range.clone());
+        // Before the status is sent, so that a lost blob is an error and not a short body.
+        let first = bytes.try_next().await.map_err(|it| unread(&it))?;
+        let bytes = stream::iter(first.map(Ok)).chain(bytes);
         let mut output = GetObjectOutput {
             body: Some(StreamingBlob::wrap(SyncStream::new(bytes))),
             tag_count: i32::try_from(found.object.tags.len()).ok().filter(|it| *it > 0),
@@ -188,7 +219,8 @@ impl Backend {
     ) -> S3Result<HeadObjectOutput> {
         let (owner, mut input) = (owner(&request)?, request.input);
         let found: FoundObject = found!(self, owner, input);
-        let slice = self.slice(owner, &found.object, input.range, input.part_number).await?;
+        let range = input.range.filter(|_| is_range_current(&request.headers, &found.object));
+        let slice = self.slice(owner, &found.object, range, input.part_number).await?;
         let mut output = HeadObjectOutput::default();
         describe!(output, input, found.object, slice);
         Ok(output)

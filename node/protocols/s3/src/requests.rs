@@ -1,7 +1,9 @@
-//! Recognition of requests: clients sign them for the service `s3`.
+//! Recognition of requests: clients sign them for the service `s3`, or name the account of a public bucket.
 
 use http::request::Parts;
 use http::{HeaderMap, Method, header};
+
+use crate::public::Anonymous;
 
 /// How a signature begins.
 const ALGORITHM: &str = "AWS4-HMAC-SHA256";
@@ -12,12 +14,17 @@ const SCOPES: [&str; 2] = ["/s3/aws4_request", "%2Fs3%2Faws4_request"];
 /// The credential in a presigned URL.
 const CREDENTIAL: &str = "X-Amz-Credential=";
 
-/// Longest time that a presigned URL is valid, in seconds: a week. Source: S3.
-pub(crate) const PRESIGNED_SECONDS_MAX: u64 = 7 * 24 * 60 * 60;
+/// The access key in a presigned URL of version 2.
+const ACCESS_KEY: &str = "AWSAccessKeyId=";
 
 /// Whether a request is one of S3, on a port that it shares with others.
 pub(crate) fn is_s3(head: &Parts) -> bool {
-    is_signed(&head.headers) || is_presigned(head) || is_form(head)
+    is_signed(head) || is_form(head) || Anonymous::of(head).is_some()
+}
+
+/// Whether a request has a signature, in a header or in its address.
+pub(crate) fn is_signed(head: &Parts) -> bool {
+    is_signed_v4(&head.headers) || is_signed_v2(&head.headers) || is_presigned(head)
 }
 
 /// The id of the access key that a request is signed with.
@@ -25,34 +32,34 @@ pub(crate) fn access_key(head: &Parts) -> Option<String> {
     let signature = head.headers.get(header::AUTHORIZATION).and_then(|it| it.to_str().ok());
     let signed = signature.and_then(|it| it.split_once("Credential=")).map(|it| it.1);
     let mut fields = head.uri.query().unwrap_or_default().split('&');
-    let credential = signed.or_else(|| fields.find_map(|it| it.strip_prefix(CREDENTIAL)))?;
-    let end = credential.find(['/', '%'])?;
-    Some(credential[..end].to_owned())
+    let credential = signed.or_else(|| {
+        fields.find_map(|it| it.strip_prefix(CREDENTIAL).or_else(|| it.strip_prefix(ACCESS_KEY)))
+    })?;
+    credential.split(['/', '%']).next().map(str::to_owned)
 }
 
-fn is_signed(headers: &HeaderMap) -> bool {
+pub(crate) fn is_signed_v2(headers: &HeaderMap) -> bool {
+    headers.get(header::AUTHORIZATION).is_some_and(|it| it.as_bytes().starts_with(b"AWS "))
+}
+
+fn is_signed_v4(headers: &HeaderMap) -> bool {
     let signature = headers.get(header::AUTHORIZATION).and_then(|it| it.to_str().ok());
     signature.is_some_and(|it| it.starts_with(ALGORITHM) && it.contains(SCOPES[0]))
 }
 
 fn is_presigned(head: &Parts) -> bool {
-    let mut fields = head.uri.query().unwrap_or_default().split('&');
-    let credential = fields.find_map(|it| it.strip_prefix(CREDENTIAL));
-    credential.is_some_and(|it| SCOPES.iter().any(|scope| it.ends_with(scope)))
+    let query = head.uri.query().unwrap_or_default();
+    let field = |name| query.split('&').find_map(|it| it.strip_prefix(name));
+    field(CREDENTIAL).is_some_and(|it| SCOPES.iter().any(|scope| it.ends_with(scope)))
+        || [ACCESS_KEY, "Expires=", "Signature="].into_iter().all(|it| field(it).is_some())
 }
 
 /// Whether a page uploads a file into a bucket. The signature is in the form.
-fn is_form(head: &Parts) -> bool {
+pub(crate) fn is_form(head: &Parts) -> bool {
     let is_bucket = head.uri.path().trim_matches('/').split('/').count() == 1;
     let kind = head.headers.get(header::CONTENT_TYPE).and_then(|it| it.to_str().ok());
     let is_form = kind.is_some_and(|it| it.starts_with("multipart/form-data"));
     head.method == Method::POST && head.uri.path() != "/" && is_bucket && is_form
-}
-
-/// Whether a presigned URL is valid for longer than S3 allows.
-pub(crate) fn lasts_too_long(query: &str) -> bool {
-    let seconds = query.split('&').find_map(|it| it.strip_prefix("X-Amz-Expires="));
-    seconds.is_some_and(|it| it.parse::<u64>().is_ok_and(|it| it > PRESIGNED_SECONDS_MAX))
 }
 
 #[cfg(test)]
@@ -83,6 +90,10 @@ mod tests {
                 false,
             ),
             (Method::GET, "/photos/a", None, false),
+            (Method::GET, "/photos/a?AWSAccessKeyId=a&Signature=b&Expires=1", None, true),
+            (Method::GET, "/public/0000000000000g000000000001/photos/a", None, true),
+            (Method::PUT, "/public/0000000000000g000000000001/photos/a", None, false),
+            (Method::GET, "/public/photos/a", None, false),
         ];
         for (method, uri, signature, expected) in cases {
             let mut request = Request::builder().method(method).uri(uri);
@@ -91,15 +102,6 @@ mod tests {
             }
             let (head, ()) = request.body(()).unwrap().into_parts();
             assert_eq!(is_s3(&head), expected, "{uri} {signature:?}");
-        }
-    }
-
-    #[test]
-    fn presigned_urls_last_a_week_at_most() {
-        for (query, expected) in
-            [("X-Amz-Expires=604800", false), ("a=b&X-Amz-Expires=604801", true), ("", false)]
-        {
-            assert_eq!(lasts_too_long(query), expected, "{query}");
         }
     }
 }

@@ -5,13 +5,20 @@ use std::sync::Arc;
 use blobs::ObjectClient;
 use files::objects::api::{AccessKeyId, CorsRule, ReadBucket, StorageId};
 use gateway::Gateway;
-use http::{Request, Response, StatusCode};
+use http::request::Parts;
+use http::{Request, Response, StatusCode, header};
 use s3s::service::{S3Service, S3ServiceBuilder};
-use s3s::{Body, HttpError};
+use s3s::{Body, HttpError, S3Error, S3Result, s3_error};
 
 use crate::access::Gate;
+use crate::attributes::unquoted;
 use crate::backend::Dispatcher;
 use crate::cors::CrossOrigin;
+use crate::form::Form;
+use crate::public::Anonymous;
+use crate::requests::{access_key, is_form, is_signed};
+use crate::signed;
+use crate::text::{parameter, read_query};
 
 /// Serves requests of S3.
 pub(crate) struct Service {
@@ -21,7 +28,7 @@ pub(crate) struct Service {
 }
 
 impl Service {
-    /// Serves the objects of all accounts, each to those who have one of its keys.
+    /// Serves the objects of all accounts, each to those who have one of its keys, or as its policies allow.
     pub(crate) fn new(objects: ObjectClient, gateway: Arc<Gateway>) -> Self {
         let gate = Gate::new(objects.clone(), gateway);
         let mut builder = S3ServiceBuilder::new(Dispatcher);
@@ -36,11 +43,19 @@ impl Service {
     /// # Errors
     ///
     /// The connection has to be closed.
-    pub(crate) async fn serve(&self, request: Request<Body>) -> Result<Response<Body>, HttpError> {
-        let (head, body) = request.into_parts();
+    pub(crate) async fn serve(
+        &self,
+        mut head: Parts,
+        body: axum::body::Body,
+    ) -> Result<Response<Body>, HttpError> {
+        let query = read_query(head.uri.query().unwrap_or_default());
+        let prepared = match &query {
+            Some(query) => self.prepare(&mut head, query, body).await,
+            None => Err(s3_error!(InvalidURI)),
+        };
         let asked = CrossOrigin::of(&head);
         let rules = match &asked {
-            Some(asked) => self.cors_rules(asked).await,
+            Some(asked) => self.cors_rules(&head, &asked.bucket).await,
             None => Vec::new(),
         };
         if let Some(asked) = asked.as_ref().filter(|it| it.is_preflight) {
@@ -50,21 +65,59 @@ impl Service {
             }
             return Ok(response);
         }
-        let mut response = self.inner.call(Request::from_parts(head, body)).await?;
+        let mut response = match prepared {
+            Ok(body) => {
+                self.inner.call(Request::from_parts(head, Body::http_body_unsync(body))).await?
+            }
+            Err(error) => {
+                error.to_http_response().map_err(|it: S3Error| HttpError::new(it.into()))?
+            }
+        };
+        if query.is_some_and(|it| parameter(&it, "attributes").is_some()) {
+            response = response.map(unquoted);
+        }
         if let Some(asked) = asked {
             asked.answer(&rules, response.headers_mut());
         }
         Ok(response)
     }
 
+    /// Brings a request into the form in which `s3s` reads all of it.
+    async fn prepare(
+        &self,
+        head: &mut Parts,
+        query: &[(String, String)],
+        body: axum::body::Body,
+    ) -> S3Result<axum::body::Body> {
+        if is_form(head) {
+            let (form, body) = Form::read(head, body).await?;
+            head.extensions.insert(form);
+            return Ok(body);
+        }
+        match Anonymous::of(head).filter(|_| !is_signed(head)) {
+            Some((anonymous, uri)) => {
+                head.uri = uri;
+                head.headers.remove(header::AUTHORIZATION);
+                head.extensions.insert(anonymous);
+            }
+            None => signed::prepare(head, query, self.objects.client().now())?,
+        }
+        Ok(body)
+    }
+
     /// The CORS rules of the bucket that a page asks for. What cannot be found allows nothing.
-    async fn cors_rules(&self, asked: &CrossOrigin) -> Vec<CorsRule> {
-        let owner = match asked.access_key.parse::<AccessKeyId>() {
-            Ok(id) => Some(id.owner),
-            Err(_) => self.gate.account(&asked.access_key).await,
+    async fn cors_rules(&self, head: &Parts, bucket: &str) -> Vec<CorsRule> {
+        let of_form = head.extensions.get().and_then(Form::access_key).map(str::to_owned);
+        let owner = match (head.extensions.get(), of_form.or_else(|| access_key(head))) {
+            (Some(Anonymous(owner)), _) => Some(owner.0),
+            (None, Some(key)) => match key.parse::<AccessKeyId>() {
+                Ok(id) => Some(id.owner),
+                Err(_) => self.gate.account(&key).await,
+            },
+            (None, None) => None,
         };
         let Some(owner) = owner else { return Vec::new() };
-        let read = ReadBucket { bucket: asked.bucket.clone() };
+        let read = ReadBucket { bucket: bucket.to_owned() };
         let found = self.objects.ask_recent(StorageId(owner), read).await;
         found.map_or_else(|_| Vec::new(), |it| it.rules.cors)
     }

@@ -4,8 +4,8 @@ use std::fmt::Write;
 use std::time::{Duration, SystemTime};
 
 use entity::Time;
-use files::objects::api::{TextPair, UploadId, VersionName};
-use s3s::dto::{ETag, EncodingType, Timestamp};
+use files::objects::api::{UploadId, VersionName};
+use s3s::dto::{ETag, EncodingType, Timestamp, TimestampFormat};
 use s3s::{S3Result, s3_error};
 
 /// What clients call the version of an object that was stored while its bucket kept none.
@@ -38,6 +38,21 @@ pub(crate) fn timestamp(at: Time) -> Timestamp {
     Timestamp::from(SystemTime::UNIX_EPOCH + Duration::from_micros(at.0))
 }
 
+/// The time of a timestamp, unless it is before 1970.
+pub(crate) fn read_time(at: &Timestamp) -> Option<Time> {
+    formatted(at, TimestampFormat::DateTime)?.parse().ok()
+}
+
+pub(crate) fn http_date(at: &Timestamp) -> Option<String> {
+    formatted(at, TimestampFormat::HttpDate)
+}
+
+fn formatted(at: &Timestamp, format: TimestampFormat) -> Option<String> {
+    let mut text = Vec::new();
+    at.format(format, &mut text).ok()?;
+    String::from_utf8(text).ok()
+}
+
 pub(crate) fn etag(text: &str) -> ETag {
     ETag::Strong(text.to_owned())
 }
@@ -49,8 +64,11 @@ pub(crate) struct Encoding {
 }
 
 impl Encoding {
-    pub(crate) fn of(wanted: Option<&EncodingType>) -> Self {
-        Self { is_url: wanted.is_some_and(|it| it.as_str() == EncodingType::URL) }
+    pub(crate) fn of(wanted: Option<&EncodingType>) -> S3Result<Self> {
+        match wanted.map(EncodingType::as_str) {
+            None | Some(EncodingType::URL) => Ok(Self { is_url: wanted.is_some() }),
+            Some(_) => Err(s3_error!(InvalidArgument, "The only encoding type is url.")),
+        }
     }
 
     pub(crate) fn write(self, text: String) -> String {
@@ -88,14 +106,17 @@ pub(crate) fn decode(text: &str) -> Option<String> {
     String::from_utf8(bytes).ok()
 }
 
-/// Reads tags from the header `x-amz-tagging`, which has them as a form.
-pub(crate) fn read_tags(header: Option<&str>) -> S3Result<Vec<TextPair>> {
-    let fields = header.unwrap_or_default().split('&').filter(|it| !it.is_empty());
-    let tag = |field: &str| {
-        let (name, text) = field.split_once('=').unwrap_or((field, ""));
-        Some(TextPair { name: decode(name)?, text: decode(text)? })
+/// Reads the names and values of a query.
+pub(crate) fn read_query(query: &str) -> Option<Vec<(String, String)>> {
+    let pair = |field: &str| {
+        let (name, value) = field.split_once('=').unwrap_or((field, ""));
+        decode(name).zip(decode(value))
     };
-    fields.map(|it| tag(it).ok_or_else(|| s3_error!(InvalidTag))).collect()
+    query.split('&').filter(|it| !it.is_empty()).map(pair).collect()
+}
+
+pub(crate) fn parameter<'a>(query: &'a [(String, String)], name: &str) -> Option<&'a str> {
+    query.iter().find(|it| it.0 == name).map(|it| it.1.as_str())
 }
 
 #[cfg(test)]

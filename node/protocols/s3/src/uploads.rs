@@ -3,56 +3,86 @@
 use std::io;
 
 use bytes::Bytes;
+use entity::Id;
 use entity::digest::hex;
 use files::objects::api::{
-    AbortUpload, BeginUpload, CompleteUpload, FindObject, FindUpload, LISTED_MAX, ListParts,
-    ListUploads, ObjectNotes, ObjectPlace, Part as NewPart, PartNumbers, PartView, PutPart,
-    StorageId, UploadId, UploadView,
+    AbortUpload, BeginUpload, Checksum, CompleteUpload, Content, FindObject, FindUpload,
+    LISTED_MAX, ListParts, ObjectNotes, ObjectPlace, PARTS_MAX, Part as NewPart, PartNumbers,
+    PartView, PutPart, StorageId, UploadId, UploadView,
 };
-use futures::{Stream, TryStreamExt, stream};
+use futures::{Stream, StreamExt, TryStreamExt, stream};
 use s3s::dto::{
     AbortMultipartUploadInput, AbortMultipartUploadOutput, CompleteMultipartUploadInput,
     CompleteMultipartUploadOutput, CompletedPart, CopyPartResult, CreateMultipartUploadInput,
-    CreateMultipartUploadOutput, ListMultipartUploadsInput, ListMultipartUploadsOutput,
-    ListPartsInput, ListPartsOutput, MultipartUpload, Part, Range, UploadPartCopyInput,
+    CreateMultipartUploadOutput, ListPartsInput, ListPartsOutput, Part, Range, UploadPartCopyInput,
     UploadPartCopyOutput, UploadPartInput, UploadPartOutput,
 };
-use s3s::{S3Request, S3Result, s3_error};
+use s3s::{S3ErrorCode, S3Request, S3Result, s3_error};
 
 use crate::access::owner;
 use crate::backend::Backend;
 use crate::checksums::{
-    Digests, Verified, algorithm_of, etag_of_parts, kind_of, set_checksum, type_of,
+    Claimed, Digests, Verified, algorithm_of, checksum_of, claimed, etag_of_parts, kind_of,
+    set_checksum, type_of,
 };
-use crate::combined::combined;
-use crate::errors::failed;
-use crate::objects::{condition, notes, read_source};
-use crate::text::{Encoding, etag, read_tags, read_upload, timestamp};
+use crate::combined::{combined, type_note};
+use crate::conditions::{condition, is_same_second, source_conditions};
+use crate::errors::{failed, unread};
+use crate::lists::{limit, write_owner};
+use crate::objects::{notes, read_source};
+use crate::tags::read_tags;
+use crate::text::{etag, read_upload, timestamp};
 
 /// Fewest bytes of a part, but for the last one. Source: S3.
 const PART_BYTES_MIN: u64 = 5 << 20;
 
 fn part_number(number: i32) -> S3Result<u16> {
-    number
-        .try_into()
-        .map_err(|_unknown| s3_error!(InvalidArgument, "Parts have numbers from 1 to 10,000."))
+    let number = u16::try_from(number).ok().filter(|it| *it <= PARTS_MAX);
+    number.ok_or_else(|| s3_error!(InvalidArgument, "Parts have numbers from 1 to 10,000."))
+}
+
+/// What a completed upload has become.
+struct Completed {
+    etag: String,
+    version: Option<Id>,
+    checksum: Option<Checksum>,
 }
 
 impl Backend {
+    /// Finds an upload. Its id counts only with the bucket and key that it was created for.
+    async fn upload(
+        &self,
+        owner: StorageId,
+        id: &str,
+        bucket: &str,
+        key: &str,
+    ) -> S3Result<UploadView> {
+        let view = self
+            .objects
+            .ask(owner, &FindUpload { upload: read_upload(id)? })
+            .await
+            .map_err(failed)?;
+        let is_here = view.place.bucket == bucket && view.place.key == key;
+        if is_here { Ok(view) } else { Err(s3_error!(NoSuchUpload)) }
+    }
+
     pub(crate) async fn create_multipart_upload(
         &self,
         request: S3Request<CreateMultipartUploadInput>,
     ) -> S3Result<CreateMultipartUploadOutput> {
         let (owner, mut input) = (owner(&request)?, request.input);
         let upload = UploadId(self.objects.id());
-        let ObjectNotes { headers, metadata } = notes!(input);
+        let ObjectNotes { headers, mut metadata } = notes!(input);
+        let checksum = input.checksum_algorithm.as_ref().map(kind_of).transpose()?;
+        metadata
+            .extend(input.checksum_type.as_ref().map(|it| type_note(checksum, it)).transpose()?);
         let begin = BeginUpload {
             upload,
             place: ObjectPlace { bucket: input.bucket.clone(), key: input.key.clone() },
             headers,
             metadata,
             tags: read_tags(input.tagging.as_deref())?,
-            checksum: input.checksum_algorithm.as_ref().and_then(kind_of),
+            checksum,
             length: None,
         };
         self.objects.call(owner, &begin).await.map_err(failed)?;
@@ -70,12 +100,10 @@ impl Backend {
     async fn store_part<T: Sync>(
         &self,
         owner: StorageId,
-        upload: UploadId,
+        mut digests: Digests,
         request: &S3Request<T>,
         body: &mut (impl Stream<Item = io::Result<Bytes>> + Unpin + Send),
     ) -> S3Result<NewPart> {
-        let view = self.objects.ask(owner, &FindUpload { upload }).await.map_err(failed)?;
-        let mut digests = Digests::of(&request.headers, view.checksum);
         let mut inspect = |piece: &Bytes| digests.update(piece);
         let stored = self.objects.receive_blob(owner, body, &mut inspect).await.map_err(failed)?;
         match digests.verify(request) {
@@ -96,15 +124,18 @@ impl Backend {
         mut request: S3Request<UploadPartInput>,
     ) -> S3Result<UploadPartOutput> {
         let owner = owner(&request)?;
-        let upload = read_upload(&request.input.upload_id)?;
+        let input = &request.input;
+        let UploadView { upload, checksum, .. } =
+            self.upload(owner, &input.upload_id, &input.bucket, &input.key).await?;
+        let digests = Digests::of(&request.headers, claimed!(input), checksum)?;
         let number = part_number(request.input.part_number)?;
         self.check_room(owner, request.input.content_length).await?;
         let part = match request.input.body.take() {
             Some(body) => {
                 let mut body = body.map_err(io::Error::other);
-                self.store_part(owner, upload, &request, &mut body).await?
+                self.store_part(owner, digests, &request, &mut body).await?
             }
-            None => self.store_part(owner, upload, &request, &mut stream::empty()).await?,
+            None => self.store_part(owner, digests, &request, &mut stream::empty()).await?,
         };
         let put = PutPart { upload, number, part };
         self.put_part(owner, &put).await?;
@@ -123,20 +154,25 @@ impl Backend {
     ) -> S3Result<UploadPartCopyOutput> {
         let owner = owner(&request)?;
         let input = &request.input;
-        let (upload, number) = (read_upload(&input.upload_id)?, part_number(input.part_number)?);
+        let UploadView { upload, checksum, .. } =
+            self.upload(owner, &input.upload_id, &input.bucket, &input.key).await?;
+        let number = part_number(input.part_number)?;
         let (place, version) = read_source(&input.copy_source)?;
-        let found =
-            self.objects.ask(owner, &FindObject { place, version }).await.map_err(failed)?;
-        let range = match &input.copy_source_range {
-            Some(range) => {
-                let range = Range::parse(range)
-                    .map_err(|_unknown| s3_error!(InvalidArgument, "The range is malformed."))?;
-                range.check(found.object.size)?
-            }
+        let found = self.find(owner, &FindObject { place, version }).await?;
+        source_conditions!(input).check_source(&found.object)?;
+        let range = match input.copy_source_range.as_deref().map(Range::parse) {
             None => 0..found.object.size,
+            Some(Ok(Range::Int { first, last: Some(last) })) if last < found.object.size => {
+                first..last + 1
+            }
+            Some(Ok(Range::Int { last: Some(_), .. })) => return Err(s3_error!(InvalidRange)),
+            Some(_) => return Err(s3_error!(InvalidArgument, "The range is bytes=first-last.")),
         };
         let mut body = self.objects.read(owner, &found, range);
-        let part = self.store_part(owner, upload, &request, &mut body).await?;
+        let first = body.try_next().await.map_err(|it| unread(&it))?;
+        let mut body = stream::iter(first.map(Ok)).chain(body);
+        let digests = Digests::of(&request.headers, Claimed::default(), checksum)?;
+        let part = self.store_part(owner, digests, &request, &mut body).await?;
         let put = PutPart { upload, number, part };
         self.put_part(owner, &put).await?;
         let mut result = CopyPartResult {
@@ -147,6 +183,10 @@ impl Backend {
         set_checksum!(result, put.part.checksum.as_ref());
         Ok(UploadPartCopyOutput {
             copy_part_result: Some(result),
+            copy_source_version_id: found
+                .object
+                .is_versioned
+                .then(|| found.object.version.to_string()),
             ..UploadPartCopyOutput::default()
         })
     }
@@ -174,38 +214,98 @@ impl Backend {
         request: S3Request<CompleteMultipartUploadInput>,
     ) -> S3Result<CompleteMultipartUploadOutput> {
         let (owner, mut input) = (owner(&request)?, request.input);
-        let upload = read_upload(&input.upload_id)?;
-        let view = self.objects.ask(owner, &FindUpload { upload }).await.map_err(failed)?;
-        let stored = self.parts(owner, upload).await?;
         let wanted = input.multipart_upload.take().and_then(|it| it.parts).unwrap_or_default();
-        let chosen = choose(&wanted, &stored)?;
-        let complete = CompleteUpload {
-            upload,
-            changes: view.changes,
-            parts: ranges(chosen.iter().map(|it| it.number)),
-            etag: etag_of_parts(chosen.iter().map(|it| &it.md5)),
-            checksum: combined(view.checksum, &chosen, &input)?,
-            condition: condition(input.if_match.take(), input.if_none_match.take())?,
+        let done = match self.complete(owner, &wanted, &input).await {
+            Err(error) if *error.code() == S3ErrorCode::NoSuchUpload => {
+                self.completed(owner, &wanted, &input).await?.ok_or(error)?
+            }
+            done => done?,
         };
-        let done = self.objects.call(owner, &complete).await.map_err(failed)?;
         let mut output = CompleteMultipartUploadOutput {
             location: Some(format!("/{}/{}", input.bucket, input.key)),
             bucket: Some(input.bucket),
             key: Some(input.key),
-            e_tag: Some(etag(&complete.etag)),
+            e_tag: Some(etag(&done.etag)),
             version_id: done.version.map(|it| it.to_string()),
-            checksum_type: complete.checksum.as_ref().map(type_of),
+            checksum_type: done.checksum.as_ref().map(type_of),
             ..CompleteMultipartUploadOutput::default()
         };
-        set_checksum!(output, complete.checksum.as_ref());
+        set_checksum!(output, done.checksum.as_ref());
         Ok(output)
+    }
+
+    async fn complete(
+        &self,
+        owner: StorageId,
+        wanted: &[CompletedPart],
+        input: &CompleteMultipartUploadInput,
+    ) -> S3Result<Completed> {
+        let view = self.upload(owner, &input.upload_id, &input.bucket, &input.key).await?;
+        let stored = self.parts(owner, view.upload).await?;
+        let chosen = choose(wanted, &stored)?;
+        let size: u64 = chosen.iter().map(|it| it.blob.size).sum();
+        if input.mpu_object_size.is_some_and(|it| u64::try_from(it) != Ok(size)) {
+            return Err(s3_error!(InvalidRequest, "The parts have {size} bytes."));
+        }
+        let complete = CompleteUpload {
+            upload: view.upload,
+            changes: view.changes,
+            parts: ranges(chosen.iter().map(|it| it.number)),
+            etag: etag_of_parts(chosen.iter().map(|it| &it.md5)),
+            checksum: combined(&view, &chosen, input)?,
+            condition: condition(input.if_match.clone(), input.if_none_match.clone())?,
+        };
+        match self.objects.call(owner, &complete).await {
+            Ok(done) => Ok(Completed {
+                etag: complete.etag,
+                version: done.version,
+                checksum: complete.checksum,
+            }),
+            Err(problem) => {
+                Err(self.not_stored(owner, view.place, &complete.condition, problem).await)
+            }
+        }
+    }
+
+    /// The object at the key, if an earlier request has made it of these parts: clients repeat a request whose answer was lost.
+    async fn completed(
+        &self,
+        owner: StorageId,
+        wanted: &[CompletedPart],
+        input: &CompleteMultipartUploadInput,
+    ) -> S3Result<Option<Completed>> {
+        let upload = read_upload(&input.upload_id)?;
+        let place = ObjectPlace { bucket: input.bucket.clone(), key: input.key.clone() };
+        let object = match self.objects.ask(owner, &FindObject { place, version: None }).await {
+            Ok(found) => found.object,
+            Err(problem) if problem.class.status == 404 => return Ok(None),
+            Err(problem) => return Err(failed(problem)),
+        };
+        let is_its = match object.content {
+            Content::Parts(parts) => parts == upload,
+            // An object of one part does not name its upload.
+            Content::Blob(_) => object.version > upload.0,
+            Content::Inline(_) => false,
+        };
+        let md5 = |it: &CompletedPart| {
+            Some(u128::from_str_radix(it.e_tag.as_ref()?.value(), 16).ok()?.to_be_bytes())
+        };
+        let md5s: Option<Vec<_>> = wanted.iter().map(md5).collect();
+        let is_same = is_its && md5s.is_some_and(|it| etag_of_parts(it.iter()) == object.etag);
+        let version = object.is_versioned.then_some(object.version);
+        Ok(is_same.then_some(Completed { etag: object.etag, version, checksum: object.checksum }))
     }
 
     pub(crate) async fn abort_multipart_upload(
         &self,
         request: S3Request<AbortMultipartUploadInput>,
     ) -> S3Result<AbortMultipartUploadOutput> {
-        let (owner, upload) = (owner(&request)?, read_upload(&request.input.upload_id)?);
+        let (owner, input) = (owner(&request)?, request.input);
+        let UploadView { upload, begun_at, .. } =
+            self.upload(owner, &input.upload_id, &input.bucket, &input.key).await?;
+        if input.if_match_initiated_time.is_some_and(|it| !is_same_second(&it, begun_at)) {
+            return Err(s3_error!(PreconditionFailed));
+        }
         self.objects.call(owner, &AbortUpload { upload }).await.map_err(failed)?;
         Ok(AbortMultipartUploadOutput::default())
     }
@@ -215,12 +315,13 @@ impl Backend {
         request: S3Request<ListPartsInput>,
     ) -> S3Result<ListPartsOutput> {
         let (owner, input) = (owner(&request)?, request.input);
-        let upload = read_upload(&input.upload_id)?;
-        let view = self.objects.ask(owner, &FindUpload { upload }).await.map_err(failed)?;
-        let after = part_number(input.part_number_marker.unwrap_or(0))?;
-        let limit = input.max_parts.and_then(|it| it.try_into().ok()).unwrap_or(LISTED_MAX);
-        let page =
-            self.objects.ask(owner, &ListParts { upload, after, limit }).await.map_err(failed)?;
+        let view = self.upload(owner, &input.upload_id, &input.bucket, &input.key).await?;
+        let (after, limit) =
+            (part_number(input.part_number_marker.unwrap_or(0))?, limit(input.max_parts)?);
+        let list = ListParts { upload: view.upload, after, limit };
+        let mut page = self.objects.ask(owner, &list).await.map_err(failed)?;
+        page.parts.truncate(limit as usize);
+        page.has_more &= limit > 0;
         let next = page.parts.last().filter(|_| page.has_more).map(|it| it.number.into());
         let listed = |it: PartView| {
             let mut part = Part {
@@ -239,37 +340,12 @@ impl Backend {
             upload_id: Some(input.upload_id),
             checksum_algorithm: view.checksum.map(algorithm_of),
             is_truncated: Some(page.has_more),
+            owner: Some(write_owner(owner)),
             max_parts: limit.try_into().ok(),
             next_part_number_marker: next,
             part_number_marker: input.part_number_marker,
             parts: Some(page.parts.into_iter().map(listed).collect()),
             ..ListPartsOutput::default()
-        })
-    }
-
-    pub(crate) async fn list_multipart_uploads(
-        &self,
-        request: S3Request<ListMultipartUploadsInput>,
-    ) -> S3Result<ListMultipartUploadsOutput> {
-        let (owner, input) = (owner(&request)?, request.input);
-        let encoding = Encoding::of(input.encoding_type.as_ref());
-        let prefix = input.prefix.clone().unwrap_or_default();
-        let list = ListUploads { bucket: input.bucket.clone(), prefix };
-        let uploads = self.objects.ask(owner, &list).await.map_err(failed)?.uploads;
-        let listed = |it: UploadView| MultipartUpload {
-            checksum_algorithm: it.checksum.map(algorithm_of),
-            initiated: Some(timestamp(it.begun_at)),
-            key: Some(encoding.write(it.place.key)),
-            upload_id: Some(it.upload.to_string()),
-            ..MultipartUpload::default()
-        };
-        Ok(ListMultipartUploadsOutput {
-            bucket: Some(input.bucket),
-            is_truncated: Some(false),
-            prefix: input.prefix.map(|it| encoding.write(it)),
-            uploads: Some(uploads.into_iter().map(listed).collect()),
-            encoding_type: input.encoding_type,
-            ..ListMultipartUploadsOutput::default()
         })
     }
 }
@@ -281,7 +357,8 @@ fn choose<'a>(wanted: &[CompletedPart], stored: &'a [PartView]) -> S3Result<Vec<
         let number = part.part_number.and_then(|it| u16::try_from(it).ok());
         let found = number.and_then(|it| stored.binary_search_by_key(&it, |it| it.number).ok());
         let found = found.map(|at| &stored[at]).ok_or_else(|| s3_error!(InvalidPart))?;
-        if part.e_tag.as_ref().is_none_or(|it| it.value() != hex(&found.md5)) {
+        let is_other = checksum_of!(part).is_some_and(|it| found.checksum.as_ref() != Some(&it));
+        if is_other || part.e_tag.as_ref().is_none_or(|it| it.value() != hex(&found.md5)) {
             return Err(s3_error!(InvalidPart));
         }
         if let Some(before) = chosen.last() {
