@@ -23,11 +23,13 @@ use crate::peer::Peer;
 const FETCH_SITE: &str = "sec-fetch-site";
 
 /// Methods of routes, beside those that need no preflight.
-const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, DELETE");
+const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, PATCH, DELETE");
 
 /// Headers of requests that need a preflight.
-const HEADERS: HeaderValue =
-    HeaderValue::from_static("authorization, content-type, idempotency-key");
+const HEADERS: HeaderValue = HeaderValue::from_static(
+    "authorization, content-type, idempotency-key, tus-resumable, upload-checksum, upload-concat, upload-defer-length, \
+     upload-length, upload-metadata, upload-offset, x-http-method-override",
+);
 
 /// How long a browser may keep the answer to a preflight, in seconds: two hours, the longest that Chromium does.
 const KEPT_SECONDS: HeaderValue = HeaderValue::from_static("7200");
@@ -35,7 +37,8 @@ const KEPT_SECONDS: HeaderValue = HeaderValue::from_static("7200");
 /// Headers of answers that browsers would hide from pages of other origins.
 const EXPOSED: HeaderValue = HeaderValue::from_static(
     "accept-ranges, content-range, etag, link, location, ratelimit, ratelimit-policy, retry-after, \
-     x-ratelimit-limit, x-ratelimit-remaining, x-ratelimit-reset, x-request-id",
+     tus-resumable, tus-version, upload-concat, upload-defer-length, upload-expires, upload-length, upload-metadata, \
+     upload-offset, x-ratelimit-limit, x-ratelimit-remaining, x-ratelimit-reset, x-request-id",
 );
 
 /// Web origin (RFC 6454): scheme, host and effective port.

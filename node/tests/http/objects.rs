@@ -1,6 +1,8 @@
 //! Unmodified clients of S3 use the object storage of an account.
 //!
-//! Covers: `blobs`, `s3`, `storage`.
+//! Covers: `blobs`, `s3`, `storage`, `uploads`.
+
+mod tus;
 
 use std::fs;
 use std::path::Path;
@@ -18,7 +20,8 @@ use serde_json::{Value, json};
 use testkit::tool;
 use tokio::task::spawn_blocking;
 
-use crate::rig::{Rig, ask, folder, rig};
+use crate::files::{address, fetch, processed};
+use crate::rig::{Rig, ask, folder, quick, rig};
 
 /// Runs a client, and yields what it says. It uses this storage and no other.
 async fn run(mut command: Command) -> String {
@@ -52,6 +55,35 @@ async fn boto3_uses_objects() {
     command.arg(format!("{}/tests/http/clients/objects.py", env!("CARGO_MANIFEST_DIR")));
     command.args([rig.url(), token]).args(key);
     run(command).await;
+}
+
+/// A node whose blobs are in this folder.
+async fn with_store(store: &Path) -> Rig {
+    Rig::start(&quick().with("blobs", "place", store.display().to_string())).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_boto3_asks_for_is_done_or_refused() {
+    let Some(python) = tool("ROOST_TEST_SQS_PYTHON") else { return };
+    let store = folder("objects-exact");
+    let rig = with_store(&store).await;
+    let ann = rig.register("ann").await;
+    let mut command = Command::new(python);
+    command.arg(format!("{}/tests/http/clients/objects_exact.py", env!("CARGO_MANIFEST_DIR")));
+    command.args([rig.url(), ann.token, ann.id]).arg(store);
+    run(command).await;
+}
+
+#[tokio::test]
+async fn a_file_whose_blob_is_lost_is_an_error() {
+    let store = folder("objects-lost");
+    let rig = with_store(&store).await;
+    let ann = rig.register("ann").await;
+    let file = processed(&rig, &ann, "a.txt", &vec![b'a'; 20_000]).await;
+    fs::remove_dir_all(store.join("blobs")).unwrap();
+    let token = format!("Authorization: Bearer {}", ann.token);
+    let served = fetch(&rig, &format!("GET {}", address(&file, "original")), &[&token]).await;
+    assert!(served.status >= 500, "{}", served.head);
 }
 
 /// rclone with the storage of `key` as the remote `roost:`.

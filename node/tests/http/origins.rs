@@ -33,8 +33,12 @@ async fn browsers_learn_which_pages_may_call_the_api() {
     assert_eq!((answer.status, answer.text()), (204, ""), "{answer:?}");
     let headers = [
         ("access-control-allow-origin", FRIEND),
-        ("access-control-allow-methods", "GET, HEAD, POST, PUT, DELETE"),
-        ("access-control-allow-headers", "authorization, content-type, idempotency-key"),
+        ("access-control-allow-methods", "GET, HEAD, POST, PUT, PATCH, DELETE"),
+        (
+            "access-control-allow-headers",
+            "authorization, content-type, idempotency-key, tus-resumable, upload-checksum, upload-concat, upload-defer-length, \
+             upload-length, upload-metadata, upload-offset, x-http-method-override",
+        ),
         ("access-control-max-age", "7200"),
         ("vary", "Origin"),
     ];

@@ -71,7 +71,8 @@ impl Handle<AddFile> for Library {
         if let Some(stored) = cx.get::<Files>(&file) {
             return Ok(view(file, stored, cx));
         }
-        self.check(&name, Some(bytes))?;
+        // An empty file is refused before its upload, where the protocol has none.
+        self.check(&name, Some(bytes).filter(|it| *it > 0))?;
 
         let (reason, picture, description) = Default::default();
         let (state, created_at) = (FileState::Waiting, cx.now());

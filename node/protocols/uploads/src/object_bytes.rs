@@ -5,10 +5,13 @@ use std::ops::Range;
 use axum::body::Body;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::Response;
-use blobs::FileStorage;
+use blobs::client::STORE_FAILED;
 use blobs::file_storage::Found;
+use blobs::{ByteStream, FileStorage};
 use bytes::Bytes;
 use cluster::request::Trace;
+use entity::Problem;
+use futures::{StreamExt, TryStreamExt, stream};
 use gateway::problem::{RANGE_NOT_SATISFIABLE, respond};
 use http_range_header::parse_range_header;
 
@@ -18,7 +21,7 @@ pub struct ObjectBytes {
     /// `ETag`, without its quotation marks.
     tag: String,
     /// Reads a range of them.
-    read: Box<dyn FnOnce(Range<u64>) -> Body + Send>,
+    read: Box<dyn FnOnce(Range<u64>) -> ByteStream + Send>,
     /// Headers that say what they are, and how long they may be cached.
     described: HeaderMap,
 }
@@ -38,9 +41,7 @@ impl ObjectBytes {
     /// A range of the bytes of an object.
     pub fn of(storage: FileStorage, found: Found, range: Range<u64>, described: HeaderMap) -> Self {
         let (from, tag) = (range.start, found.version());
-        let read = move |it: Range<u64>| {
-            Body::from_stream(storage.read(&found, from + it.start..from + it.end))
-        };
+        let read = move |it: Range<u64>| storage.read(&found, from + it.start..from + it.end);
         Self { size: range.end - from, tag, read: Box::new(read), described }
     }
 
@@ -48,36 +49,51 @@ impl ObjectBytes {
     pub fn made(bytes: Bytes, tag: String, described: HeaderMap) -> Self {
         let place = |it: u64| usize::try_from(it).expect("it is in memory");
         let size = bytes.len() as u64;
-        let read = move |it: Range<u64>| Body::from(bytes.slice(place(it.start)..place(it.end)));
+        let read = move |it: Range<u64>| {
+            stream::iter([Ok(bytes.slice(place(it.start)..place(it.end)))]).boxed()
+        };
         Self { size, tag, read: Box::new(read), described }
     }
 
     /// The response to a request of this trace with these headers.
-    pub fn respond(self, asked: &HeaderMap, trace: Trace) -> Response {
+    ///
+    /// # Errors
+    ///
+    /// The blob store does not yield the first bytes.
+    pub async fn respond(self, asked: &HeaderMap, trace: Trace) -> Result<Response, Problem> {
         let Self { size, tag, read, described } = self;
         let tag = format!("\"{tag}\"");
         let mut response = match wanted(asked, &tag, size) {
             Wanted::Nothing => with_status(StatusCode::NOT_MODIFIED, Body::empty()),
             Wanted::Whole => {
-                let mut response = with_status(StatusCode::OK, read(0..size));
+                let mut response = with_status(StatusCode::OK, begun(read(0..size)).await?);
                 response.headers_mut().insert(header::CONTENT_LENGTH, HeaderValue::from(size));
                 response
             }
-            Wanted::Part(range) => part(read(range.clone()), &range, size),
+            Wanted::Part(range) => part(begun(read(range.clone())).await?, &range, size),
             Wanted::Outside => {
                 let detail = format!("There are {size} bytes; ask for a range within them.");
                 let mut response = respond(&RANGE_NOT_SATISFIABLE.because(detail), trace);
                 let range = ascii(&format!("bytes */{size}"));
                 response.headers_mut().insert(header::CONTENT_RANGE, range);
-                return response;
+                return Ok(response);
             }
         };
         let headers = response.headers_mut();
         headers.extend(described);
         headers.insert(header::ETAG, ascii(&tag));
         headers.insert(header::ACCEPT_RANGES, HeaderValue::from_static("bytes"));
-        response
+        Ok(response)
     }
+}
+
+/// A body whose first piece is read before the status is sent, so that a lost blob is an error and not a short body.
+async fn begun(mut bytes: ByteStream) -> Result<Body, Problem> {
+    let first = bytes.try_next().await.map_err(|error| {
+        tracing::error!(%error, "reading a file from the blob store failed");
+        STORE_FAILED.because("The blob store does not yield the bytes of this file.")
+    })?;
+    Ok(Body::from_stream(stream::iter(first.map(Ok)).chain(bytes)))
 }
 
 /// Reads the conditions of a request. Of several ranges, all is sent: a server may ignore ranges.

@@ -46,8 +46,10 @@ impl Part for Uploads {
         node.adapter(upload::UPLOAD, &files, upload::serve);
         node.adapter(show::SHOW, &files, show::serve);
         node.adapter(tus::COLLECTION, &files, tus::serve);
+        node.adapter(tus::COLLECTION_SLASH, &files, tus::serve);
         node.adapter(tus::UPLOAD, &files, tus::serve);
         description::describe(&mut node.description);
+        tus::describe(&mut node.description);
         Ok(())
     }
 }

@@ -11,9 +11,9 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::MethodFilter;
 use blobs::{FileName, FileStorage};
 use bytes::Bytes;
-use entity::Problem;
+use entity::{Problem, Refusal};
 use files::media::api::{
-    AddFile, CheckUpload, FILE_BYTES_MAX, FileId, FileView, LibraryId, Stored,
+    AddFile, AddFileError, CheckUpload, FILE_BYTES_MAX, FileId, FileView, LibraryId, Stored,
 };
 use futures::stream::{BoxStream, try_unfold};
 use futures::{StreamExt, TryStreamExt};
@@ -75,7 +75,8 @@ async fn attempt(
     });
     if is_repeat {
         // It is only compared: the first may have taken the last room. If the key expires meanwhile, the library refuses
-        // a file without bytes.
+        // a file of this size.
+        add.bytes = u64::MAX;
         let broken = |error| BODY_INCOMPLETE.because(format!("The body was not read: {error}."));
         while body.try_next().await.map_err(broken)?.is_some() {}
     } else {
@@ -89,6 +90,9 @@ async fn attempt(
     let fingerprint = fingerprint(&head.method, &head.uri, digest.finish().as_ref());
     pass.set_key(key.map(|it| IdempotencyKey { fingerprint, ..it }));
     let added = async {
+        if add.bytes == 0 {
+            return Err(AddFileError::Empty.problem());
+        }
         pass.authenticate_anew(&head.headers).await?;
         pass.run_anew(|cx| Ok(cx.call(&LibraryId(owner), &add)??)).await
     };

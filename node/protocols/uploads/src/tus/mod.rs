@@ -3,9 +3,14 @@
 //! - `protocol`: headers of the protocol
 //! - `requests`: request handlers
 //! - `stream`: the bytes of a request, in parts that are kept whatever becomes of the rest
+//! - `merging`: small parts become one, so that there may be any number of requests
+//! - `description`: the routes in the `OpenAPI` document
 
+mod description;
+mod merging;
 mod protocol;
 mod requests;
 mod stream;
 
-pub(crate) use requests::{COLLECTION, UPLOAD, serve};
+pub(crate) use description::describe;
+pub(crate) use requests::{COLLECTION, COLLECTION_SLASH, UPLOAD, serve};

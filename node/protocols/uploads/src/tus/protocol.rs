@@ -1,6 +1,9 @@
 //! Headers of tus 1.0.
 
-use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
+use std::collections::BTreeMap;
+
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use entity::{Problem, ProblemClass};
@@ -11,7 +14,7 @@ pub(super) const VERSION: HeaderValue = HeaderValue::from_static("1.0.0");
 
 /// What is offered beyond the core of the protocol.
 pub(super) const EXTENSIONS: HeaderValue = HeaderValue::from_static(
-    "creation,creation-with-upload,expiration,checksum,termination,concatenation",
+    "creation,creation-with-upload,creation-defer-length,expiration,checksum,termination,concatenation",
 );
 
 /// How checksums may be computed.
@@ -29,6 +32,8 @@ pub(super) const UPLOAD_METADATA: HeaderName = HeaderName::from_static("upload-m
 pub(super) const UPLOAD_EXPIRES: HeaderName = HeaderName::from_static("upload-expires");
 pub(super) const UPLOAD_CHECKSUM: HeaderName = HeaderName::from_static("upload-checksum");
 pub(super) const UPLOAD_CONCAT: HeaderName = HeaderName::from_static("upload-concat");
+pub(super) const UPLOAD_DEFER_LENGTH: HeaderName = HeaderName::from_static("upload-defer-length");
+const METHOD_OVERRIDE: HeaderName = HeaderName::from_static("x-http-method-override");
 
 /// Type of the bodies that go on with an upload.
 const OFFSET_TYPE: &str = "application/offset+octet-stream";
@@ -42,6 +47,15 @@ pub(super) const TYPE: ProblemClass = ProblemClass { status: 415, code: "upload_
 /// The checksum is not that of the body. Source: the protocol.
 pub(super) const CHECKSUM: ProblemClass = ProblemClass { status: 460, code: "upload_checksum" };
 
+/// The client speaks another version.
+pub(super) const OTHER_VERSION: ProblemClass = ProblemClass { status: 412, code: "upload_version" };
+
+/// The upload joins others, and takes no bytes itself.
+pub(super) const FINAL: ProblemClass = ProblemClass { status: 403, code: "upload_final" };
+
+/// The URL does not take this method.
+pub(super) const METHOD: ProblemClass = ProblemClass { status: 405, code: "method_not_allowed" };
+
 /// What an upload will be a part of.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(super) enum Concat {
@@ -53,7 +67,7 @@ pub(super) enum Concat {
     Final(Vec<UploadId>),
 }
 
-fn text(headers: &HeaderMap, name: &HeaderName) -> Result<Option<String>, Problem> {
+pub(super) fn text(headers: &HeaderMap, name: &HeaderName) -> Result<Option<String>, Problem> {
     let Some(value) = headers.get(name) else { return Ok(None) };
     let value = value.to_str().map_err(|_unreadable| malformed(name))?;
     Ok(Some(value.trim().to_owned()))
@@ -63,28 +77,63 @@ fn malformed(name: &HeaderName) -> Problem {
     HEADER.because(format!("The header {name} is malformed."))
 }
 
+/// The method that a client means: some cannot send all.
+pub(super) fn method(head: &Parts) -> Result<Method, Problem> {
+    let Some(named) = text(&head.headers, &METHOD_OVERRIDE)? else {
+        return Ok(head.method.clone());
+    };
+    named.parse().map_err(|_unreadable| malformed(&METHOD_OVERRIDE))
+}
+
+/// Refuses another version than [`VERSION`], and a checksum behind the body, which would not be compared.
+pub(super) fn check_support(headers: &HeaderMap) -> Result<(), Problem> {
+    if headers.get(RESUMABLE).is_some_and(|it| it != VERSION) {
+        return Err(OTHER_VERSION.because("Send `Tus-Resumable: 1.0.0`."));
+    }
+    let trailers = text(headers, &header::TRAILER)?.unwrap_or_default();
+    if trailers.to_ascii_lowercase().contains(UPLOAD_CHECKSUM.as_str()) {
+        return Err(HEADER.because("Send `Upload-Checksum` as a header, not as a trailer."));
+    }
+    Ok(())
+}
+
+/// The length of a new upload; none if it is deferred, or is that of the uploads that it joins.
+pub(super) fn length(headers: &HeaderMap, concat: &Concat) -> Result<Option<u64>, Problem> {
+    let (length, deferred) =
+        (number(headers, &UPLOAD_LENGTH)?, number(headers, &UPLOAD_DEFER_LENGTH)?);
+    match (concat, length, deferred) {
+        (Concat::Final(_), _, None)
+        | (Concat::None | Concat::Partial, Some(_), None)
+        | (Concat::None | Concat::Partial, None, Some(1)) => Ok(length),
+        _ => Err(HEADER.because(
+            "Send the length of the file as `Upload-Length`, or `Upload-Defer-Length: 1`.",
+        )),
+    }
+}
+
 /// A header that is a number of bytes.
 pub(super) fn number(headers: &HeaderMap, name: &HeaderName) -> Result<Option<u64>, Problem> {
     let text = text(headers, name)?;
     text.map(|it| it.parse().map_err(|_unreadable| malformed(name))).transpose()
 }
 
-/// The name and the media type that a client gives its file. Other metadata is ignored.
+/// The name and the media type that a client gives its file. Values may be any bytes.
 pub(super) fn metadata(headers: &HeaderMap) -> Result<[Option<String>; 2], Problem> {
     let text = text(headers, &UPLOAD_METADATA)?.unwrap_or_default();
-    let mut found = [None, None];
+    let mut values = BTreeMap::new();
     for pair in text.split(',').map(str::trim).filter(|it| !it.is_empty()) {
         let (name, value) = pair.split_once(' ').unwrap_or((pair, ""));
-        let value =
-            BASE64_STANDARD.decode(value.trim()).ok().and_then(|it| String::from_utf8(it).ok());
-        let value = value.ok_or_else(|| malformed(&UPLOAD_METADATA))?;
-        match name {
-            "filename" | "name" => found[0] = Some(value),
-            "filetype" | "type" => found[1] = Some(value),
-            _ => {}
+        let value = BASE64_STANDARD.decode(value.trim());
+        let value = value.map_err(|_unreadable| malformed(&UPLOAD_METADATA))?;
+        if values.insert(name, value).is_some() {
+            return Err(malformed(&UPLOAD_METADATA));
         }
     }
-    Ok(found)
+    let find = |names: [&str; 2]| {
+        let value = names.iter().find_map(|it| values.get(it).filter(|it| !it.is_empty()));
+        value.map(|it| String::from_utf8_lossy(it).into_owned())
+    };
+    Ok([["filename", "name"], ["filetype", "type"]].map(find))
 }
 
 pub(super) fn concat(headers: &HeaderMap) -> Result<Concat, Problem> {
@@ -125,6 +174,8 @@ mod tests {
             Some([some("é.txt"), some("text/plain")])
         );
         assert_eq!(read("filename !"), None);
+        assert_eq!(read("a,a"), None);
+        assert_eq!(read("hash /w==,name YQ=="), Some([some("a"), None]));
         assert_eq!(read(""), Some([None, None]));
     }
 

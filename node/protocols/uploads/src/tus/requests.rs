@@ -2,26 +2,29 @@
 
 use std::sync::Arc;
 
-use axum::body::Body;
+use axum::body::{Body, HttpBody};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
-use entity::{Command, Id, Problem, Query, Time};
+use entity::{Command, Id, Problem, Query, Refusal, Time};
 use files::media::api::{
     AddFile, BUCKET, CheckUpload, FILE_BYTES_MAX, FileId, LibraryId, ReadFile, Stored,
 };
 use files::objects::api::{
     AbortUpload, BeginUpload, CompleteUpload, Condition, FindObject, FindUpload, JoinUpload,
-    NewBody, ObjectHeaders, ObjectPlace, PutObject, StorageId, TakeOver, TextPair, UploadId,
-    UploadView,
+    NewBody, ObjectHeaders, ObjectPlace, PartError, PutObject, SetLength, StorageId, TakeOver,
+    TextPair, UploadId, UploadView,
 };
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::problem::{NOT_FOUND, respond};
 
+use super::merging::{Budget, merge};
 use super::protocol::{
-    ALGORITHMS, Concat, EXTENSIONS, HEADER, RESUMABLE, TUS_CHECKSUM_ALGORITHM, TUS_EXTENSION,
-    TUS_MAX_SIZE, TUS_VERSION, UPLOAD_CHECKSUM, UPLOAD_CONCAT, UPLOAD_EXPIRES, UPLOAD_LENGTH,
-    UPLOAD_OFFSET, VERSION, check_type, concat, metadata, number,
+    ALGORITHMS, Concat, EXTENSIONS, FINAL, HEADER, METHOD, OTHER_VERSION, RESUMABLE,
+    TUS_CHECKSUM_ALGORITHM, TUS_EXTENSION, TUS_MAX_SIZE, TUS_VERSION, UPLOAD_CHECKSUM,
+    UPLOAD_CONCAT, UPLOAD_DEFER_LENGTH, UPLOAD_EXPIRES, UPLOAD_LENGTH, UPLOAD_METADATA,
+    UPLOAD_OFFSET, VERSION, check_support, check_type, concat, length, metadata, method, number,
+    text,
 };
 use super::stream::{append, append_checked};
 use crate::{Files, Uploader};
@@ -33,23 +36,43 @@ const PATH: &str = "/files/tus";
 pub(crate) const COLLECTION: Adapter =
     Adapter { name: "Tus", method: MethodFilter::POST.or(MethodFilter::OPTIONS), path: PATH };
 
-/// Goes on with an upload.
+/// The same as most examples of clients write it.
+pub(crate) const COLLECTION_SLASH: Adapter = Adapter { path: "/files/tus/", ..COLLECTION };
+
+/// Goes on with an upload. `POST` stands for the method that `X-HTTP-Method-Override` names.
 pub(crate) const UPLOAD: Adapter = Adapter {
     name: "Tus",
-    method: MethodFilter::HEAD.or(MethodFilter::PATCH).or(MethodFilter::DELETE),
+    method: MethodFilter::HEAD
+        .or(MethodFilter::PATCH)
+        .or(MethodFilter::DELETE)
+        .or(MethodFilter::POST)
+        .or(MethodFilter::OPTIONS),
     path: "/files/tus/{upload}",
 };
 
 /// The metadata under which an upload keeps the name and the media type of its file.
 const NAMES: [&str; 2] = ["name", "type"];
 
+/// Headers that an upload keeps as metadata of the same name, and `HEAD` repeats.
+const KEPT: [HeaderName; 2] = [UPLOAD_CONCAT, UPLOAD_METADATA];
+
+/// What the key of an upload ends in that a later one joins with others.
+const PARTIAL: &str = "/partial";
+
+/// An upload that has become a file.
+struct Finished {
+    bytes: u64,
+    /// Empty if its bytes were removed since, as those of an infected file are.
+    metadata: Vec<TextPair>,
+}
+
 pub(crate) async fn serve(
     files: Arc<Files>,
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
-    let method = request.head.method.clone();
-    let mut response = match attempt(&files, &request, body).await {
+    let method = method(&request.head)?;
+    let mut response = match attempt(&files, &request, &method, body).await {
         Ok(response) => response,
         Err(problem) => {
             let mut response = respond(&problem, request.arrival.trace);
@@ -57,6 +80,9 @@ pub(crate) async fn serve(
             // when it is locked.
             if method == Method::HEAD && problem.class.status == 503 {
                 *response.status_mut() = StatusCode::LOCKED;
+            }
+            if problem.class == OTHER_VERSION {
+                response.headers_mut().insert(TUS_VERSION, VERSION);
             }
             response
         }
@@ -67,29 +93,72 @@ pub(crate) async fn serve(
     Ok(response)
 }
 
-async fn attempt(files: &Files, request: &AdapterRequest, body: Body) -> Result<Response, Problem> {
+async fn attempt(
+    files: &Files,
+    request: &AdapterRequest,
+    method: &Method,
+    body: Body,
+) -> Result<Response, Problem> {
     let head = &request.head;
-    if head.method == Method::OPTIONS {
+    if method == Method::OPTIONS {
         return Ok(offer());
     }
     let uploader = files.enter(request).await?;
-    if head.method == Method::POST {
-        return uploader.create(&head.headers, body).await;
+    check_support(&head.headers)?;
+    let id = head.uri.path().strip_prefix(PATH).unwrap_or_default().trim_matches('/');
+    let upload = || id.parse::<Id>().map(UploadId).map_err(|_unreadable| no_upload());
+    match (id.is_empty(), method) {
+        (true, &Method::POST) => uploader.create(&head.headers, body).await,
+        (false, &Method::HEAD) => uploader.report_offset(upload()?).await,
+        (false, &Method::DELETE) => uploader.terminate(upload()?).await,
+        (false, &Method::PATCH) => uploader.resume(upload()?, &head.headers, body).await,
+        _ => {
+            let problem = METHOD
+                .because("Create an upload with POST, and send HEAD, PATCH or DELETE to its URL.");
+            let mut response = respond(&problem, request.arrival.trace);
+            let allowed = if id.is_empty() { "OPTIONS,POST" } else { "DELETE,HEAD,OPTIONS,PATCH" };
+            response.headers_mut().insert(header::ALLOW, HeaderValue::from_static(allowed));
+            Ok(response)
+        }
     }
-    let id = head.uri.path().rsplit('/').next().and_then(|it| it.parse::<Id>().ok());
-    let upload = UploadId(id.ok_or_else(|| NOT_FOUND.because("There is no such upload."))?);
-    match head.method {
-        Method::HEAD => uploader.report_offset(upload).await,
-        Method::DELETE => uploader.terminate(upload).await,
-        _ => uploader.resume(upload, &head.headers, body).await,
+}
+
+fn no_upload() -> Problem {
+    NOT_FOUND.because("There is no such upload.")
+}
+
+/// Refuses an upload of S3: both protocols keep theirs in the same storage.
+fn own(view: UploadView) -> Result<UploadView, Problem> {
+    if view.place.bucket == BUCKET { Ok(view) } else { Err(no_upload()) }
+}
+
+fn is_partial(view: &UploadView) -> bool {
+    view.place.key.ends_with(PARTIAL)
+}
+
+/// The headers that an upload was created with, and has kept.
+fn kept(metadata: &[TextPair]) -> impl Iterator<Item = (HeaderName, String)> {
+    KEPT.into_iter()
+        .filter_map(|name| noted(metadata, name.as_str()).map(|it| (name, it.to_owned())))
+}
+
+fn noted<'a>(metadata: &'a [TextPair], name: &str) -> Option<&'a str> {
+    metadata.iter().find(|it| it.name == name).map(|it| it.text.as_str())
+}
+
+/// Refuses bytes for an upload that joins others, and those that do not begin where it ends.
+fn check_offset(metadata: &[TextPair], offset: u64, stated: u64) -> Result<(), Problem> {
+    if kept(metadata).any(|(name, it)| name == UPLOAD_CONCAT && it.starts_with("final")) {
+        return Err(FINAL.because("This upload joins others; it takes no bytes."));
     }
+    if offset == stated { Ok(()) } else { Err(PartError::Offset { offset }.problem()) }
 }
 
 fn answer(status: StatusCode, headers: impl IntoIterator<Item = (HeaderName, String)>) -> Response {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = status;
     for (name, value) in headers {
-        let value = HeaderValue::from_str(&value).expect("numbers, ids and dates are ASCII");
+        let value = HeaderValue::from_str(&value).expect("it is ASCII, or has come as a header");
         response.headers_mut().insert(name, value);
     }
     response
@@ -128,37 +197,49 @@ impl Uploader {
         self.pass.run_anew(|cx| Ok(cx.ask(&LibraryId(self.user), query)??)).await
     }
 
+    /// Refuses a file that the library would not take. tus has empty ones.
+    async fn check_file(&self, name: &str, bytes: Option<u64>) -> Result<(), Problem> {
+        self.ask_library(&CheckUpload { name: name.to_owned(), bytes: bytes.filter(|it| *it > 0) })
+            .await
+    }
+
     async fn create(&self, headers: &HeaderMap, body: Body) -> Result<Response, Problem> {
         let concat = concat(headers)?;
-        let length = number(headers, &UPLOAD_LENGTH)?;
-        if length.is_none() && !matches!(concat, Concat::Final(_)) {
-            return Err(HEADER.because("Send the length of the file as `Upload-Length`."));
+        let mut length = length(headers, &concat)?;
+        let has_body = body.size_hint().lower() > 0;
+        if let Concat::Final(parts) = &concat {
+            let bytes = self.joined_bytes(parts).await?;
+            if has_body || length.is_some_and(|it| it != bytes) {
+                return Err(HEADER
+                    .because("An upload that joins others has no body and no length of its own."));
+            }
+            length = Some(bytes);
+        } else if has_body {
+            check_type(headers)?;
         }
         let [name, kind] = metadata(headers)?;
         let name = name.unwrap_or_else(|| "file".to_owned());
-        let bytes = match &concat {
-            Concat::Final(parts) => Some(self.joined_bytes(parts).await?),
-            Concat::None | Concat::Partial => length,
-        };
-        self.ask_library(&CheckUpload { name: name.clone(), bytes }).await?;
+        self.check_file(&name, length).await?;
         let upload = UploadId(self.objects.id());
         let key = match concat {
-            Concat::Partial => format!("{upload}/partial"),
+            Concat::Partial => format!("{upload}{PARTIAL}"),
             Concat::None | Concat::Final(_) => Stored::Upload.key(FileId(upload.0)),
         };
         let kind = kind.unwrap_or_else(|| "application/octet-stream".to_owned());
-        let metadata = NAMES
-            .iter()
-            .zip([name, kind])
-            .map(|(name, text)| TextPair { name: (*name).to_owned(), text });
+        let pair = |name: &str, text| TextPair { name: name.to_owned(), text };
+        let mut metadata = vec![pair(NAMES[0], name), pair(NAMES[1], kind)];
+        for name in KEPT {
+            metadata.extend(text(headers, &name)?.map(|it| pair(name.as_str(), it)));
+        }
         let begin = BeginUpload {
             upload,
             place: ObjectPlace { bucket: BUCKET.to_owned(), key },
             headers: ObjectHeaders::default(),
-            metadata: metadata.collect(),
+            metadata,
             tags: Vec::new(),
             checksum: None,
-            length,
+            // The bytes of joined uploads count against the quota already.
+            length: length.filter(|_| !matches!(concat, Concat::Final(_))),
         };
         self.objects.call(self.storage(), &begin).await?;
         if let Concat::Final(parts) = concat {
@@ -166,21 +247,24 @@ impl Uploader {
         }
         let location = (header::LOCATION, format!("{PATH}/{upload}"));
         let view = self.objects.call(self.storage(), &TakeOver { upload }).await?;
-        if !headers.contains_key(header::CONTENT_TYPE) && length != Some(0) {
-            return Ok(answer(StatusCode::CREATED, [location, expiry(view.expires_at)]));
-        }
-        let offset = if length == Some(0) { 0 } else { self.append(&view, headers, body).await? };
+        let may_have_body = body.size_hint().exact() != Some(0) && check_type(headers).is_ok();
+        let offset = if may_have_body { self.append(&view, headers, body).await? } else { 0 };
         let offset = (UPLOAD_OFFSET, self.finish_at(offset, &view).await?.to_string());
         Ok(answer(StatusCode::CREATED, [location, offset, expiry(view.expires_at)]))
     }
 
-    /// How long uploads are together. All have to be complete.
+    /// How long uploads are together. All have to be partial and complete.
     async fn joined_bytes(&self, parts: &[UploadId]) -> Result<u64, Problem> {
         let mut bytes = 0;
-        for &upload in parts {
-            let part = self.objects.ask(self.storage(), &FindUpload { upload }).await?;
-            if part.length != Some(part.offset) {
-                return Err(HEADER.because(format!("The upload {upload} is not complete.")));
+        for (at, &upload) in parts.iter().enumerate() {
+            let part = own(self.objects.ask(self.storage(), &FindUpload { upload }).await?)?;
+            if part.length != Some(part.offset)
+                || !is_partial(&part)
+                || parts[..at].contains(&upload)
+            {
+                return Err(HEADER.because(format!(
+                    "The upload {upload} is not complete, not partial, or named twice."
+                )));
             }
             bytes += part.offset;
         }
@@ -200,13 +284,11 @@ impl Uploader {
     async fn report_offset(&self, upload: UploadId) -> Result<Response, Problem> {
         // A request that still waits for the same client gives way: this one may be on another node.
         let view = match self.objects.call(self.storage(), &TakeOver { upload }).await {
-            Ok(view) => view,
+            Ok(view) => own(view)?,
             Err(problem) => {
-                let bytes = self.finished(upload).await?.ok_or(problem)?.to_string();
-                return Ok(answer(
-                    StatusCode::OK,
-                    [(UPLOAD_OFFSET, bytes.clone()), (UPLOAD_LENGTH, bytes)],
-                ));
+                let Finished { bytes, metadata } = self.finished(upload).await?.ok_or(problem)?;
+                let headers = [UPLOAD_OFFSET, UPLOAD_LENGTH].map(|it| (it, bytes.to_string()));
+                return Ok(answer(StatusCode::OK, headers.into_iter().chain(kept(&metadata))));
             }
         };
         // A client sends nothing more when all bytes are there, also if a node ended before it had made a file of them.
@@ -214,27 +296,31 @@ impl Uploader {
             self.finished(upload).await?.ok_or(problem)?;
         }
         let mut headers = vec![(UPLOAD_OFFSET, view.offset.to_string()), expiry(view.expires_at)];
-        headers.extend(view.length.map(|it| (UPLOAD_LENGTH, it.to_string())));
-        if view.place.key.ends_with("/partial") {
-            headers.push((UPLOAD_CONCAT, "partial".to_owned()));
-        }
+        headers.push(match view.length {
+            Some(length) => (UPLOAD_LENGTH, length.to_string()),
+            None => (UPLOAD_DEFER_LENGTH, 1.to_string()),
+        });
+        headers.extend(is_partial(&view).then(|| (UPLOAD_CONCAT, "partial".to_owned())));
+        headers.extend(kept(&view.metadata));
         Ok(answer(StatusCode::OK, headers))
     }
 
-    /// The size of a file that was uploaded completely. It is added to the library if a node ended before it had done that.
-    async fn finished(&self, upload: UploadId) -> Result<Option<u64>, Problem> {
+    /// A file that was uploaded completely. It is added to the library if a node ended before it had done that.
+    async fn finished(&self, upload: UploadId) -> Result<Option<Finished>, Problem> {
         let file = FileId(upload.0);
-        if let Ok(found) = self.ask_library(&ReadFile { file }).await {
-            return Ok(Some(found.bytes));
-        }
+        let listed = self.ask_library(&ReadFile { file }).await.ok();
         let place = ObjectPlace { bucket: BUCKET.to_owned(), key: Stored::Upload.key(file) };
         match self.objects.ask(self.storage(), &FindObject { place, version: None }).await {
             Ok(found) => {
-                let bytes = found.object.size;
-                self.add(file, found.object.metadata, bytes).await?;
-                Ok(Some(bytes))
+                let (bytes, metadata) = (found.object.size, found.object.metadata);
+                if listed.is_none() {
+                    self.add(file, &metadata, bytes).await?;
+                }
+                Ok(Some(Finished { bytes, metadata }))
             }
-            Err(problem) if problem.class.status == 404 => Ok(None),
+            Err(problem) if problem.class.status == 404 => {
+                Ok(listed.map(|it| Finished { bytes: it.bytes, metadata: Vec::new() }))
+            }
             Err(problem) => Err(problem),
         }
     }
@@ -249,9 +335,28 @@ impl Uploader {
         let offset = number(headers, &UPLOAD_OFFSET)?;
         let offset = offset
             .ok_or_else(|| HEADER.because("Send where the body begins as `Upload-Offset`."))?;
-        let mut view = self.objects.call(self.storage(), &TakeOver { upload }).await?;
-        // The storage refuses what does not begin where the upload ends.
-        view.offset = offset;
+        let length = number(headers, &UPLOAD_LENGTH)?;
+        let mut view = match self.objects.call(self.storage(), &TakeOver { upload }).await {
+            Ok(view) => own(view)?,
+            // The answer to the last request may have been lost.
+            Err(problem) => {
+                let Finished { bytes, metadata } = self.finished(upload).await?.ok_or(problem)?;
+                check_offset(&metadata, bytes, offset)?;
+                if body.size_hint().lower() > 0 || length.is_some_and(|it| it != bytes) {
+                    return Err(PartError::Length { bytes }.problem());
+                }
+                return Ok(answer(StatusCode::NO_CONTENT, [(UPLOAD_OFFSET, bytes.to_string())]));
+            }
+        };
+        check_offset(&view.metadata, view.offset, offset)?;
+        if let Some(length) = length.filter(|it| view.length != Some(*it)) {
+            self.check_file(noted(&view.metadata, NAMES[0]).unwrap_or_default(), Some(length))
+                .await?;
+            self.objects.call(self.storage(), &SetLength { upload, length }).await?;
+            view.length = Some(length);
+        }
+        let budget = if is_partial(&view) { Budget::PARTIAL } else { Budget::FILE };
+        merge(&self.objects, self.storage(), &view, budget).await?;
         let offset = self.append(&view, headers, body).await?;
         let offset = self.finish_at(offset, &view).await?.to_string();
         Ok(answer(StatusCode::NO_CONTENT, [(UPLOAD_OFFSET, offset), expiry(view.expires_at)]))
@@ -276,7 +381,7 @@ impl Uploader {
 
     /// Makes a file of an upload that has come to its end.
     async fn finish_at(&self, offset: u64, view: &UploadView) -> Result<u64, Problem> {
-        if view.length == Some(offset) && !view.place.key.ends_with("/partial") {
+        if view.length == Some(offset) && !is_partial(view) {
             let view =
                 self.objects.ask(self.storage(), &FindUpload { upload: view.upload }).await?;
             self.finish(&view).await?;
@@ -311,19 +416,19 @@ impl Uploader {
             };
             self.objects.call(self.storage(), &complete).await?;
         }
-        self.add(FileId(upload.0), view.metadata.clone(), offset).await
+        self.add(FileId(upload.0), &view.metadata, offset).await
     }
 
-    async fn add(&self, file: FileId, metadata: Vec<TextPair>, bytes: u64) -> Result<(), Problem> {
-        let mut texts =
-            NAMES.map(|name| metadata.iter().find(|it| it.name == name).map(|it| it.text.clone()));
-        let [name, content_type] =
-            texts.each_mut().map(|it| it.take().expect("noted when it began"));
+    async fn add(&self, file: FileId, metadata: &[TextPair], bytes: u64) -> Result<(), Problem> {
+        // Without them it has come by another way than tus.
+        let [name, content_type] = NAMES.map(|it| noted(metadata, it).map(str::to_owned));
+        let (name, content_type) = name.zip(content_type).ok_or_else(no_upload)?;
         self.library(&AddFile { file, name, content_type, bytes }).await?;
         Ok(())
     }
 
     async fn terminate(&self, upload: UploadId) -> Result<Response, Problem> {
+        own(self.objects.ask(self.storage(), &FindUpload { upload }).await?)?;
         self.objects.call(self.storage(), &AbortUpload { upload }).await?;
         Ok(answer(StatusCode::NO_CONTENT, []))
     }

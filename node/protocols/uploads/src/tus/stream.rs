@@ -9,8 +9,9 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use blobs::ObjectClient;
 use bytes::Bytes;
-use entity::Problem;
-use files::objects::api::{AppendPart, Part, StorageId, UploadView};
+use entity::{Problem, Refusal};
+use files::media::api::{AddFileError, FILE_BYTES_MAX};
+use files::objects::api::{AppendPart, Part, StorageId, StoredBlob, UploadView};
 use futures::{Stream, StreamExt, stream};
 use ring::digest::{Algorithm, Context, SHA1_FOR_LEGACY_USE_ONLY, SHA256};
 use tokio::time::timeout;
@@ -36,17 +37,14 @@ pub(super) async fn append(
         Incoming { body: body.into_data_stream(), rest: Bytes::new(), is_over: false };
     let mut offset = view.offset;
     loop {
-        let mut part = Box::pin(incoming.part());
-        let stored = objects.receive_blob(owner, &mut part, &mut |_| {}).await?;
-        drop(part);
+        let mut bytes = Box::pin(incoming.part());
+        let stored = objects.receive_blob(owner, &mut bytes, &mut |_| {}).await?;
+        drop(bytes);
         if stored.blob.size == 0 {
             objects.discard(owner, stored, None).await;
             return Ok(offset);
         }
-        let md5 = *stored.hash.0.first_chunk().expect("a hash has 32 bytes");
-        let part = Part { stored, md5, checksum: None };
-        let append = AppendPart { upload: view.upload, turn: view.turn, offset, part };
-        offset = objects.commit(owner, &append, Some(stored)).await?.offset;
+        offset = commit(objects, owner, view, offset, stored).await?;
         if incoming.is_over {
             return Ok(offset);
         }
@@ -75,10 +73,34 @@ pub(super) async fn append_checked(
             CHECKSUM.because("The checksum is not that of the body. Nothing of it is kept.")
         );
     }
-    let md5 = *stored.hash.0.first_chunk().expect("a hash has 32 bytes");
-    let part = Part { stored, md5, checksum: None };
-    let append = AppendPart { upload: view.upload, turn: view.turn, offset: view.offset, part };
+    if stored.blob.size == 0 {
+        objects.discard(owner, stored, None).await;
+        return Ok(view.offset);
+    }
+    commit(objects, owner, view, view.offset, stored).await
+}
+
+/// Appends a blob at an offset, and yields where the upload ends then.
+async fn commit(
+    objects: &ObjectClient,
+    owner: StorageId,
+    view: &UploadView,
+    offset: u64,
+    stored: StoredBlob,
+) -> Result<u64, Problem> {
+    // Nothing else bounds an upload whose length is deferred.
+    let bytes = offset + stored.blob.size;
+    if bytes > FILE_BYTES_MAX {
+        objects.discard(owner, stored, None).await;
+        return Err(AddFileError::FileSize { bytes }.problem());
+    }
+    let append = AppendPart { upload: view.upload, turn: view.turn, offset, part: part(stored) };
     Ok(objects.commit(owner, &append, Some(stored)).await?.offset)
+}
+
+/// A blob as a part. No client asks for its MD5, so a piece of its hash stands in.
+pub(super) fn part(stored: StoredBlob) -> Part {
+    Part { stored, md5: *stored.hash.0.first_chunk().expect("a hash has 32 bytes"), checksum: None }
 }
 
 fn algorithm(name: &str) -> Option<&'static Algorithm> {

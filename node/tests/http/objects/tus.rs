@@ -1,0 +1,148 @@
+//! tus 1.0, request by request.
+
+use actors::accounts::api::UserId;
+use actors::objects::api::{ListParts, StorageId};
+use runtime::calls;
+use testkit::{POLL_INTERVAL, POLLS_MAX};
+use tokio::time::sleep;
+
+use crate::files::fetch;
+use crate::rig::{Answer, Rig, User, ask, rig};
+
+/// A client of one account.
+struct Tus {
+    rig: Rig,
+    user: User,
+}
+
+impl Tus {
+    async fn new() -> Self {
+        let rig = rig().await;
+        Self { user: rig.register("ann").await, rig }
+    }
+
+    async fn send(&self, line: &str, headers: &[&str], body: &str) -> Answer {
+        let request = ask(line).token(&self.user.token).bytes(body);
+        let request = request.header("Content-Type: application/offset+octet-stream");
+        self.rig.send(headers.iter().fold(request, |it, header| it.header(*header))).await
+    }
+
+    async fn create(&self, headers: &[&str], body: &str) -> String {
+        let created = self.send("POST /files/tus/", headers, body).await;
+        created.header("location").unwrap_or_else(|| panic!("{created:?}")).to_owned()
+    }
+
+    async fn patch(&self, upload: &str, offset: usize, body: &str) -> Answer {
+        self.send(&format!("PATCH {upload}"), &[&format!("Upload-Offset: {offset}")], body).await
+    }
+
+    async fn head(&self, upload: &str) -> Answer {
+        self.send(&format!("HEAD {upload}"), &[], "").await
+    }
+
+    /// The content of the file that an upload has become.
+    async fn content(&self, upload: &str) -> String {
+        let file = upload.rsplit('/').next().expect("it ends with the id");
+        for _ in 0..POLLS_MAX {
+            if self.send(&format!("GET /v1/me/files/{file}"), &[], "").await.field("state")
+                == "ready"
+            {
+                let line = format!("GET /media/{}/{file}/original", self.user.id);
+                let token = format!("Authorization: Bearer {}", self.user.token);
+                let served = fetch(&self.rig, &line, &[&token]).await;
+                assert_eq!(served.status, 200, "{}", served.head);
+                return String::from_utf8(served.body).expect("a text");
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+        panic!("{upload} does not become a file");
+    }
+}
+
+#[tokio::test]
+async fn a_wrong_offset_changes_nothing() {
+    let tus = Tus::new().await;
+    let upload = tus.create(&["Upload-Length: 10"], "first").await;
+    for (offset, body) in [(10, ""), (0, ""), (4, "x")] {
+        assert_eq!(tus.patch(&upload, offset, body).await.code(), "upload_offset");
+    }
+    assert_eq!(tus.patch(&upload, 5, "too long").await.code(), "upload_length");
+    assert_eq!(tus.head(&upload).await.header("upload-offset"), Some("5"));
+    assert_eq!(tus.patch(&upload, 5, " half").await.status, 204);
+    // A client whose answer was lost learns where the upload is.
+    assert_eq!(tus.patch(&upload, 5, " half").await.code(), "upload_offset");
+    assert_eq!(tus.patch(&upload, 10, "").await.status, 204);
+    assert_eq!(tus.content(&upload).await, "first half");
+}
+
+#[tokio::test]
+async fn headers_of_the_protocol_are_obeyed() {
+    let tus = Tus::new().await;
+    let old = tus.send("POST /files/tus", &["Tus-Resumable: 0.2.2", "Upload-Length: 1"], "").await;
+    assert_eq!((old.status, old.header("tus-version")), (412, Some("1.0.0")));
+    for wrong in
+        [&[][..], &["Upload-Defer-Length: 2"], &["Upload-Length: 1", "Trailer: Upload-Checksum"]]
+    {
+        assert_eq!(tus.send("POST /files/tus", wrong, "").await.code(), "upload_header");
+    }
+
+    let metadata = format!("filename YS50eHQ=,is_draft,thumbnail {}", "////".repeat(1_000));
+    let upload =
+        tus.create(&["Upload-Length: 2", &format!("Upload-Metadata: {metadata}")], "").await;
+    assert_eq!(tus.head(&upload).await.header("upload-metadata"), Some(&*metadata));
+    let post = format!("POST {upload}");
+    assert_eq!(tus.send(&post, &["Upload-Offset: 0"], "ab").await.code(), "method_not_allowed");
+    let patched =
+        tus.send(&post, &["X-HTTP-Method-Override: PATCH", "Upload-Offset: 0"], "ab").await;
+    assert_eq!((patched.status, patched.header("upload-offset")), (204, Some("2")));
+    assert_eq!(tus.head(&upload).await.header("upload-metadata"), Some(&*metadata));
+    assert_eq!(tus.content(&upload).await, "ab");
+}
+
+#[tokio::test]
+async fn a_length_may_be_zero_or_come_later() {
+    let tus = Tus::new().await;
+    assert_eq!(tus.content(&tus.create(&["Upload-Length: 0"], "").await).await, "");
+
+    let upload = tus.create(&["Upload-Defer-Length: 1"], "live").await;
+    let head = tus.head(&upload).await;
+    assert_eq!(
+        (head.header("upload-defer-length"), head.header("upload-length")),
+        (Some("1"), None)
+    );
+    for (length, status) in [(3, 409), (2_u64 << 30, 413), (6, 204), (6, 204), (7, 413)] {
+        let headers = ["Upload-Offset: 4", &format!("Upload-Length: {length}")];
+        assert_eq!(
+            tus.send(&format!("PATCH {upload}"), &headers, "").await.status,
+            status,
+            "{length}"
+        );
+    }
+    assert_eq!(tus.patch(&upload, 4, "ly").await.status, 204);
+    assert_eq!(tus.content(&upload).await, "lively");
+}
+
+/// An upload that is joined has the smallest budget of parts.
+#[tokio::test]
+async fn small_chunks_are_merged() {
+    let tus = Tus::new().await;
+    let text: String = ('a'..='z').cycle().take(140).collect();
+    let partial = tus.create(&["Upload-Concat: partial", "Upload-Length: 140"], "").await;
+    for offset in 0..text.len() {
+        let patched = tus.patch(&partial, offset, &text[offset..=offset]).await;
+        assert_eq!(patched.status, 204, "{patched:?}");
+    }
+    let owner = StorageId(UserId(tus.user.id.parse().unwrap()));
+    let upload = partial.rsplit('/').next().unwrap().parse().unwrap();
+    let parts =
+        calls::ask(&tus.rig.client, &owner, &ListParts { upload, after: 0, limit: 200 }).await;
+    assert!(parts.unwrap().unwrap().parts.len() <= 65);
+
+    let twice = format!("Upload-Concat: final;{partial} {partial}");
+    assert_eq!(tus.send("POST /files/tus", &[&twice], "").await.code(), "upload_header");
+    let concat = format!("final;{partial}");
+    let joined = tus.create(&[&format!("Upload-Concat: {concat}")], "").await;
+    assert_eq!(tus.head(&joined).await.header("upload-concat"), Some(&*concat));
+    assert_eq!(tus.patch(&joined, 140, "").await.code(), "upload_final");
+    assert_eq!(tus.content(&joined).await, text);
+}
