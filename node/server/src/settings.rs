@@ -7,7 +7,23 @@ use config::{Section, SettingError};
 use entity::Service;
 use entity::setting::{SettingType, Settings};
 
+use crate::launch::operators;
+
 const SECTION: Section = Section::table("settings");
+
+/// Checks what the configuration says, before a node starts.
+///
+/// # Errors
+///
+/// As [`apply`].
+pub fn check(wanted: &BTreeMap<String, u64>) -> Result<(), SettingError> {
+    apply(wanted, &services(), &mut Settings::default())
+}
+
+/// All that have settings.
+fn services() -> Vec<Service> {
+    actors::services().into_iter().chain([operators()]).collect()
+}
 
 /// Applies what the configuration says to the settings of these services.
 ///
@@ -42,11 +58,6 @@ mod tests {
     use social::posts::api::PullAboveFollowers;
 
     use super::*;
-    use crate::launch::operators;
-
-    fn services() -> Vec<Service> {
-        actors::services().into_iter().chain([operators()]).collect()
-    }
 
     #[test]
     fn sample_file_has_every_setting_with_its_default() {
@@ -57,7 +68,7 @@ mod tests {
         let defaults = services.iter().flat_map(|it| &it.settings);
         let defaults = defaults.map(|it| (it.name.to_owned(), it.default)).collect();
         assert_eq!(loaded, defaults);
-        assert_eq!(apply(&loaded, &services, &mut Settings::default()), Ok(()));
+        assert_eq!(check(&loaded), Ok(()));
     }
 
     #[test]

@@ -4,7 +4,6 @@ use std::io;
 use std::path::Path;
 
 use config::Config;
-use entity::setting::Settings;
 use gateway::site::Site;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -20,7 +19,7 @@ pub(super) fn check(config: &Config) -> Result<(), CommandError> {
     if is_named(&config.tls_cert_file) != is_named(&config.tls_key_file) {
         return Err(CommandError::TlsIncomplete);
     }
-    settings::apply(&config.settings, &actors::services(), &mut Settings::default())?;
+    settings::check(&config.settings)?;
     gateway::limits(config)?;
     Site::read(config)?;
     for part in PARTS {
