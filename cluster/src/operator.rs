@@ -43,13 +43,16 @@ pub fn routes() -> Vec<Route> {
         ("/v1/operator/shards/{shard}/events", "/v1/operator/shards/{shard}/consumers");
     let consumer = "/v1/operator/shards/{shard}/consumers/{consumer}";
     vec![
-        Route::query::<ListDeadLetters>(letters, shard).operator(),
+        Route::query::<ListDeadLetters>(letters, shard)
+            .cursor("after")
+            .item_cursor("id")
+            .operator(),
         Route::command::<Discard>(Method::Delete, letter, shard).operator(),
         Route::command::<Redrive>(Method::Post, redrive, shard).operator(),
         Route::query::<ListQuarantined>(quarantined, shard).operator(),
         Route::command::<Release>(Method::Delete, entity, shard).operator(),
-        Route::query::<ReadEvents>(events, shard).cursor("after").operator(),
-        Route::query::<ListConsumers>(consumers, shard).operator(),
+        Route::query::<ReadEvents>(events, shard).cursor("after").item_cursor("offset").operator(),
+        Route::query::<ListConsumers>(consumers, shard).list("consumers").operator(),
         Route::command::<StorePosition>(Method::Put, consumer, shard).operator(),
         Route::command::<ForgetConsumer>(Method::Delete, consumer, shard).operator(),
     ]

@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use base::accounts::api::UserId;
+use base::page::PageLimit;
 use base::text::text;
 use entity::{Id, Operating, Operation, ProblemClass, Stop, data};
 
@@ -15,12 +16,14 @@ use crate::exports::section::{Part, Section};
 pub struct Export {
     /// The `next` of the page before; begins with the first when not given.
     pub cursor: Option<ExportCursor>,
+    /// Most items wanted: 1 to 100, 100 when not given.
+    pub limit: Option<PageLimit>,
 }
 
 /// Some of what belongs to a user.
 #[data]
 pub struct ExportPage {
-    /// At most 100. There may be fewer although more follow.
+    /// At most as many as wanted. There may be fewer although more follow.
     pub items: Vec<ExportItem>,
     /// Where to go on (`cursor`), when there are more.
     pub next: Option<ExportCursor>,
@@ -88,7 +91,7 @@ impl Operation for Export {
         let owner = UserId(cx.account()?);
         let (mut items, mut next) = (Vec::new(), Some(self.cursor.unwrap_or_default()));
         while let Some((ExportCursor { section, after }, limit)) =
-            next.zip(ITEMS_MAX.left(items.len()))
+            next.zip(self.limit.unwrap_or(ITEMS_MAX).left(items.len()))
         {
             let Part { items: found, next: last } = section.read(owner, after, limit, cx)?;
             items.extend(found);

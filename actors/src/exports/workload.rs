@@ -111,7 +111,7 @@ impl Collecting {
 fn export(owner: UserId, view: &mut View<'_>) -> Result<BTreeMap<Thing, u64>, String> {
     let (mut found, mut cursor) = (BTreeMap::new(), None);
     for _ in 0..PAGES_MAX {
-        let page = view.perform(&Caller::Account(owner.0), &Export { cursor })?;
+        let page = view.perform(&Caller::Account(owner.0), &Export { cursor, limit: None })?;
         for item in page.items {
             let thing = match item {
                 ExportItem::Post(post) => Thing::Post(post.body),

@@ -105,6 +105,10 @@ pub struct Route {
     pub form: ReplyForm,
     /// The field that says where a page begins, if it is not called `cursor`.
     pub cursor: Option<&'static str>,
+    /// The field of the reply that is the list, if its schema does not tell.
+    pub list: Option<&'static str>,
+    /// The field of an item that is the cursor for those behind it, if the list takes no limit of its own.
+    pub item_cursor: Option<&'static str>,
     /// Headers of the request that are fields of the operation, with the names of the fields.
     pub headers: Vec<(&'static str, &'static str)>,
     /// Whether a body of any type may come, which says nothing.
@@ -196,6 +200,8 @@ impl Route {
             reply: R::json_schema,
             form: ReplyForm::Json,
             cursor: None,
+            list: None,
+            item_cursor: None,
             headers: Vec::new(),
             ignores_body: false,
             run,
@@ -227,6 +233,20 @@ impl Route {
     #[must_use]
     pub fn cursor(mut self, field: &'static str) -> Self {
         self.cursor = Some(field);
+        self
+    }
+
+    /// Has the gateway make pages of a field of the reply. A reply that is nothing but one array needs no such word.
+    #[must_use]
+    pub fn list(mut self, field: &'static str) -> Self {
+        self.list = Some(field);
+        self
+    }
+
+    /// Lets the gateway cut pages of a fixed size to `limit`: `next` is then this field of the last item.
+    #[must_use]
+    pub fn item_cursor(mut self, field: &'static str) -> Self {
+        self.item_cursor = Some(field);
         self
     }
 
@@ -280,7 +300,7 @@ fn not_found(name: &str, text: &str) -> Stop {
 
 /// Deserializes the fields of a request. It is instantiated for every route: keep it small.
 fn fields<F: Form>(input: &Input, but: Option<&str>) -> Result<F, Stop> {
-    F::deserialize(&*merged(input, but)).map_err(invalid)
+    serde_path_to_error::deserialize(&*merged(input, but)).map_err(invalid)
 }
 
 /// All fields, with the parts of the path among them, except the part `but`.
@@ -296,8 +316,13 @@ fn merged<'a>(input: &'a Input, but: Option<&str>) -> Cow<'a, Map<String, Value>
     clippy::needless_pass_by_value,
     reason = "a closure would be instantiated for every route"
 )]
-fn invalid(error: serde_json::Error) -> Stop {
-    Stop::Refused(INVALID_INPUT.because(format!("The input does not fit: {error}.")))
+fn invalid(error: serde_path_to_error::Error<serde_json::Error>) -> Stop {
+    let (path, reason) = (error.path(), error.inner());
+    let detail = match path.iter().next() {
+        Some(_) => format!("The field {:?} does not fit: {reason}.", path.to_string()),
+        None => format!("The input does not fit: {reason}."),
+    };
+    Stop::Refused(INVALID_INPUT.because(detail))
 }
 
 fn json<R: Form>(reply: &R) -> Reply {

@@ -156,7 +156,7 @@ impl Bulk {
             let fingerprint = fingerprint(&head.method, &head.uri, line);
             pass.set_key(Some(key.line(number)?.of(&gateway.driver, caller, fingerprint).await?));
         }
-        let reply = pass.run_anew(|cx| endpoint.route.run(&input, cx)).await?;
+        let reply = pass.run_anew(|cx| endpoint.run(&input, cx)).await?;
         reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are no line of JSON."))
     }
 }

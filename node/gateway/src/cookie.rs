@@ -9,13 +9,15 @@ use axum::extract::{Extension, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use base::accounts::api::SESSION_TTL;
-use entity::Problem;
 use entity::route::Access;
+use entity::{Method, Problem};
 
 use crate::Gateway;
 use crate::authentication::bearer_text;
 use crate::cors::is_own;
 use crate::middleware::Arrival;
+use crate::openapi::Description;
+use crate::outline::Outline;
 use crate::peer::Peer;
 use crate::problem::{ORIGIN_FORBIDDEN, UNAUTHENTICATED, respond};
 
@@ -23,6 +25,23 @@ use crate::problem::{ORIGIN_FORBIDDEN, UNAUTHENTICATED, respond};
 pub(crate) const PATH: &str = "/session";
 
 const NAME: &str = "roost_session";
+
+/// Adds both routes to the `OpenAPI` document.
+pub(crate) fn describe(description: &mut Description) {
+    let outline = |name, text| {
+        let outline = Outline::new(name, "gateway", text).reply(204, "Done.", &[]);
+        outline.reply_headers(204, &[("Set-Cookie", &format!("The cookie `{NAME}`."))])
+    };
+    outline(
+        "KeepSession",
+        "Puts the token into a cookie that scripts cannot read, for pages of this site.",
+    )
+    .secured("account")
+    .problems(Method::Get, &[ORIGIN_FORBIDDEN, UNAUTHENTICATED])
+    .add(description, "put", PATH);
+    outline("ForgetSession", "Removes the cookie with the token. The token itself stays valid.")
+        .add(description, "delete", PATH);
+}
 
 /// The token in the cookie of a request. Cookies that pages of other sites send do not come here.
 pub fn token(headers: &HeaderMap) -> Option<&str> {

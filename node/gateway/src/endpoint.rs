@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use axum::http::HeaderMap;
+use entity::reply::Reply;
 use entity::route::Input;
-use entity::{Problem, Route};
+use entity::{Operating, Problem, Route, Stop};
 use schemars::SchemaGenerator;
 use serde_json::{Map, Value};
 
@@ -12,6 +13,7 @@ use crate::door::Target;
 use crate::fields::{Fields, Shape, shape};
 use crate::json;
 use crate::open_schemas::open;
+use crate::paging::Paging;
 use crate::problem::{BODY_UNEXPECTED, INVALID_INPUT, NOT_FOUND, UNKNOWN_FIELD};
 use crate::query;
 
@@ -33,19 +35,34 @@ pub struct Endpoint {
     /// The schema of the reply; none when there is nothing to reply.
     pub(crate) reply: Option<Value>,
     shapes: BTreeMap<String, Shape>,
+    paging: Option<Paging>,
 }
 
 impl Endpoint {
     /// Reads the schemas of a route. What they refer to is left with `generator`.
     pub(crate) fn new(route: Route, generator: &mut SchemaGenerator) -> Self {
-        let (fields, description) = Fields::of(&route, generator);
+        let (mut fields, description) = Fields::of(&route, generator);
         let mut reply = (route.reply)(generator).to_value();
         open(&mut reply);
+        let paging = Paging::of(&route, &fields, &reply);
+        fields.properties.extend(paging.iter().flat_map(|it| it.describe(&mut reply)));
         let reply = Some(reply).filter(|it| it.get("type").is_none_or(|it| it != "null"));
         let definitions = generator.definitions();
         let shapes = fields.properties.iter();
         let shapes = shapes.map(|(name, it)| (name.clone(), shape(it, definitions))).collect();
-        Self { route, fields, description, reply, shapes }
+        Self { route, fields, description, reply, shapes, paging }
+    }
+
+    /// Runs the operation once, as [`Route::run`] does, and makes a page of a list that makes none itself.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop`]
+    pub fn run(&self, input: &Input, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
+        match &self.paging {
+            Some(paging) => paging.run(&self.route, input, cx),
+            None => self.route.run(input, cx),
+        }
     }
 
     /// Whether a field is a part of the path, or a header: neither comes with the others.
@@ -188,7 +205,6 @@ impl Endpoint {
 #[cfg(test)]
 mod tests {
     use entity::Caller;
-    use entity::operation::{Operating, Stop};
 
     use super::*;
 
@@ -232,7 +248,7 @@ mod tests {
             let Ok(input) = endpoint.input(parts.into_iter(), &query, body) else { return };
             let caller = Caller::Account(entity::Id(1));
             let mut cx = Operating::new(&caller, &[]);
-            match endpoint.route.run(&input, &mut cx) {
+            match endpoint.run(&input, &mut cx) {
                 Ok(_) => {}
                 Err(Stop::Suspended) => assert!(cx.into_step().is_some()),
                 Err(Stop::Refused(problem)) => {

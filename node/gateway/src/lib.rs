@@ -22,6 +22,7 @@
 //! | [`body`] | request bodies, within their limits |
 //! | [`endpoint`] | route with its schema: HTTP request to input |
 //! | `fields`, [`json`], [`query`] | strict parsers of schema fields, body and query string |
+//! | `paging` | `limit` and `cursor` for lists that their services answer whole |
 //! | [`idempotency`], [`idempotency_entity`] | `Idempotency-Key`: repeats have no second effect |
 //! | [`driver`] | operation driver, step by step |
 //! | [`batcher`] | batching of mergeable commands, such as counted visits |
@@ -41,6 +42,7 @@
 //! | [`part`] | protocols and workers, and what they may add to a node |
 //! | [`adapter`], `claim` | their request handlers: by path, signature or host |
 //! | [`page`] | their `GET` routes that no service answers |
+//! | [`outline`] | descriptions of their adapters |
 //! | `own_port` | a TCP port of their own |
 //! | [`status`] | their figures for the console |
 
@@ -70,8 +72,10 @@ pub mod metrics;
 pub mod middleware;
 pub mod open_schemas;
 pub mod openapi;
+pub mod outline;
 mod own_port;
 pub mod page;
+mod paging;
 pub mod part;
 pub mod passwords;
 pub mod peer;

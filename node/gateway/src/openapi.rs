@@ -26,7 +26,7 @@ pub struct Description {
     pub generator: SchemaGenerator,
     /// Fields at the top of the document, whose names begin with `x-`.
     pub extensions: Map<String, Value>,
-    paths: BTreeMap<&'static str, Map<String, Value>>,
+    paths: BTreeMap<String, Map<String, Value>>,
 }
 
 impl Description {
@@ -41,8 +41,15 @@ impl Description {
     }
 
     /// Describes an operation. `method` is in small letters.
-    pub fn add(&mut self, path: &'static str, method: &str, operation: Value) {
-        self.paths.entry(path).or_default().insert(method.to_owned(), operation);
+    pub fn add(&mut self, path: &str, method: &str, operation: Value) {
+        self.path(path).insert(method.to_owned(), operation);
+    }
+
+    /// The operations at a path, which is in the document from now on. `OpenAPI` has no mark for the rest of a path.
+    pub(crate) fn path(&mut self, path: &str) -> &mut Map<String, Value> {
+        // A slash at the end makes no difference.
+        let path = path.strip_suffix('/').filter(|it| !it.is_empty()).unwrap_or(path);
+        self.paths.entry(path.replace("{*", "{")).or_default()
     }
 
     /// The schema of a type, as a reference to its definition in the document.
@@ -69,7 +76,8 @@ pub(crate) fn document(endpoints: &[Arc<Endpoint>], mut description: Description
             "version": env!("CARGO_PKG_VERSION"),
             "description": "The back end of a social platform in one program. Every answer carries \
                 the trace of its request in `X-Request-Id`. A route with a JSON body also takes many of them at \
-                once, as `application/x-ndjson`: a line each, answered by a line each, in order.",
+                once, as `application/x-ndjson`: a line each, answered by a line each, in order. \
+                Requests that are signed for S3 or SQS belong to these protocols, whatever their path.",
         },
         "paths": paths,
         "components": {
@@ -79,6 +87,8 @@ pub(crate) fn document(endpoints: &[Arc<Endpoint>], mut description: Description
                     "The token of an account's session: register or log in to get one." },
                 "operator": { "type": "http", "scheme": "bearer", "description":
                     "The operator's token, which `roost token` prints." },
+                "server_api": { "type": "apiKey", "in": "header", "name": "X-API-Key", "description":
+                    "The key of Centrifugo's server API, which the setting `api_key_file` names." },
             },
         },
     });

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum::body::{Body, to_bytes};
 use axum::extract::Request;
 use axum::http::{HeaderValue, header};
 use axum::response::Response;
@@ -15,8 +16,11 @@ use crate::adapter::AdapterRequest;
 use crate::compression::Compression;
 use crate::door::Credentials;
 use crate::openapi::security;
+use crate::paging::{Paging, Wanted};
 use crate::part::Mount;
-use crate::problem::{late, respond};
+use crate::problem::{
+    DUPLICATE_PARAMETER, INTERNAL, INVALID_INPUT, MALFORMED_QUERY, late, respond,
+};
 use crate::responses::of_page;
 
 /// A page, as the `OpenAPI` document describes it.
@@ -36,13 +40,34 @@ pub struct Page {
     pub schema: Value,
     /// Its problems, besides those of all pages.
     pub problems: &'static [ProblemClass],
+    /// The field of its JSON that is a list, for which it takes `limit` and `cursor`.
+    pub list: Option<&'static str>,
 }
 
 impl Page {
     /// A JSON object for everyone.
     pub fn json(name: &'static str, path: &'static str, summary: &'static str) -> Self {
         let (content_type, schema) = ("application/json", json!({ "type": "object" }));
-        Self { name, path, summary, access: Access::Anyone, content_type, schema, problems: &[] }
+        let access = Access::Anyone;
+        Self { name, path, summary, access, content_type, schema, problems: &[], list: None }
+    }
+
+    fn operation(&self) -> Value {
+        let (mut schema, mut problems) = (self.schema.clone(), self.problems.to_vec());
+        let mut parameters = Vec::new();
+        if let Some(list) = self.list {
+            problems.extend([DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY]);
+            let parameter = |(name, schema): (String, Value)| json!({ "name": name, "in": "query", "required": false, "schema": schema });
+            parameters.extend(Paging::whole(list).describe(&mut schema).into_iter().map(parameter));
+        }
+        json!({
+            "operationId": self.name,
+            "summary": self.summary,
+            "tags": [if self.access == Access::Operator { "operator" } else { "gateway" }],
+            "security": security(self.access),
+            "parameters": parameters,
+            "responses": of_page(self.content_type, &schema, &problems),
+        })
     }
 }
 
@@ -55,15 +80,8 @@ impl Mount<'_> {
     ) where
         F: Future<Output = Result<Response, Problem>> + Send + 'static,
     {
-        let Page { name, path, summary, access, content_type, .. } = *page;
-        let operation = json!({
-            "operationId": name,
-            "summary": summary,
-            "tags": [if access == Access::Operator { "operator" } else { "gateway" }],
-            "security": security(access),
-            "responses": of_page(page),
-        });
-        self.description.add(path, "get", operation);
+        let Page { path, access, content_type, list, .. } = *page;
+        self.description.add(path, "get", page.operation());
 
         let gateway = Arc::clone(&self.gateway);
         let serve = async move |request: Request| {
@@ -77,7 +95,11 @@ impl Mount<'_> {
                         request.enter(access, Credentials::Headers(&request.head.headers)).await?,
                     ),
                 };
+                let uri = request.head.uri.clone();
                 let mut response = show(request).await?;
+                if let Some(list) = list {
+                    response = cut(list, uri.query().unwrap_or_default(), response).await?;
+                }
                 let content_type = HeaderValue::from_static(content_type);
                 response.headers_mut().entry(header::CONTENT_TYPE).or_insert(content_type);
                 compression.apply(response).await
@@ -87,4 +109,16 @@ impl Mount<'_> {
         };
         self.route(path, get(serve));
     }
+}
+
+/// Cuts the response of a list to what a query string asks for.
+async fn cut(list: &str, query: &str, response: Response) -> Result<Response, Problem> {
+    let wanted = Wanted::in_query(query)?;
+    if wanted.is_all() {
+        return Ok(response);
+    }
+    let (head, body) = response.into_parts();
+    let unread = |error| INTERNAL.because(format!("The list was not read: {error}"));
+    let whole = to_bytes(body, usize::MAX).await.map_err(unread)?;
+    Ok(Response::from_parts(head, Body::from(Paging::whole(list).cut(&whole, wanted).to_string())))
 }

@@ -108,6 +108,8 @@ impl Configured {
 
 impl Mount<'_> {
     /// Adds an adapter at a path. A problem that `serve` yields is sent as problem details.
+    ///
+    /// The path is in the `OpenAPI` document; describe each of its methods with an [`Outline`](crate::outline::Outline).
     pub fn adapter<S, F>(&mut self, at: Adapter, state: &Arc<S>, serve: Serve<S, F>)
     where
         S: Send + Sync + 'static,
@@ -115,6 +117,7 @@ impl Mount<'_> {
     {
         let (gateway, handler) = (Arc::clone(&self.gateway), handler(state, serve));
         let serve = async move |request: Request| adapt(at.name, &handler, &gateway, request).await;
+        self.description.path(at.path);
         self.routes = std::mem::take(&mut self.routes).route(at.path, on(at.method, serve));
     }
 
@@ -150,6 +153,7 @@ impl Mount<'_> {
 
     /// Adds a handler of axum, whose requests are not counted in the metrics. A slash behind the path leads there too.
     pub fn route(&mut self, path: &str, served: MethodRouter) {
+        self.description.path(path);
         let mut routes = std::mem::take(&mut self.routes);
         if path != "/" {
             routes = routes.route(&format!("{path}/"), served.clone());

@@ -54,7 +54,7 @@ pub(crate) const BODY_TIMEOUT: ProblemClass = class(408, "body_timeout");
 /// The body is longer than the gateway allows.
 pub(crate) const BODY_TOO_LARGE: ProblemClass = class(413, "body_too_large");
 /// The body is of another type than JSON.
-pub(crate) const UNSUPPORTED_MEDIA_TYPE: ProblemClass = class(415, "unsupported_media_type");
+pub const UNSUPPORTED_MEDIA_TYPE: ProblemClass = class(415, "unsupported_media_type");
 /// A field has a value that it cannot have.
 pub const INVALID_INPUT: ProblemClass = entity::route::INVALID_INPUT;
 /// The route has no such field.

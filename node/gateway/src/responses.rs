@@ -10,7 +10,6 @@ use entity::{Method, ProblemClass};
 use serde_json::{Map, Value, json};
 
 use crate::endpoint::Endpoint;
-use crate::page::Page;
 use crate::problem::{
     BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, BODY_UNEXPECTED, DUPLICATE_PARAMETER, Effect,
     HEADER_TOO_LARGE, IDEMPOTENCY_KEY_INVALID, INTERNAL, INVALID_INPUT, JSON_TOO_DEEP,
@@ -118,10 +117,10 @@ fn successes(endpoint: &Endpoint) -> Vec<(String, Value)> {
 }
 
 /// All answers of a page.
-pub(crate) fn of_page(page: &Page) -> Value {
+pub(crate) fn of_page(content_type: &str, schema: &Value, own: &[ProblemClass]) -> Value {
     let always = [HEADER_TOO_LARGE, INTERNAL, NOT_READY, TOO_MANY_REQUESTS];
-    let mut responses = of_problems([&always, page.problems].concat());
-    let content = json!({ (page.content_type): { "schema": page.schema } });
+    let mut responses = of_problems([&always, own].concat());
+    let content = json!({ (content_type): { "schema": schema } });
     responses.insert("200".into(), json!({ "description": "Done.", "content": content }));
     Value::Object(responses)
 }

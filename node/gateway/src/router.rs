@@ -127,6 +127,7 @@ impl Gateway {
         }
         let cookie = put(cookie::keep).delete(cookie::forget).with_state(Arc::clone(&gateway));
         node.route(cookie::PATH, cookie);
+        cookie::describe(&mut node.description);
         site::add_page(&mut node);
         for Configured(open) in setup.parts {
             open(&mut node)?;

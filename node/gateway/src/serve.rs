@@ -79,7 +79,7 @@ async fn attempt(
     if head.method == axum::http::Method::HEAD {
         pass.skip_counting();
     }
-    let reply = pass.run(|cx| endpoint.route.run(&input, cx)).await?;
+    let reply = pass.run(|cx| endpoint.run(&input, cx)).await?;
     let response = answer::respond(endpoint, arrival.trace, &head.headers, reply)?;
     Compression::of(&head).apply(response).await
 }

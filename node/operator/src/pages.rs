@@ -87,16 +87,19 @@ pub(crate) fn add_private(node: &mut Mount<'_>) {
     schema["required"] = json!(["consumers", "silent_shards"]);
     let summary =
         "Lists the consumers of the event logs of all shards, and how far each is behind.";
-    node.page(&page("Consumers", "/v1/operator/consumers", summary, schema), consumers);
+    let all = page("Consumers", "/v1/operator/consumers", summary, schema);
+    node.page(&Page { list: Some("consumers"), ..all }, consumers);
 
     let mut schema = list("nodes", &node.description.schema::<NodeStatus>());
     schema["properties"]["node"] = json!({ "type": "integer" });
     let summary = "Lists the status of each node of the cluster, and the node that answers.";
-    node.page(&page("Nodes", "/v1/operator/nodes", summary, schema), nodes);
+    let all = page("Nodes", "/v1/operator/nodes", summary, schema);
+    node.page(&Page { list: Some("nodes"), ..all }, nodes);
 
     let schema = list("shards", &node.description.schema::<ShardStatus>());
     let summary = "Lists the status of each shard of the cluster and of its replicas.";
-    node.page(&page("Shards", "/v1/operator/shards", summary, schema), shards);
+    let all = page("Shards", "/v1/operator/shards", summary, schema);
+    node.page(&Page { list: Some("shards"), ..all }, shards);
 }
 
 /// The web app for browsers, and a text for programs.

@@ -16,6 +16,7 @@ use files::media::api::FileAudience;
 use files::videos::api::{ReadVideo, VideoId, WatchedVideo};
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::door::Credentials;
+use gateway::outline::Outline;
 use gateway::part::Mount;
 use social::posts::api::{Attachment, PostId, PostRef, PostView, read_post};
 use tokio::time::timeout;
@@ -49,8 +50,20 @@ enum Picture {
 
 /// Adds the pages of profiles and posts.
 pub(crate) fn add(node: &mut Mount<'_>) {
-    for (name, path) in [("ProfilePage", "/u/{handle}"), ("PostPage", "/u/{handle}/{post}")] {
+    let outline = |name, what: &str| {
+        let text = format!("Shows the web app at {what}, with Open Graph tags if it is public.");
+        let outline = Outline::new(name, "gateway", &text).reply(200, "The app.", &["text/html"]);
+        outline.required("path", "handle", "The handle of a user.")
+    };
+    let (profile, post) = ("ProfilePage", "PostPage");
+    let of_post =
+        outline(post, "a post").required("path", "post", "The id of a post of that user.");
+    let of_profile = outline(profile, "a profile");
+    for (name, path, outline) in
+        [(profile, "/u/{handle}", of_profile), (post, "/u/{handle}/{post}", of_post)]
+    {
         node.adapter(Adapter { name, method: MethodFilter::GET, path }, &Arc::new(()), serve);
+        outline.add(&mut node.description, "get", path);
     }
 }
 

@@ -1,12 +1,28 @@
-//! The description of all routes is complete and well formed.
+//! The description of all routes is complete and well formed, and all lists have pages.
 //!
 //! Covers: `gateway`.
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::rig::{ask, rig};
+use crate::rig::{Rig, ask, rig};
+
+/// Routes that answer with one thing, which has arrays among its fields.
+const NO_LISTS: &[&str] = &[
+    "/v1/me/links/{code}/visits",
+    "/v1/me/notifications/preferences",
+    "/v1/me/profile",
+    "/v1/me/schedule-preview",
+    "/v1/me/schedules/{name}",
+    "/v1/operator/schedule-preview",
+    "/v1/operator/schedules/{name}",
+    "/v1/polls/{poll}",
+    "/v1/site",
+    "/v1/users/{user}",
+    "/v1/users/{user}/posts/{post}",
+    "/v1/videos/{video}",
+];
 
 /// Every reference in a document.
 fn references(value: &Value, found: &mut BTreeSet<String>) {
@@ -59,6 +75,139 @@ async fn every_route_is_described() {
     assert!(document["paths"]["/media/{owner}/{file}/{size}"]["get"].is_object());
 }
 
+/// A path is in the document as soon as it is served. The router says which methods it has.
+#[tokio::test]
+async fn every_method_of_every_path_is_described() {
+    let rig = rig().await;
+    let document = rig.send(ask("GET /openapi.json")).await.json();
+    let paths = document["paths"].as_object().expect("there are paths");
+    for path in ["/api/{method}", "/connection/websocket", "/files/tus/{upload}", "/session"] {
+        assert!(paths.contains_key(path), "{path}");
+    }
+    for (path, operations) in paths {
+        let answer = rig.send(ask(&format!("TRACE {}", path.replace(['{', '}'], "-")))).await;
+        let allowed = answer.header("allow").unwrap_or_else(|| panic!("{path}: {answer:?}"));
+        let mut served: BTreeSet<_> =
+            allowed.split(',').map(|it| it.trim().to_lowercase()).collect();
+        if served.contains("get") {
+            served.remove("head");
+        }
+        let described = operations.as_object().expect("there are methods");
+        assert_eq!(described.keys().cloned().collect::<BTreeSet<_>>(), served, "{path}");
+        for operation in described.values() {
+            let parameters = operation["parameters"].as_array().expect("there are parameters");
+            let parts = parameters.iter().filter(|it| it["in"] == "path");
+            assert_eq!(parts.count(), path.matches('{').count(), "{path}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn every_list_takes_limit_and_cursor_and_answers_with_next() {
+    let document = document().await;
+    let resolved = |schema: &Value| match schema["$ref"].as_str() {
+        Some(to) => document.pointer(&to[1..]).expect("it is defined").clone(),
+        None => schema.clone(),
+    };
+    let is_array = |schema: &Value| resolved(schema)["type"].to_string().contains("array");
+    let mut others = Vec::new();
+    for (path, operations) in document["paths"].as_object().expect("there are paths") {
+        let get = &operations["get"];
+        let reply = resolved(&get["responses"]["200"]["content"]["application/json"]["schema"]);
+        let mut fields = reply["properties"].as_object().into_iter().flatten();
+        let parameters = || get["parameters"].as_array().into_iter().flatten();
+        let takes = |name: &str| parameters().any(|it| it["name"] == name && it["in"] == "query");
+        let has_pages =
+            takes("limit") && takes("cursor") && reply["properties"]["next"].is_object();
+        if !has_pages && (is_array(&reply) || fields.any(|(_, it)| is_array(it))) {
+            others.push(path.as_str());
+        }
+    }
+    assert_eq!(others, NO_LISTS);
+}
+
+/// All items of a list, read in pages of two.
+async fn in_pages(rig: &Rig, path: &str, token: &str, field: &str) -> Vec<Value> {
+    let (mut items, mut cursor) = (Vec::new(), String::new());
+    loop {
+        let page = rig.send(ask(&format!("GET {path}?limit=2{cursor}")).token(token)).await.json();
+        let found = page[field].as_array().unwrap_or_else(|| panic!("{path}: {page}"));
+        assert!(found.len() <= 2, "{path}: {page}");
+        items.extend_from_slice(found);
+        if page["next"].is_null() {
+            return items;
+        }
+        cursor = format!("&cursor={}", page["next"].to_string().trim_matches('"'));
+    }
+}
+
+#[tokio::test]
+async fn pages_have_what_a_list_has_without_a_limit() {
+    let rig = rig().await;
+    let alice = rig.register("alice").await;
+    for number in 0..21 {
+        let list = json!({ "name": format!("list {number}") }).to_string();
+        assert_eq!(
+            rig.send(ask("POST /v1/me/lists").token(&alice.token).json(list)).await.status,
+            201
+        );
+        let post = json!({ "body": format!("post {number}") }).to_string();
+        assert_eq!(
+            rig.send(ask("POST /v1/me/feed").token(&alice.token).json(post)).await.status,
+            201
+        );
+    }
+    let mut cases = vec![
+        ("/v1/me/lists".to_owned(), &alice.token, "lists", "list"),
+        ("/v1/me/export".to_owned(), &alice.token, "items", "kind"),
+        ("/v1/operator/shards".to_owned(), &rig.operator, "shards", "shard"),
+    ];
+    let events = |shard| format!("/v1/operator/shards/{shard}/events");
+    cases.extend((0..4).map(|shard| (events(shard), &rig.operator, "events", "offset")));
+    let mut counts = Vec::new();
+    for (path, token, field, key) in cases {
+        let keys = |items: &[Value]| items.iter().map(|it| it[key].clone()).collect::<Vec<_>>();
+        let whole = rig.send(ask(&format!("GET {path}")).token(token)).await.json();
+        let whole = keys(whole[field].as_array().expect("a list"));
+        assert!(!whole.contains(&Value::Null), "{path} has no {key}");
+        // More events may have come.
+        assert!(keys(&in_pages(&rig, &path, token, field).await).starts_with(&whole), "{path}");
+        counts.push(whole.len());
+    }
+    assert!(counts[0] == 21 && counts[1] > 42 && counts[2] == 5, "{counts:?}");
+    assert!(counts[3..].iter().any(|it| *it >= 21), "{counts:?}");
+}
+
+#[tokio::test]
+async fn times_have_any_form_and_an_error_names_its_field() {
+    let rig = rig().await;
+    let alice = rig.register("alice").await;
+    let link = |at: &str| json!({ "url": "https://example.org", "expires_at": at });
+    let post = |path: &str, body: Value| {
+        ask(&format!("POST {path}")).token(&alice.token).json(body.to_string())
+    };
+    let made = rig.send(post("/v1/me/links", link("2100-01-01T09:00:00+09:00"))).await;
+    assert_eq!(made.field("expires_at"), "2100-01-01T00:00:00.000000Z");
+    let get = |path: &str, token: &str| ask(&format!("GET {path}")).token(token);
+    let links = json!({ "links": [link("2100-01-01T00:00:00Z"), link("2100-01-01")] });
+    let cases = [
+        (post("/v1/me/links", link("tomorrow")), "\"expires_at\""),
+        (post("/v1/me/links", json!({})), "`url`"),
+        (post("/v1/me/links/batch", links), "\"links[1].expires_at\""),
+        (post("/v1/me/links/batch", json!({ "links": [{}] })), "\"links[0]\""),
+        (get("/v1/me/feed?order=oldest", &alice.token), "\"order\""),
+        (get("/v1/me/feed?limit=101", &alice.token), "\"limit\""),
+        (get("/v1/me/sessions?limit=0", &alice.token), "\"limit\""),
+        (get("/v1/me/sessions?cursor=1", &alice.token), "\"cursor\""),
+        (get("/v1/operator/nodes?limit=many", &rig.operator), "\"limit\""),
+    ];
+    for (request, field) in cases {
+        let answer = rig.send(request).await;
+        assert_eq!((answer.status, &*answer.code()), (422, "invalid_input"), "{field}");
+        assert!(answer.field("detail").contains(field), "{field}: {answer:?}");
+    }
+}
+
 #[tokio::test]
 async fn every_channel_is_described() {
     let described = document().await["x-channels"].clone();
@@ -82,7 +231,7 @@ async fn every_channel_is_described() {
         let is_described = publication["oneOf"].is_array() || publication["properties"].is_object();
         assert!(is_described, "{it}");
     }
-    assert_eq!(channels["feed"]["tags"], serde_json::json!(["feeds"]));
+    assert_eq!(channels["feed"]["tags"], json!(["feeds"]));
     assert_eq!(channels["feed"]["recovered_items_max"], 1_000);
 }
 
@@ -117,7 +266,7 @@ async fn parameters_and_bodies_have_schemas() {
     let limit = limit.expect("a page has a limit");
     assert_eq!((&limit["in"], &limit["schema"]["maximum"]), (&"query".into(), &100.into()));
     let body = &feed["post"]["requestBody"]["content"]["application/json"]["schema"];
-    assert_eq!(body["required"], serde_json::json!(["body"]));
+    assert_eq!(body["required"], json!(["body"]));
     assert_eq!(body["additionalProperties"], false);
     let following = &document["paths"]["/v1/me/following/{user}"]["put"];
     assert!(following.get("requestBody").is_none(), "{following}");

@@ -13,7 +13,8 @@ const SECONDS_MAX: &str = "25";
 /// How the executable `st` of schemathesis 4.32 is called.
 ///
 /// Routes of operators are left out, because they answer 404 where schemathesis expects 401, and so
-/// is the end of sessions, because it would end the session of the run itself.
+/// is the end of sessions, because it would end the session of the run itself. So are the cookie of a
+/// session, and protocols whose rules no schema tells: tus and that of Centrifugo.
 const OPTIONS: [&str; 16] = [
     "--checks",
     "all",
@@ -26,7 +27,7 @@ const OPTIONS: [&str; 16] = [
     "--workers",
     "1",
     "--exclude-path-regex",
-    "^/(v1/(operator|test)/|metrics$)",
+    "^/(v1/(operator|test)/|metrics$|session$|api(/|$)|connection/|emulation$|files/tus)",
     "--exclude-operation-id",
     "EndSession",
     "--seed",

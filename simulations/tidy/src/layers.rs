@@ -64,7 +64,7 @@ const LAYERS: [(&str, &[&str]); 31] = [
 const PURE: [&str; 4] = ["actors", "actors/*", "cluster/entity", "simulations/workload"];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
-const PURE_DEPENDENCIES: [&str; 15] = [
+const PURE_DEPENDENCIES: [&str; 16] = [
     "bytes",
     "crc32c",
     "data-encoding",
@@ -77,6 +77,7 @@ const PURE_DEPENDENCIES: [&str; 15] = [
     "schemars",
     "serde",
     "serde_json",
+    "serde_path_to_error",
     "sha1",
     "sha2",
     "unicode-normalization",

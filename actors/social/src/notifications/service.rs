@@ -149,7 +149,11 @@ fn for_operators(service: Service) -> Service {
         .route(Route::command::<DeleteTemplate>(Method::Delete, template, book).operator())
         .route(Route::operation::<PreviewTemplate>(Method::Post, preview).operator())
         .route(Route::operation::<Broadcast>(Method::Post, broadcasts).operator().creates())
-        .route(Route::operation::<ReadBroadcasts>(Method::Get, broadcasts).operator())
+        .route(
+            Route::operation::<ReadBroadcasts>(Method::Get, broadcasts)
+                .list("announcements")
+                .operator(),
+        )
 }
 
 /// New followers are one line.

@@ -64,6 +64,7 @@ pub fn service() -> Service {
         ))
         .route(
             Route::operation::<Ancestors>(Method::Get, "/v1/users/{user}/posts/{post}/ancestors")
+                .list("items")
                 .anyone(),
         )
         .route(Route::operation::<OwnReactions>(Method::Get, "/v1/me/reactions/{reaction}"))

@@ -8,9 +8,11 @@
 //! | `socket`     | sessions of clients                                      |
 //! | `channels`   | live channels: streams that clients subscribe to         |
 //! | `namespaces` | channels in namespaces, their tokens, and the server API |
+//! | `description` | the routes in the `OpenAPI` document                    |
 //! | `knobs`      | limits that simulations lower                            |
 
 mod channels;
+mod description;
 mod knobs;
 mod namespaces;
 mod part;

@@ -30,17 +30,19 @@ use uploads::access::{authorize, enter, restrict, viewer_key};
 use uploads::{CACHE_TAG, FOR_EVER, ObjectBytes, ascii, read};
 
 use crate::path::{Resource, SignedPath};
-use crate::{dash, master, playlist, previews};
+use crate::{dash, description, master, playlist, previews};
 
 /// Shows videos.
-const SHOW: Adapter =
+pub(crate) const SHOW: Adapter =
     Adapter { name: "ShowVideo", method: MethodFilter::GET, path: "/video/{video}/{key}/{*part}" };
 
 /// The address of a video was altered, or has ended.
-const ADDRESS_INVALID: ProblemClass = ProblemClass { status: 403, code: "video_address_invalid" };
+pub(crate) const ADDRESS_INVALID: ProblemClass =
+    ProblemClass { status: 403, code: "video_address_invalid" };
 
 /// No rendition is whole yet, or none will ever be.
-const NOT_PLAYABLE: ProblemClass = ProblemClass { status: 404, code: "video_not_playable" };
+pub(crate) const NOT_PLAYABLE: ProblemClass =
+    ProblemClass { status: 404, code: "video_not_playable" };
 
 /// What lists tracks while more of them are made. A viewer who begins a little later gets more.
 const FOR_SECONDS: HeaderValue = HeaderValue::from_static("public, max-age=5");
@@ -70,6 +72,7 @@ impl part::Part for Streaming {
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let storage = FileStorage::new(node.need::<ObjectClient>());
         node.adapter(SHOW, &Arc::new(Videos { storage, cache: node.need() }), serve);
+        description::describe(&mut node.description);
         Ok(())
     }
 }
@@ -208,5 +211,5 @@ async fn stored(
     } else {
         ObjectBytes::of(storage.clone(), found, range, described)
     };
-    Ok(bytes.respond(asked, pass.trace()))
+    bytes.respond(asked, pass.trace()).await
 }

@@ -28,6 +28,12 @@ enum Rule {
 const RULES: &[(Rule, &[&str])] = &[
     (Rule::Open, &["/", "/console", "/docs", "/livez", "/openapi.json", "/readyz", "/v1/site"]),
     (Rule::Open, &["/v1/accounts", "/v1/password-resets", "/v1/reset-links*", "/v1/sessions"]),
+    (Rule::Open, &["/session", "/u/*"]),
+    // Each command of a connection passes the rule of its route or channel.
+    (Rule::Open, &["/connection/*", "/emulation"]),
+    (Rule::Own, &["/files/tus*"]),
+    (Rule::Staff, &["/api", "/api/{method}"]),
+    (Rule::File, &["/video/*"]),
     // The routes of the test rig.
     (Rule::Open, &["/v1/test/*"]),
     (Rule::Open, &["/l/{code}", "/v1/ids*", "/v1/links/{code}/qr", "/v1/notifications/*"]),

@@ -120,15 +120,19 @@ async fn without_a_token_only_open_routes_are_served() {
         for (method, operation) in operations.as_object().expect("there are methods") {
             let security = operation["security"].as_array().expect("it is declared").clone();
             let path = path.replace(['{', '}'], "");
-            let answer = rig.send(ask(&format!("{} {path}", method.to_uppercase()))).await;
+            let request = ask(&format!("{} {path}", method.to_uppercase()));
+            let answer = rig.send(request.header("Tus-Resumable: 1.0.0")).await;
             let refused = match security.first().map(|it| it.as_object().expect("a scheme")) {
                 None => continue,
                 // Routes of moderators read their input first; the tests of moderation try them.
                 Some(_) if security.len() > 1 => continue,
                 Some(scheme) if scheme.contains_key("operator") => (404, "not_found".to_owned()),
+                // This node has no key for it.
+                Some(scheme) if scheme.contains_key("server_api") => (404, "not_found".to_owned()),
                 Some(_) => (401, "unauthenticated".to_owned()),
             };
-            assert_eq!((answer.status, answer.code()), refused, "{method} {path}");
+            assert_eq!(answer.status, refused.0, "{method} {path}");
+            assert!(method == "head" || answer.code() == refused.1, "{method} {path}: {answer:?}");
         }
     }
 }

@@ -144,6 +144,6 @@ async fn serve(
         Entry { arrival, visitor, target: endpoint.target(&input), access, scope: Scope::All };
     let mut pass = realtime.gateway.enter(entry, Credentials::Authenticated(caller)).await?;
     pass.set_key(key);
-    let reply = pass.run(|cx| endpoint.route.run(&input, cx)).await?;
+    let reply = pass.run(|cx| endpoint.run(&input, cx)).await?;
     reply.into_json().ok_or_else(|| HTTP_ONLY.because("Bytes are sent over HTTP only."))
 }

@@ -1,0 +1,100 @@
+//! Descriptions of adapters in the `OpenAPI` document: no contract says what they take and answer.
+
+use entity::route::Access;
+use entity::{Method, ProblemClass};
+use serde_json::{Value, json};
+
+use crate::openapi::{Description, security};
+use crate::responses::of_adapter;
+
+/// An operation of an adapter.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Outline(Value);
+
+impl Outline {
+    /// For anyone. `name` is its `operationId`, `tag` the service among whose routes it is listed, and the first paragraph
+    /// of `text` its summary.
+    pub fn new(name: &str, tag: &str, text: &str) -> Self {
+        Self(json!({
+            "operationId": name,
+            "summary": text.split("\n\n").next(),
+            "description": text,
+            "tags": [tag],
+            "security": security(Access::Anyone),
+            "parameters": [],
+            "responses": of_adapter(Method::Get, &[]),
+        }))
+    }
+
+    /// For callers who have what a security scheme of the document says.
+    pub fn secured(mut self, scheme: &str) -> Self {
+        self.0["security"] = json!([{ (scheme): [] }]);
+        self
+    }
+
+    /// Takes a parameter that has to be there. `place` is `path`, `query` or `header`.
+    pub fn required(self, place: &str, name: &str, about: &str) -> Self {
+        self.parameter(place, name, about, true)
+    }
+
+    /// Takes a parameter that may be missing.
+    pub fn optional(self, place: &str, name: &str, about: &str) -> Self {
+        self.parameter(place, name, about, false)
+    }
+
+    fn parameter(mut self, place: &str, name: &str, about: &str, is_required: bool) -> Self {
+        let schema = json!({ "type": "string", "description": about });
+        let parameter =
+            json!({ "name": name, "in": place, "required": is_required, "schema": schema });
+        self.0["parameters"].as_array_mut().expect("it is made as one").push(parameter);
+        self
+    }
+
+    /// Takes a body of one of these types.
+    pub fn body(mut self, types: &[&str]) -> Self {
+        self.0["requestBody"] = json!({ "content": content(types) });
+        self
+    }
+
+    /// Answers with a status, and with a body if there are types.
+    pub fn reply(mut self, status: u16, about: &str, types: &[&str]) -> Self {
+        let reply = &mut self.0["responses"][status.to_string()];
+        reply["description"] = about.into();
+        if !types.is_empty() {
+            reply["content"] = content(types);
+        }
+        self
+    }
+
+    /// Answers with headers, each with what it says.
+    pub fn reply_headers(mut self, status: u16, headers: &[(&str, &str)]) -> Self {
+        for (name, about) in headers {
+            let header = json!({ "description": about, "schema": { "type": "string" } });
+            self.0["responses"][status.to_string()]["headers"][*name] = header;
+        }
+        self
+    }
+
+    /// Has problems of its own, besides those of all routes that read (`GET`) or change something.
+    pub fn problems(mut self, like: Method, own: &[ProblemClass]) -> Self {
+        for (status, problems) in of_adapter(like, own).as_object().into_iter().flatten() {
+            self.0["responses"][status] = problems.clone();
+        }
+        self
+    }
+
+    /// Puts it into the document. `method` is in small letters.
+    pub fn add(self, description: &mut Description, method: &str, path: &str) {
+        description.add(path, method, self.0);
+    }
+}
+
+fn content(types: &[&str]) -> Value {
+    let schema = |of: &str| match of {
+        "application/json" => json!({ "type": "object" }),
+        _ if of.starts_with("text/") => json!({ "type": "string" }),
+        _ => json!({ "type": "string", "format": "binary" }),
+    };
+    types.iter().map(|of| ((*of).to_owned(), json!({ "schema": schema(of) }))).collect()
+}

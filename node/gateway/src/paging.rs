@@ -1,0 +1,235 @@
+//! Pages of the lists that their services answer whole, or in pages of a fixed size: all lists take `limit` and `cursor`.
+//!
+//! A cursor into a whole list has the position of the next item and a digest of it. The next page begins at that item
+//! wherever it is by then, so a client may delete what it has read; if the item has changed, it begins at the position.
+
+use std::borrow::Cow;
+
+use base::page::{PAGE_ITEMS_MAX, PageLimit};
+use entity::digest::sha256;
+use entity::reply::Reply;
+use entity::route::Input;
+use entity::{Id, Method, Operating, Problem, Route, Stop};
+use schemars::{JsonSchema, SchemaGenerator};
+use serde::de::DeserializeOwned;
+use serde_json::value::to_raw_value;
+use serde_json::{Map, Value, json};
+
+use crate::endpoint::CURSOR;
+use crate::fields::{Fields, Shape};
+use crate::problem::INVALID_INPUT;
+use crate::query;
+
+/// What every list calls the most items of a page.
+const LIMIT: &str = "limit";
+
+/// What every list calls the cursor of the next page.
+const NEXT: &str = "next";
+
+/// How the gateway makes the pages of a list.
+#[derive(Clone, Debug)]
+pub(crate) struct Paging {
+    /// The field of the reply that has the items.
+    items: String,
+    source: Source,
+}
+
+/// What a service answers.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Source {
+    /// All of the list.
+    Whole,
+    /// Its first items, as many as `limit` says.
+    Top,
+    /// A page of a fixed size. This field of an item is the cursor for those behind it.
+    Fixed(&'static str),
+}
+
+/// The part of a list that a client wants.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+pub(crate) struct Wanted {
+    limit: Option<PageLimit>,
+    cursor: Option<Id>,
+}
+
+impl Paging {
+    /// For a field that has all of a list.
+    pub(crate) fn whole(items: &str) -> Self {
+        Self { items: items.to_owned(), source: Source::Whole }
+    }
+
+    /// None if the route is no list, or makes its pages itself.
+    pub(crate) fn of(route: &Route, fields: &Fields, reply: &Value) -> Option<Self> {
+        let takes = |name| fields.properties.contains_key(name);
+        let source = match (takes(LIMIT), takes(route.cursor.unwrap_or(CURSOR))) {
+            _ if route.method != Method::Get => return None,
+            (true, true) => return None,
+            (true, false) => Source::Top,
+            (false, true) => Source::Fixed(route.item_cursor?),
+            (false, false) => Source::Whole,
+        };
+        Some(Self { items: route.list.or_else(|| list_in(reply))?.to_owned(), source })
+    }
+
+    /// Adds `next` to the schema of the reply, and yields the schemas of the fields that the gateway takes.
+    pub(crate) fn describe(&self, reply: &mut Value) -> Vec<(String, Value)> {
+        let limit = |all: &str| {
+            let about = format!("Most items wanted: 1 to {PAGE_ITEMS_MAX}, {all} when not given.");
+            (LIMIT.to_owned(), schema::<PageLimit>(&about))
+        };
+        if let Source::Fixed(_) = self.source {
+            return vec![limit("as many as a page has")];
+        }
+        reply["properties"][NEXT] =
+            schema::<Option<Id>>("Where to go on (`cursor`), when there are more.");
+        let cursor = (CURSOR.to_owned(), schema::<Id>("The `next` of the page before."));
+        if self.source == Source::Top { vec![cursor] } else { vec![cursor, limit("all")] }
+    }
+
+    /// Runs the route, and cuts its reply.
+    pub(crate) fn run(
+        &self,
+        route: &Route,
+        input: &Input,
+        cx: &mut Operating<'_>,
+    ) -> Result<Reply, Stop> {
+        let mut input = Cow::Borrowed(input);
+        let wanted = self.take(&mut input).map_err(Stop::Refused)?;
+        Ok(match route.run(&input, cx)? {
+            Reply::Json(reply) if !wanted.is_all() => {
+                let page = self.cut(reply.get().as_bytes(), wanted);
+                Reply::Json(to_raw_value(&page).expect("it is plain data"))
+            }
+            reply @ (Reply::Json(_) | Reply::Redirect(_) | Reply::Content(_)) => reply,
+        })
+    }
+
+    /// Takes the fields of the gateway out of an input, and leaves those of the service.
+    fn take(&self, input: &mut Cow<'_, Input>) -> Result<Wanted, Problem> {
+        let mut take = |name: &str| {
+            input.fields.contains_key(name).then(|| input.to_mut().fields.remove(name)).flatten()
+        };
+        let is_ours = matches!(self.source, Source::Whole | Source::Top);
+        let mut wanted = Wanted::of(take(LIMIT), if is_ours { take(CURSOR) } else { None })?;
+        if self.source == Source::Top {
+            let limit = *wanted.limit.get_or_insert_default();
+            // One more tells whether the page is the last one.
+            let count = wanted.position().saturating_add(limit.items() + 1);
+            input.to_mut().fields.insert(LIMIT.into(), count.min(PageLimit::MAX.items()).into());
+        }
+        Ok(wanted)
+    }
+
+    /// The reply with the items that are wanted, and with `next`.
+    pub(crate) fn cut(&self, reply: &[u8], wanted: Wanted) -> Value {
+        let mut reply: Value = serde_json::from_slice(reply).expect("a list answers with JSON");
+        let items = reply[&self.items].as_array_mut().expect("its schema says that it is an array");
+        let start = wanted.start(items);
+        let end = wanted.limit.map_or(items.len(), |it| items.len().min(start + it.items()));
+        let next = items.get(end).map(|behind| match self.source {
+            Source::Whole | Source::Top => json!(Id((end as u128) << 64 | digest(behind))),
+            Source::Fixed(cursor) => items[end - 1][cursor].clone(),
+        });
+        items.truncate(end);
+        items.drain(..start);
+        // The last page that is cut from one of a fixed size keeps the service's own `next`.
+        reply[NEXT] = next.unwrap_or_else(|| reply[NEXT].take());
+        reply
+    }
+}
+
+impl Wanted {
+    fn of(limit: Option<Value>, cursor: Option<Value>) -> Result<Self, Problem> {
+        Ok(Self { limit: field(LIMIT, limit)?, cursor: field(CURSOR, cursor)? })
+    }
+
+    /// What a query string says.
+    pub(crate) fn in_query(query: &str) -> Result<Self, Problem> {
+        let mut parameters = query::parameters(query)?;
+        let number = |it: String| Shape::Integer.value(&it).unwrap_or(Value::String(it));
+        Self::of(parameters.remove(LIMIT).map(number), parameters.remove(CURSOR).map(Value::String))
+    }
+
+    /// Whether the reply is to stay as it is.
+    pub(crate) fn is_all(self) -> bool {
+        self == Self::default()
+    }
+
+    fn position(self) -> usize {
+        self.cursor.map_or(0, |it| usize::try_from(it.0 >> 64).unwrap_or(usize::MAX))
+    }
+
+    /// Where the page begins: at the item of the cursor that is nearest to its position, or else at that position.
+    fn start(self, items: &[Value]) -> usize {
+        let Some(Id(cursor)) = self.cursor else { return 0 };
+        let is_meant = |at: &usize| digest(&items[*at]) == cursor & u128::from(u64::MAX);
+        let nearest =
+            (0..items.len()).filter(is_meant).min_by_key(|it| it.abs_diff(self.position()));
+        nearest.unwrap_or(self.position().min(items.len()))
+    }
+}
+
+/// The array of a reply that has nothing else, or only one array and `next`.
+fn list_in(reply: &Value) -> Option<&str> {
+    let properties: &Map<String, Value> = reply["properties"].as_object()?;
+    let mut arrays = properties.iter().filter(|(_, schema)| schema["type"] == "array");
+    let (name, _) = arrays.next().filter(|(name, _)| *name != NEXT && arrays.next().is_none())?;
+    (properties.len() == 1 || properties.contains_key(NEXT)).then_some(name)
+}
+
+fn schema<T: JsonSchema>(description: &str) -> Value {
+    let mut schema = T::json_schema(&mut SchemaGenerator::default()).to_value();
+    schema["description"] = description.into();
+    schema
+}
+
+fn field<T: DeserializeOwned>(name: &str, value: Option<Value>) -> Result<Option<T>, Problem> {
+    let wrong = |error| INVALID_INPUT.because(format!("The field {name:?} does not fit: {error}."));
+    serde_json::from_value(value.unwrap_or_default()).map_err(wrong)
+}
+
+/// 64 bits that stand for an item.
+fn digest(item: &Value) -> u128 {
+    sha256(item.to_string().as_bytes())[..8].iter().fold(0, |sum, it| sum << 8 | u128::from(*it))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn page(paging: &Paging, reply: &Value, cursor: &Value) -> Value {
+        let wanted = Wanted::of(Some(2.into()), Some(cursor.clone())).unwrap();
+        paging.cut(reply.to_string().as_bytes(), wanted)
+    }
+
+    #[test]
+    fn a_list_goes_on_at_its_next_item_whatever_has_changed_before_it() {
+        let paging = Paging::whole("all");
+        let first = page(&paging, &json!({ "all": [1, 2, 3, 4, 5], "other": 7 }), &Value::Null);
+        assert_eq!((&first["all"], &first["other"]), (&json!([1, 2]), &json!(7)));
+        let cases: [(&[u32], &[u32], bool); 6] = [
+            (&[1, 2, 3, 4, 5], &[3, 4], true),
+            (&[3, 4], &[3, 4], false),
+            (&[0, 1, 2, 3], &[3], false),
+            (&[3, 2, 3, 4, 5], &[3, 4], true),
+            (&[1, 2, 4, 5], &[4, 5], false),
+            (&[1], &[], false),
+        ];
+        for (all, items, has_next) in cases {
+            let second = page(&paging, &json!({ "all": all }), &first[NEXT]);
+            assert_eq!((&second["all"], second[NEXT].is_string()), (&json!(items), has_next));
+        }
+    }
+
+    #[test]
+    fn a_page_of_a_fixed_size_goes_on_behind_its_last_item() {
+        let paging = Paging { items: "all".into(), source: Source::Fixed("id") };
+        let cases =
+            [(3, None, Some(2)), (3, Some(3), Some(2)), (2, Some(2), Some(2)), (2, None, None)];
+        for (count, own, next) in cases {
+            let all: Vec<_> = (1..=count).map(|id| json!({ "id": id })).collect();
+            let cut = page(&paging, &json!({ "all": all, "next": own }), &Value::Null);
+            assert_eq!(cut, json!({ "all": all[..2], "next": next }));
+        }
+    }
+}
