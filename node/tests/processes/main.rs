@@ -29,6 +29,7 @@ mod join_refusals;
 mod live_feeds;
 mod load;
 mod login_flood;
+mod manual;
 #[path = "../shared/media_worker.rs"]
 mod media_worker;
 mod namespaces;

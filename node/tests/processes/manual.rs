@@ -1,0 +1,138 @@
+//! What the manual shows works: the sample settings, and the commands of its `sh` blocks.
+//!
+//! The blocks of a page run in order in one shell, which has the variables of [`EXAMPLES`].
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::cluster::Cluster;
+
+/// The repository.
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+
+/// The page whose first block sets the variables that all pages use.
+const EXAMPLES: &str = "docs/http-api.md";
+
+/// A block with one of these texts is not run, and why.
+const NOT_RUN: [(&str, &str); 7] = [
+    ("./dev ", "builds the program and runs the tests"),
+    ("cargo ", "builds the program or the simulator"),
+    ("npm ", "builds the web app"),
+    ("sudo install", "changes the machine; the test of the packages installs them"),
+    ("sudo systemctl", "needs the installed service; `backup` restores a copy"),
+    ("roost node ", "needs other machines"),
+    ("aws ", "needs the AWS command line; `objects` runs other clients of S3"),
+];
+
+/// Pages that show a refusal on purpose, with its status.
+const REFUSED: [(&str, &str); 2] =
+    [("docs/rate-limits.md", "401"), ("docs/write-a-service.md", "409")];
+
+/// Begins each shell. All requests go to the node of the test, and `curl` reports each status.
+const SHELL: &str = r#"
+set -euo pipefail
+curl() { command curl -sS --noproxy '*' --connect-to "::$NODE" -w '%{stderr}status %{http_code}\n' "$@"; }
+roost() {
+    case " $* " in
+        " token "* | *" --to "*) "$PROGRAM" "$@" ;;
+        *) "$PROGRAM" "$@" --to "http://$NODE" ;;
+    esac
+}
+"#;
+
+/// Files that the commands name.
+const FILES: [(&str, &[u8]); 5] = [
+    ("api.key", b"the key of the server API"),
+    ("follows.txt", b"1 2\n"),
+    ("posts.csv", b"post\nHello\n"),
+    ("roost.toml", b"secret_file = \"data/secret\"\n"),
+    ("trip.mov", b"\0\0\0\x14ftypqt  \0\0\0\0qt  "),
+];
+
+#[test]
+fn a_node_starts_with_the_sample_settings() {
+    let cluster = Cluster::start("sample-settings", 1, |command| {
+        command.args(["--config", &format!("{ROOT}/config/roost.toml")]);
+    });
+    assert!(cluster.is_connected("n1"));
+}
+
+#[test]
+fn the_commands_of_the_manual_work() {
+    let folder = folder();
+    let realtime = format!("{{api_key_file = '{}'}}", folder.join("api.key").display());
+    let settings = [("REALTIME", &*realtime), ("NAMESPACES", "[{name = 'room'}]")];
+    let cluster = Cluster::with("manual", 1, &settings);
+    fs::copy(cluster.secret(), folder.join("data/secret")).expect("both are ours");
+    let node = cluster.url("n1").replace("http://", "");
+
+    let variables = blocks(EXAMPLES).remove(0);
+    let keep = "declare -p roost ann ben operator >variables\necho \"$ann\" >token";
+    assert_eq!(run(EXAMPLES, &format!("{variables}\n{keep}"), &node, &folder), Ok(()));
+    let (mut failures, mut unused) = (Vec::new(), NOT_RUN.to_vec());
+    for page in pages() {
+        let mut blocks = blocks(&page);
+        unused.retain(|(text, _)| !blocks.iter().any(|it| it.contains(text)));
+        blocks.retain(|it| *it != variables && !NOT_RUN.iter().any(|(text, _)| it.contains(text)));
+        for block in &blocks {
+            let is_ours = block.contains("curl ") || block.contains("roost ");
+            assert!(is_ours, "{page}: say in NOT_RUN why this is not run:\n{block}");
+        }
+        let script = format!("source variables\n{}", blocks.concat());
+        failures.extend(run(&page, &script, &node, &folder).err());
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    assert!(unused.is_empty(), "no block has these any more: {unused:?}");
+}
+
+/// Makes the folder in which the commands run.
+fn folder() -> PathBuf {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("manual-shell");
+    // What an earlier run left is of no use.
+    fs::remove_dir_all(&folder).ok();
+    fs::create_dir_all(folder.join("data")).expect("it is ours");
+    for (name, bytes) in FILES {
+        fs::write(folder.join(name), bytes).expect("it is ours");
+    }
+    image::RgbImage::new(32, 32).save(folder.join("beach.jpg")).expect("it is ours");
+    folder
+}
+
+fn pages() -> Vec<String> {
+    let docs = fs::read_dir(format!("{ROOT}/docs")).expect("there is a manual");
+    let paths = docs.map(|it| Path::new("docs").join(it.expect("it can be read").file_name()));
+    let pages = paths.filter(|it| it.extension().is_some_and(|it| it == "md"));
+    let mut pages: Vec<_> = pages.map(|it| it.display().to_string()).collect();
+    pages.push("README.md".to_owned());
+    pages.sort();
+    pages
+}
+
+/// The `sh` blocks of a page.
+fn blocks(page: &str) -> Vec<String> {
+    let text = fs::read_to_string(format!("{ROOT}/{page}")).expect("it is a page");
+    let blocks = text.split("```sh\n").skip(1);
+    blocks.map(|it| it.split_once("```").expect("a block ends").0.to_owned()).collect()
+}
+
+/// Runs commands as on the machine of the node. Each has to succeed, and so has each request.
+fn run(page: &str, script: &str, node: &str, folder: &Path) -> Result<(), String> {
+    let script = script.replace("127.0.0.1:8080", node).replace("sudo roost ", "roost ");
+    let script = script.replace("/etc/roost/", "");
+    let mut bash = Command::new("bash");
+    bash.args(["-c", &format!("{SHELL}{script}")]).current_dir(folder);
+    bash.env("NODE", node).env("PROGRAM", env!("CARGO_BIN_EXE_roost"));
+    let output = bash.output().expect("there is a shell");
+    let (said, errors) =
+        (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let statuses = errors.lines().filter_map(|it| it.strip_prefix("status "));
+    let refused: Vec<_> = statuses.filter(|it| !it.starts_with('2')).collect();
+    let expected = REFUSED.iter().filter(|it| it.0 == page).map(|it| it.1);
+    // The server API has its errors in answers with status 200.
+    let is_right = refused.into_iter().eq(expected) && !said.contains("{\"error\":");
+    if output.status.success() && is_right {
+        return Ok(());
+    }
+    Err(format!("{page}: {}\n{script}\n{said}\n{errors}", output.status))
+}
