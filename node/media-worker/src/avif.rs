@@ -7,7 +7,7 @@ use std::sync::mpsc::{self, Sender};
 
 use ffmpeg_next::format::Pixel;
 use ffmpeg_next::format::context::StreamIo;
-use ffmpeg_next::{Codec, Dictionary, Error, Packet, codec, encoder, format, frame};
+use ffmpeg_next::{Codec, Dictionary, Error, Packet, Rational, codec, encoder, format, frame};
 use transcode::{Frame, write_frame};
 
 use crate::codecs;
@@ -41,8 +41,9 @@ pub(crate) fn avif(
     for row in picture.data_mut(0).chunks_mut(stride) {
         file.read_exact(&mut row[..width as usize * PIXEL_BYTES])?;
     }
-    let look = Look { width, height, turn: Turn::default(), is_hdr: false, pixel: Pixel::YUV420P };
-    let mut picture = Filters::new(look).run(&mut picture)?;
+    let (turn, pixel_aspect) = (Turn::default(), Rational(1, 1));
+    let look = Look { width, height, turn, pixel_aspect, is_hdr: false, pixel: Pixel::YUV420P };
+    let mut picture = Filters::new(look).run(&picture)?;
     picture.set_pts(Some(0));
     let encoded = encode(codecs::encoder(codecs::AV1)?, &picture);
     let encoded = encoded.map_err(|it| Failure::Library("encoding AVIF", it))?;

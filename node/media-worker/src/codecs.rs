@@ -1,6 +1,6 @@
 //! Codecs that are used, by the names that `FFmpeg` gives them.
 
-use ffmpeg_next::{Codec, Dictionary, codec, decoder, encoder, format};
+use ffmpeg_next::{Codec, Dictionary, codec, decoder, encoder, format, media};
 
 use crate::failure::{Failure, Refusal};
 use crate::limits::PIXELS_MAX;
@@ -18,79 +18,48 @@ pub(crate) const AV1: &str = "libaom-av1";
 /// Encoder of JPEG.
 pub(crate) const JPEG: &str = "mjpeg";
 
-/// Decoders of pictures, sound and captions. No other is ever run: each is code that strangers could reach.
-const DECODERS: [&str; 45] = [
-    "dnxhd",
-    "h263",
-    "h264",
-    "hevc",
-    "libdav1d",
-    "mjpeg",
-    "mpeg1video",
-    "mpeg2video",
-    "mpeg4",
-    "prores",
-    "theora",
-    "vc1",
-    "vp8",
-    "vp9",
-    "aac",
-    "aac_latm",
-    "ac3",
-    "alac",
-    "amrnb",
-    "amrwb",
-    "dca",
-    "eac3",
-    "flac",
-    "mp2",
-    "mp2float",
-    "mp3",
-    "mp3float",
-    "opus",
-    "pcm_alaw",
-    "pcm_bluray",
-    "pcm_f32le",
-    "pcm_mulaw",
-    "pcm_s16be",
-    "pcm_s16le",
-    "pcm_s24be",
-    "pcm_s24le",
-    "pcm_s32le",
-    "truehd",
-    "vorbis",
-    "ass",
-    "mov_text",
-    "srt",
-    "ssa",
-    "subrip",
-    "webvtt",
-];
+/// Decoders of pictures, sound and captions in videos. No other is run for them: each is code that strangers could reach.
+const DECODERS: &str = "\
+    cfhd,cinepak,dnxhd,dvvideo,ffv1,ffvhuff,flv,h263,h264,hevc,huffyuv,indeo3,indeo5,libdav1d,mjpeg,mjpegb,mpeg1video,\
+    mpeg2video,mpeg4,msmpeg4,msmpeg4v2,msvideo1,prores,qtrle,rawvideo,rv30,rv40,svq1,svq3,theora,utvideo,v210,vc1,vp6f,vp8,vp9,\
+    wmv1,wmv2,wmv3,\
+    aac,aac_latm,ac3,adpcm_ima_qt,adpcm_ima_wav,adpcm_ms,adpcm_swf,alac,amrnb,amrwb,cook,dca,eac3,flac,g722,g726,g726le,gsm,\
+    gsm_ms,mp1,mp1float,mp2,mp2float,mp3,mp3float,nellymoser,opus,pcm_alaw,pcm_bluray,pcm_dvd,pcm_f32be,pcm_f32le,pcm_f64be,\
+    pcm_f64le,pcm_mulaw,pcm_s16be,pcm_s16le,pcm_s24be,pcm_s24le,pcm_s32be,pcm_s32le,pcm_s8,pcm_u8,qcelp,qdm2,s302m,speex,\
+    truehd,vorbis,wmalossless,wmapro,wmav1,wmav2,wmavoice,\
+    ass,mov_text,srt,ssa,subrip,text,webvtt";
 
 /// Decoders without which most uploads could not be read.
 const USUAL_DECODERS: [&str; 7] = ["aac", "h264", "hevc", "libdav1d", "opus", "vp8", "vp9"];
 
 /// All decoders that may run, as `FFmpeg` takes a list.
-pub(crate) fn decoders() -> String {
-    DECODERS.join(",")
+pub(crate) fn decoders() -> &'static str {
+    DECODERS
 }
 
 /// The decoder for a codec, if it may run.
 pub(crate) fn decoder_of(id: codec::Id) -> Option<Codec> {
-    decoder::find(id).filter(|it| DECODERS.contains(&it.name()))
+    decoder::find(id).filter(|it| DECODERS.split(',').any(|name| name == it.name()))
 }
 
 /// Opens the decoder for a track.
 pub(crate) fn open(source: &Source, track: &Track) -> Result<decoder::Opened, Failure> {
     let stream = source.input.stream(track.index).expect("a track is a stream of its file");
-    let codec = decoder_of(stream.parameters().id()).ok_or(Refusal::Codec)?;
+    let unusual = match stream.parameters().medium() {
+        media::Type::Audio => Refusal::SoundCodec,
+        media::Type::Subtitle => Refusal::CaptionsCodec,
+        media::Type::Video | media::Type::Data | media::Type::Attachment | media::Type::Unknown => {
+            Refusal::Codec
+        }
+    };
+    let codec = decoder_of(stream.parameters().id()).ok_or(unusual)?;
     let context = codec::Context::from_parameters(stream.parameters());
-    let mut decoder = context.map_err(|it| Failure::of_input(it, Refusal::Codec))?.decoder();
+    let mut decoder = context.map_err(|it| Failure::of_input(it, unusual))?.decoder();
     decoder.set_packet_time_base(track.time_base);
     let mut options = Dictionary::new();
     options.set("threads", "1");
     options.set("max_pixels", &PIXELS_MAX.to_string());
-    decoder.open_as_with(codec, options).map_err(|it| Failure::of_input(it, Refusal::Codec))
+    decoder.open_as_with(codec, options).map_err(|it| Failure::of_input(it, unusual))
 }
 
 /// An encoder by its name.

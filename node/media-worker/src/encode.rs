@@ -7,11 +7,12 @@ use std::io::Write;
 
 use ffmpeg_next::format::Pixel;
 use ffmpeg_next::{Rescale, frame};
-use transcode::{EncodeOrder, MadeTrack};
+use transcode::{EncodeOrder, Frame, MadeTrack, Report, write_frame};
 
 use crate::decoding::Decoding;
 use crate::failure::{Failure, Refusal};
 use crate::filters::{Filters, Look, Turn};
+use crate::foreign;
 use crate::h264::Encoding;
 use crate::length::count_frames;
 use crate::rate::frame_length;
@@ -22,16 +23,24 @@ struct Pictures {
     source: Source,
     track: Track,
     decoding: Decoding,
-    filters: Filters,
     order: EncodeOrder,
 }
 
-/// Encodes what is ordered.
+/// A size that the pictures are encoded in.
+struct Size {
+    filters: Filters,
+    encoding: Encoding,
+    /// What it has written while the sizes before it have the output.
+    held: Vec<u8>,
+}
+
+/// Encodes the frames of the first order in the sizes of all. Reports each size but the last, which it returns.
 pub(crate) fn encode(
     mut source: Source,
-    order: &EncodeOrder,
+    orders: &[EncodeOrder],
     out: &mut dyn Write,
 ) -> Result<MadeTrack, Failure> {
+    let order = orders.first().ok_or(Refusal::NoPicture)?;
     let track = source.picture()?;
     let from = order.from_frame;
     let to = if let Some(to) = order.to_frame {
@@ -41,10 +50,25 @@ pub(crate) fn encode(
         source.reopen()?;
         frames
     };
-    let mut encoding = Encoding::begin(order, from..to.max(from + 1))?;
-    let mut pictures = Pictures::open(source, track, order)?;
-    let frames_damaged = pictures.encode(&mut encoding, out)?;
-    encoding.finish(frames_damaged, out)
+    let stream = source.input.stream(track.index).ok_or(Refusal::NoPicture)?;
+    let (turn, pixel_aspect) = (Turn::of_stream(&stream), foreign::pixel_aspect(&stream));
+    let mut sizes = Vec::new();
+    for order in orders {
+        let EncodeOrder { width, height, is_hdr, .. } = *order;
+        let look = Look { width, height, turn, pixel_aspect, is_hdr, pixel: Pixel::YUV420P };
+        let encoding = Encoding::begin(order, from..to.max(from + 1))?;
+        sizes.push(Size { filters: Filters::new(look), encoding, held: Vec::new() });
+    }
+    let frames_damaged = Pictures::open(source, track, order)?.encode(&mut sizes, out)?;
+    let mut made = None;
+    for Size { encoding, held, .. } in sizes {
+        if let Some(before) = made {
+            write_frame(out, &Frame::Report(Report::Track(before)))?;
+        }
+        out.write_all(&held)?;
+        made = Some(encoding.finish(frames_damaged, out)?);
+    }
+    Ok(made.expect("there is an order"))
 }
 
 impl Pictures {
@@ -57,22 +81,15 @@ impl Pictures {
             let after = from.rescale(frame_length(order.rate), track.time_base);
             decoding.seek(&mut source, track.starts_at.saturating_add(after))?;
         }
-        let stream = source.input.stream(track.index).ok_or(Refusal::NoPicture)?;
-        let look = Look {
-            width: order.width,
-            height: order.height,
-            turn: Turn::of_stream(&stream),
-            is_hdr: order.is_hdr,
-            pixel: Pixel::YUV420P,
-        };
-        Ok(Self { source, track, decoding, filters: Filters::new(look), order: *order })
+        Ok(Self { source, track, decoding, order: *order })
     }
 
     /// Encodes each picture for as long as it is shown. Returns how many were damaged.
-    fn encode(&mut self, encoding: &mut Encoding, out: &mut dyn Write) -> Result<u64, Failure> {
+    fn encode(&mut self, sizes: &mut [Size], out: &mut dyn Write) -> Result<u64, Failure> {
+        let (first, others) = sizes.split_first_mut().expect("there is an order");
         let mut shown: Option<(u64, frame::Video)> = None;
         let (mut damaged, mut damaged_before) = (0, 0);
-        while !encoding.is_complete() {
+        while !first.encoding.is_complete() {
             let mut next = frame::Video::empty();
             let is_there = self.decoding.next(&mut self.source, &mut next)?;
             if !is_there && shown.is_none() {
@@ -81,14 +98,17 @@ impl Pictures {
             let after = shown.as_ref().map_or(0, |(number, _)| number + 1);
             let number = if is_there { self.number(&next).unwrap_or(after) } else { u64::MAX };
             // What is damaged before the first frame of the range does not matter.
-            if encoding.next_frame() == self.order.from_frame {
+            if first.encoding.next_frame() == self.order.from_frame {
                 damaged_before = self.decoding.damaged;
             }
-            if let Some((_, mut frame)) = shown.take()
-                && encoding.next_frame() < number
+            if let Some((_, frame)) = shown.take()
+                && first.encoding.next_frame() < number
             {
                 damaged += u64::from(frame.has_decode_errors());
-                encoding.show(self.filters.run(&mut frame)?, number, out)?;
+                first.encoding.show(first.filters.run(&frame)?, number, out)?;
+                for Size { filters, encoding, held } in &mut *others {
+                    encoding.show(filters.run(&frame)?, number, held)?;
+                }
             }
             shown = Some((number, next));
         }

@@ -7,7 +7,7 @@ use ffmpeg_next::error::{EIO, ENOMEM};
 
 use crate::limits::{
     CAPTIONS_BYTES_MAX, DURATION_SECONDS_MAX, PIXELS_MAX, READ_ERRORS_MAX, SIDE_PIXELS_MIN,
-    STREAMS_MAX,
+    STILL_PIXELS_MAX, STREAMS_MAX,
 };
 
 /// Why an order was not carried out.
@@ -34,7 +34,7 @@ pub(crate) enum Failure {
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 pub(crate) enum Refusal {
     /// It is in none of the formats that are read.
-    #[error("This is no video, or none in MP4, MOV, MKV, WebM or MPEG-TS. Convert it.")]
+    #[error("This is no video, or none in a usual format. Convert it to MP4.")]
     Format,
     /// It is in one of them, but its description cannot be read.
     #[error("The file is damaged or incomplete. Upload it once more.")]
@@ -54,6 +54,21 @@ pub(crate) enum Refusal {
     /// It has a picture, and no decoder for it.
     #[error("The picture is encoded in an unusual way. Convert it to H.264.")]
     Codec,
+    /// A sound track has no decoder.
+    #[error("A sound track is left out: it is encoded in an unusual way. Convert it to AAC.")]
+    SoundCodec,
+    /// A track of captions has no decoder.
+    #[error("Captions are left out: they are not stored as text.")]
+    CaptionsCodec,
+    /// A still picture has no decoder.
+    #[error("The picture is encoded in an unusual way. Convert it to JPEG or PNG.")]
+    StillCodec,
+    /// A still picture has more than [`STILL_PIXELS_MAX`], or its decoder does not tell that from damage.
+    #[error(
+        "The picture is damaged, cut off, or has more than {} megapixels.",
+        STILL_PIXELS_MAX / 1_000_000
+    )]
+    Still,
     /// Not one picture can be decoded, in all of the file or in one part of it.
     #[error("The picture is damaged: it cannot be decoded.")]
     PictureDamaged,

@@ -1,14 +1,18 @@
 //! Filters that bring decoded pictures into the size, position and colours in which they are encoded.
 
 use ffmpeg_next::format::Pixel;
-use ffmpeg_next::{Error, filter, format, frame, packet};
+use ffmpeg_next::{Error, Rational, filter, format, frame, packet};
 
 use crate::failure::{Failure, Refusal};
-use crate::foreign;
+use crate::foreign::{self, Colours};
 use crate::jpeg;
+use crate::limits::PIXEL_STRETCH_MAX;
 
 /// Lowest picture whose colours are taken for those of BT.709 if the file does not say it, in pixels.
 const HD_HEIGHT_MIN: u32 = 720;
+
+/// Widest margin that is filled by stretching the picture, in pixels: sizes are rounded.
+const STRETCH_PIXELS_MAX: u32 = 4;
 
 /// How a picture is to be turned so that it is upright.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -24,6 +28,8 @@ pub(crate) struct Look {
     pub(crate) width: u32,
     pub(crate) height: u32,
     pub(crate) turn: Turn,
+    /// Width of a pixel of the file divided by its height; 0 if frames say it.
+    pub(crate) pixel_aspect: Rational,
     /// Whether bright colours are brought down to those of ordinary screens.
     pub(crate) is_hdr: bool,
     pub(crate) pixel: Pixel,
@@ -42,7 +48,9 @@ struct Shape {
     height: u32,
     format: Pixel,
     is_interlaced: bool,
-    has_matrix: bool,
+    colours: Colours,
+    /// The size with square pixels.
+    shown: (u32, u32),
 }
 
 impl Turn {
@@ -78,66 +86,118 @@ impl Filters {
         Self { look, graph: None }
     }
 
-    /// Takes the picture out of a frame, and makes it look as it is to.
-    pub(crate) fn run(&mut self, frame: &mut frame::Video) -> Result<frame::Video, Failure> {
+    /// Makes a picture look as it is to.
+    pub(crate) fn run(&mut self, frame: &frame::Video) -> Result<frame::Video, Failure> {
         let shape = Shape {
             width: frame.width(),
             height: frame.height(),
             format: frame.format(),
             is_interlaced: frame.is_interlaced(),
-            has_matrix: foreign::has_matrix(frame),
+            colours: Colours::of(frame),
+            shown: shown_size(frame, self.look.pixel_aspect),
         };
-        self.filter(shape, frame).map_err(|it| Failure::of_input(it, Refusal::PictureDamaged))
-    }
-
-    fn filter(&mut self, shape: Shape, frame: &frame::Video) -> Result<frame::Video, Error> {
         let graph = match self.graph.take() {
-            Some((of, graph)) if of == shape => graph,
-            _ => build(shape, &self.look)?,
+            Some((of, graph)) if of == shape => Ok(graph),
+            _ => build(frame, &chain(shape, &self.look)),
         };
-        let (_, graph) = self.graph.insert((shape, graph));
-        let mut made = frame::Video::empty();
-        graph.get("in").ok_or(Error::FilterNotFound)?.source().add(frame)?;
-        graph.get("out").ok_or(Error::FilterNotFound)?.sink().frame(&mut made)?;
-        Ok(made)
+        let made = graph.and_then(|it| pass(&mut self.graph.insert((shape, it)).1, frame));
+        made.map_err(|it| Failure::of_input(it, Refusal::PictureDamaged))
     }
 }
 
-fn build(shape: Shape, look: &Look) -> Result<filter::Graph, Error> {
+/// The size of a picture with square pixels. It is never made smaller. What the container says of them counts first.
+pub(crate) fn shown_size(frame: &frame::Video, said: Rational) -> (u32, u32) {
+    let (width, height) = (frame.width(), frame.height());
+    let is_said = |it: &Rational| it.0 > 0 && it.1 > 0;
+    let pixel = [said, frame.aspect_ratio()].into_iter().find(is_said);
+    let Rational(wide, high) = pixel.unwrap_or(Rational(1, 1));
+    if wide / high >= PIXEL_STRETCH_MAX || high / wide >= PIXEL_STRETCH_MAX {
+        return (width, height);
+    }
+    let (wide, high) = (wide.unsigned_abs(), high.unsigned_abs());
+    if wide > high {
+        (scaled(width, wide, high), height)
+    } else {
+        (width, scaled(height, high, wide))
+    }
+}
+
+/// A side times a fraction, rounded.
+fn scaled(side: u32, by: u32, of: u32) -> u32 {
+    let (by, of) = (u64::from(by), u64::from(of.max(1)));
+    u32::try_from((u64::from(side) * by + of / 2) / of).unwrap_or(u32::MAX)
+}
+
+/// Sends one picture through a graph.
+pub(crate) fn pass(graph: &mut filter::Graph, frame: &frame::Video) -> Result<frame::Video, Error> {
+    let mut made = frame::Video::empty();
+    foreign::lend(&mut graph.get("in").ok_or(Error::FilterNotFound)?, frame)?;
+    graph.get("out").ok_or(Error::FilterNotFound)?.sink().frame(&mut made)?;
+    Ok(made)
+}
+
+/// A graph for pictures like `frame`, of a chain of filters in `FFmpeg`'s notation.
+pub(crate) fn build(frame: &frame::Video, chain: &str) -> Result<filter::Graph, Error> {
     let find = |name| filter::find(name).ok_or(Error::FilterNotFound);
-    let Shape { width, height, format, .. } = shape;
-    let format = format.descriptor().ok_or(Error::InvalidData)?.name();
+    let (width, height) = (frame.width(), frame.height());
+    let format = frame.format().descriptor().ok_or(Error::InvalidData)?.name();
     let input =
         format!("video_size={width}x{height}:pix_fmt={format}:time_base=1/1:pixel_aspect=1/1");
     let mut graph = filter::Graph::new();
     foreign::use_one_thread(&mut graph);
     graph.add(&find("buffer")?, "in", &input)?;
     graph.add(&find("buffersink")?, "out", "")?;
-    graph.output("in", 0)?.input("out", 0)?.parse(&chain(shape, look))?;
+    graph.output("in", 0)?.input("out", 0)?.parse(chain)?;
     graph.validate()?;
     Ok(graph)
 }
 
 /// The filters, in `FFmpeg`'s notation. Scaling comes first: all others then have less to do.
 fn chain(shape: Shape, look: &Look) -> String {
-    let Look { width, height, turn, is_hdr, pixel } = *look;
-    let (width, height) = if turn.is_sideways { (height, width) } else { (width, height) };
-    // Pictures of two halves that were taken one after the other: one half alone has no combs.
+    let Look { width, height, turn, is_hdr, pixel, .. } = *look;
+    let whole = if turn.is_sideways { (height, width) } else { (width, height) };
+    let (width, height) = fitted(shape.shown, whole);
     let (matrix, range) = if pixel == jpeg::PIXEL { ("bt470", "pc") } else { ("bt709", "tv") };
+    // Pictures of two halves that were taken one after the other: one half alone has no combs.
     let field = if shape.is_interlaced { "field=top," } else { "" };
-    let colours = if is_hdr {
-        format!(
-            "zscale=w={width}:h={height},zscale=t=linear:npl=100,format=gbrpf32le,zscale=p=bt709,\
-             tonemap=hable:desat=0,zscale=t=bt709:m={}:r={range}",
-            if matrix == "bt470" { "470bg" } else { "709" }
-        )
+    let colours = if is_hdr && shape.colours.is_hdr() {
+        let matrix = if matrix == "bt470" { "470bg" } else { "709" };
+        format!("{},zscale=t=bt709:m={matrix}:r={range}", tone_mapped(shape.colours, width, height))
     } else {
-        let is_hd = !shape.has_matrix && shape.height >= HD_HEIGHT_MIN;
+        let is_hd = shape.colours.matrix == Colours::UNSPECIFIED && shape.height >= HD_HEIGHT_MIN;
         let from = if is_hd { "bt709" } else { "auto" };
         format!(
             "scale={width}:{height}:flags=bicubic:in_color_matrix={from}:out_color_matrix={matrix}:out_range={range}"
         )
     };
+    let margins = if (width, height) == whole {
+        String::new()
+    } else {
+        format!("pad={}:{}:-1:-1,", whole.0, whole.1)
+    };
     let format = pixel.descriptor().expect("a usual format").name();
-    format!("{field}{colours},{}setsar=1,format={format}", turn.filter)
+    format!("{field}{colours},format={format},{margins}{}setsar=1", turn.filter)
+}
+
+/// The size of a picture within a `whole`. Its proportions differ where they change in the middle of a file.
+fn fitted((width, height): (u32, u32), whole: (u32, u32)) -> (u32, u32) {
+    let within = |side: u32, most: u32| {
+        if side.saturating_add(STRETCH_PIXELS_MAX) >= most { most } else { (side & !1).max(2) }
+    };
+    // Rounding the shorter side changes the longer one by more.
+    let across = within(scaled(whole.1 + 2, width, height), whole.0);
+    let down = within(scaled(whole.0 + 2, height, width), whole.1);
+    (across, down)
+}
+
+/// Filters that scale a picture in HDR, and bring it down to linear light with the primaries of BT.709.
+pub(crate) fn tone_mapped(colours: Colours, width: u32, height: u32) -> String {
+    // `zscale` takes no odd sizes in 4:2:0, and guesses nothing. HDR is BT.2020 unless it says otherwise.
+    let matrix = if colours.matrix == Colours::UNSPECIFIED { "bt2020" } else { "auto" };
+    let primaries = if colours.primaries == Colours::UNSPECIFIED { "bt2020" } else { "auto" };
+    format!(
+        "scale={width}:{height}:flags=bicubic:in_color_matrix={matrix}:out_color_matrix=bt2020:out_range=tv,\
+         format=yuv444p10le,setparams=colorspace=bt2020nc:color_primaries={primaries},\
+         zscale=t=linear:npl=100,format=gbrpf32le,zscale=p=bt709,tonemap=hable:desat=0"
+    )
 }

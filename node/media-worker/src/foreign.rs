@@ -4,10 +4,10 @@
 use std::ffi::CStr;
 use std::{io, mem, ptr};
 
-use ffmpeg_next::ffi::{
-    AVColorSpace, AVColorTransferCharacteristic, AVDiscard, AVDurationEstimationMethod,
-};
+use ffmpeg_next::ffi::{AVColorTransferCharacteristic, AVDiscard, AVDurationEstimationMethod};
+use ffmpeg_next::format::Pixel;
 use ffmpeg_next::format::context::{Input, Output};
+use ffmpeg_next::format::stream::Stream;
 use ffmpeg_next::packet::Ref;
 use ffmpeg_next::{Error, Packet, Rational, codec, decoder, ffi, filter, frame};
 
@@ -44,15 +44,10 @@ pub(crate) fn size(parameters: &codec::Parameters) -> (u32, u32) {
     (width.max(0).unsigned_abs(), height.max(0).unsigned_abs())
 }
 
-/// Width of a pixel divided by its height; 0 if the file does not say it.
-pub(crate) fn pixel_aspect(input: &mut Input, stream: usize, frame: &mut frame::Video) -> Rational {
-    // SAFETY: the context is open, and used by nothing else until the function below has returned.
-    let context = unsafe { input.as_mut_ptr() };
-    let Some(mut stream) = input.stream_mut(stream) else { return Rational(0, 1) };
-    // SAFETY: all three are alive, and the function only reads them.
-    unsafe {
-        ffi::av_guess_sample_aspect_ratio(context, stream.as_mut_ptr(), frame.as_mut_ptr()).into()
-    }
+/// Width of a pixel divided by its height, as the container says it; 0 if it does not.
+pub(crate) fn pixel_aspect(stream: &Stream<'_>) -> Rational {
+    // SAFETY: the stream is alive.
+    unsafe { (*stream.as_ptr()).sample_aspect_ratio.into() }
 }
 
 /// What a file says of one of its tracks, such as its `language`.
@@ -66,19 +61,60 @@ pub(crate) fn tag(input: &Input, stream: usize, name: &CStr) -> Option<String> {
     }
 }
 
-/// Whether the colours of a frame are brighter than those of ordinary screens (PQ, HLG).
-pub(crate) fn is_hdr(frame: &frame::Video) -> bool {
-    // SAFETY: the frame is alive. A file may hold any number here, so it is not read as the enum that it is declared as.
-    let transfer = unsafe { (&raw const (*frame.as_ptr()).color_trc).cast::<u32>().read() };
-    transfer == AVColorTransferCharacteristic::AVCOL_TRC_SMPTE2084 as u32
-        || transfer == AVColorTransferCharacteristic::AVCOL_TRC_ARIB_STD_B67 as u32
+/// What the numbers of a frame mean, as ITU-T H.273 counts the choices.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) struct Colours {
+    pub(crate) primaries: u32,
+    pub(crate) transfer: u32,
+    pub(crate) matrix: u32,
 }
 
-/// Whether a frame says by which matrix its colours were made.
-pub(crate) fn has_matrix(frame: &frame::Video) -> bool {
-    // SAFETY: as in `is_hdr`.
-    let matrix = unsafe { (&raw const (*frame.as_ptr()).colorspace).cast::<u32>().read() };
-    matrix != AVColorSpace::AVCOL_SPC_UNSPECIFIED as u32
+impl Colours {
+    /// The choice of a file that does not say it.
+    pub(crate) const UNSPECIFIED: u32 = 2;
+
+    pub(crate) fn of(frame: &frame::Video) -> Self {
+        // SAFETY: the frame is alive. A file may hold any numbers here, so they are not read as the enums that they are
+        // declared as.
+        unsafe {
+            let frame = frame.as_ptr();
+            Self {
+                primaries: (&raw const (*frame).color_primaries).cast::<u32>().read(),
+                transfer: (&raw const (*frame).color_trc).cast::<u32>().read(),
+                matrix: (&raw const (*frame).colorspace).cast::<u32>().read(),
+            }
+        }
+    }
+
+    pub(crate) fn set(self, frame: &mut frame::Video) {
+        // SAFETY: as in `of`. Only C reads them as enums, and checks their range.
+        unsafe {
+            let frame = frame.as_mut_ptr();
+            (&raw mut (*frame).color_primaries).cast::<u32>().write(self.primaries);
+            (&raw mut (*frame).color_trc).cast::<u32>().write(self.transfer);
+            (&raw mut (*frame).colorspace).cast::<u32>().write(self.matrix);
+        }
+    }
+
+    /// Whether they are brighter than those of ordinary screens (PQ, HLG).
+    pub(crate) fn is_hdr(self) -> bool {
+        self.transfer == AVColorTransferCharacteristic::AVCOL_TRC_SMPTE2084 as u32
+            || self.transfer == AVColorTransferCharacteristic::AVCOL_TRC_ARIB_STD_B67 as u32
+    }
+}
+
+/// Bytes of a row of `width` pixels in a plane, without padding.
+pub(crate) fn row_bytes(format: Pixel, width: u32, plane: usize) -> Option<usize> {
+    let (width, plane) = (i32::try_from(width).ok()?, i32::try_from(plane).ok()?);
+    // SAFETY: the function takes numbers, and checks the format. A frame has no more than four planes.
+    usize::try_from(unsafe { ffi::av_image_get_linesize(format.into(), width, plane.min(3)) }).ok()
+}
+
+/// Gives a frame to the source of a graph, and keeps it too.
+pub(crate) fn lend(source: &mut filter::Context, frame: &frame::Video) -> Result<(), Error> {
+    // SAFETY: both are alive, the filter is a `buffer`, and it takes a reference of its own.
+    let done = unsafe { ffi::av_buffersrc_write_frame(source.as_mut_ptr(), frame.as_ptr()) };
+    if done < 0 { Err(done.into()) } else { Ok(()) }
 }
 
 /// Keeps a graph from starting threads of its own.

@@ -35,7 +35,10 @@ struct Ends {
 pub(crate) fn count_frames(source: &mut Source, track: &Track, rate: Rate) -> Result<u64, Failure> {
     let length = source.input.duration();
     let is_declared = length != AV_NOPTS_VALUE && !foreign::is_length_guessed(&source.input);
-    let declared = is_declared.then_some(length);
+    let begins_at = track.starts_at.rescale(track.time_base, TIME_BASE);
+    // Some formats count from the time stamp 0, and others from the first packet.
+    let length = if (0..length).contains(&begins_at) { length - begins_at } else { length };
+    let declared = (is_declared && !source.is_stream()).then_some(length);
     if declared.is_some_and(is_too_long) {
         return Err(Refusal::TooLong.into());
     }
@@ -90,7 +93,9 @@ fn read_ends(source: &mut Source, track: &Track, frame: Rational) -> Result<Ends
 }
 
 fn end_of(packet: &Packet, time_base: Rational, frame: i64) -> Option<i64> {
-    let begins = packet.pts().or(packet.dts())?.rescale(time_base, TIME_BASE);
+    // A file leaves out when a frame is shown only if that is later than it is decoded.
+    let delay = if packet.pts().is_some() { 0 } else { frame };
+    let begins = packet.pts().or(packet.dts())?.rescale(time_base, TIME_BASE).saturating_add(delay);
     let lasts = packet.duration().rescale(time_base, TIME_BASE);
     Some(begins.saturating_add(if lasts > 0 { lasts } else { frame }))
 }

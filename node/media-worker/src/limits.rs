@@ -6,8 +6,9 @@ pub(crate) const DURATION_SECONDS_MAX: u64 = 4 * 60 * 60;
 /// Most tracks of a file. Each takes memory and time before anything is known of it.
 pub(crate) const STREAMS_MAX: usize = 64;
 
-/// Most sound tracks, and most captions, that are reported of a file.
-pub(crate) const TRACKS_MAX: usize = 8;
+/// Most sound tracks, and most captions, that are reported of a file: one more than a video keeps, which tells it that some
+/// are left out.
+pub(crate) const TRACKS_MAX: usize = 9;
 
 /// Longest language of a track, in bytes. Longer ones are none.
 pub(crate) const LANGUAGE_BYTES_MAX: usize = 8;
@@ -20,6 +21,12 @@ pub(crate) const SIDE_PIXELS_MIN: u32 = 16;
 
 /// Most pixels of a picture: 4096 by 4096. Decoders keep up to 17 pictures in memory.
 pub(crate) const PIXELS_MAX: u32 = 1 << 24;
+
+/// Most pixels of a still picture. Phones take 200 million, which are 300 to 600 MB as they are decoded.
+pub(crate) const STILL_PIXELS_MAX: u64 = 210_000_000;
+
+/// Most packets that are kept while a key frame is looked for in a stream, in bytes.
+pub(crate) const KEPT_BYTES_MAX: usize = 128 << 20;
 
 /// How far a pixel may be from a square, as a factor. Beyond that, what the file says is taken for an error.
 pub(crate) const PIXEL_STRETCH_MAX: i32 = 8;

@@ -8,6 +8,7 @@ use transcode::{Frame, MadePictures, PicturesOrder, write_frame};
 use crate::decoding::Decoding;
 use crate::failure::{Failure, Refusal};
 use crate::filters::{Filters, Look, Turn};
+use crate::foreign;
 use crate::jpeg;
 use crate::source::{Source, Track};
 
@@ -44,8 +45,9 @@ pub(crate) fn pictures(
     source.read_only(track.index);
     let stream = source.input.stream(track.index).ok_or(Refusal::NoPicture)?;
     let (turn, is_hdr) = (Turn::of_stream(&stream), order.is_hdr);
+    let (pixel_aspect, pixel) = (foreign::pixel_aspect(&stream), jpeg::PIXEL);
     let look =
-        |width, height| Filters::new(Look { width, height, turn, is_hdr, pixel: jpeg::PIXEL });
+        |width, height| Filters::new(Look { width, height, turn, pixel_aspect, is_hdr, pixel });
     let mut as_poster = look(order.poster_width, order.poster_height);
     let mut as_preview = look(order.preview_width, order.preview_height);
     let decoding = Decoding::begin(&source, track)?;
@@ -54,10 +56,10 @@ pub(crate) fn pictures(
     let mut poster: Option<(u64, frame::Video)> = None;
     for number in 0..order.count {
         let frame = pictures.at(i64::from(number) * i64::from(order.period_ms))?;
-        let preview = as_preview.run(&mut frame.clone())?;
+        let preview = as_preview.run(frame)?;
         let contrast = contrast(&preview);
         if number < POSTER_CHOICES && poster.as_ref().is_none_or(|(most, _)| contrast > *most) {
-            poster = Some((contrast, as_poster.run(&mut frame.clone())?));
+            poster = Some((contrast, as_poster.run(frame)?));
         }
         sheet.add(number as usize, &preview);
         let done = 1_000 * u64::from(number) / u64::from(order.count);

@@ -1,17 +1,16 @@
 //! Finds out what a file has, and whether it can be used.
 
-use ffmpeg_next::{Rational, frame, media};
+use ffmpeg_next::format::stream::Disposition;
+use ffmpeg_next::{frame, media};
 use transcode::{Probed, ProbedTrack};
 
 use crate::codecs;
 use crate::decoding::Decoding;
 use crate::failure::{Failure, Refusal};
-use crate::filters::Turn;
-use crate::foreign;
+use crate::filters::{Turn, shown_size};
+use crate::foreign::{self, Colours};
 use crate::length::count_frames;
-use crate::limits::{
-    LANGUAGE_BYTES_MAX, PIXEL_STRETCH_MAX, PIXELS_MAX, SIDE_PIXELS_MIN, TITLE_CHARS_MAX, TRACKS_MAX,
-};
+use crate::limits::{LANGUAGE_BYTES_MAX, PIXELS_MAX, SIDE_PIXELS_MIN, TITLE_CHARS_MAX, TRACKS_MAX};
 use crate::rate;
 use crate::source::{Source, Track};
 
@@ -22,12 +21,13 @@ pub(crate) fn probe(mut source: Source) -> Result<Probed, Failure> {
     let (rate, turn) = (rate::of_stream(&stream), Turn::of_stream(&stream));
     let (width, height) = foreign::size(&stream.parameters());
     check_size(width, height)?;
-    let mut frame = first_frame(&mut source, track)?;
+    let pixel_aspect = foreign::pixel_aspect(&stream);
+    let frame = first_frame(&mut source, track)?;
     check_size(frame.width(), frame.height())?;
-    let aspect = foreign::pixel_aspect(&mut source.input, track.index, &mut frame);
-    let (width, height) = shown_size(frame.width(), frame.height(), aspect);
+    let (width, height) = shown_size(&frame, pixel_aspect);
     let (width, height) = if turn.is_sideways { (height, width) } else { (width, height) };
-    let (sounds, captions) = (sounds(&source), captions(&source));
+    let (sounds, captions) =
+        (tracks(&source, media::Type::Audio), tracks(&source, media::Type::Subtitle));
     source.reopen()?;
     let frames = count_frames(&mut source, &track, rate)?;
     Ok(Probed {
@@ -35,7 +35,7 @@ pub(crate) fn probe(mut source: Source) -> Result<Probed, Failure> {
         width,
         height,
         rate,
-        is_hdr: foreign::is_hdr(&frame),
+        is_hdr: Colours::of(&frame).is_hdr(),
         sounds,
         captions,
     })
@@ -60,44 +60,18 @@ fn check_size(width: u32, height: u32) -> Result<(), Refusal> {
     }
 }
 
-/// The size of a picture with square pixels. It is never made smaller.
-fn shown_size(width: u32, height: u32, pixel: Rational) -> (u32, u32) {
-    let Rational(wide, high) = pixel;
-    let is_sound = wide > 0 && high > 0;
-    if !is_sound || wide / high >= PIXEL_STRETCH_MAX || high / wide >= PIXEL_STRETCH_MAX {
-        return (width, height);
-    }
-    let stretched = |side: u32, by: i32, of: i32| {
-        let (by, of) = (u64::from(by.unsigned_abs()), u64::from(of.unsigned_abs()));
-        u32::try_from((u64::from(side) * by + of / 2) / of).unwrap_or(u32::MAX)
-    };
-    if wide > high {
-        (stretched(width, wide, high), height)
-    } else {
-        (width, stretched(height, high, wide))
-    }
-}
-
-fn sounds(source: &Source) -> Vec<ProbedTrack> {
-    tracks(source, media::Type::Audio, |id| codecs::decoder_of(id).is_some())
-}
-
-fn captions(source: &Source) -> Vec<ProbedTrack> {
-    tracks(source, media::Type::Subtitle, |id| codecs::decoder_of(id).is_some())
-}
-
-fn tracks(
-    source: &Source,
-    medium: media::Type,
-    is_usable: impl Fn(ffmpeg_next::codec::Id) -> bool,
-) -> Vec<ProbedTrack> {
-    let streams = source.input.streams().filter(|it| {
-        let parameters = it.parameters();
-        parameters.medium() == medium && is_usable(parameters.id())
+/// The tracks of a kind: the default one first, and those without a decoder last.
+fn tracks(source: &Source, medium: media::Type) -> Vec<ProbedTrack> {
+    let mut streams: Vec<_> =
+        source.input.streams().filter(|it| it.parameters().medium() == medium).collect();
+    streams.sort_by_key(|it| {
+        let is_unusable = codecs::decoder_of(it.parameters().id()).is_none();
+        (is_unusable, !it.disposition().contains(Disposition::DEFAULT))
     });
     let metadata =
         |stream: usize, name| foreign::tag(&source.input, stream, name).filter(|it| !it.is_empty());
     streams
+        .iter()
         .take(TRACKS_MAX)
         .map(|it| ProbedTrack {
             stream: u32::try_from(it.index()).unwrap_or(u32::MAX),

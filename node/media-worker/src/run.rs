@@ -20,6 +20,7 @@ use crate::pictures::pictures;
 use crate::probe::probe;
 use crate::sound::sound;
 use crate::source::Source;
+use crate::still::still;
 
 /// Runs the program with its arguments. What is not the fault of the file is written to standard error.
 pub fn run(mut arguments: impl Iterator<Item = String>) -> ExitCode {
@@ -81,7 +82,9 @@ fn made(order: &Order, file: File, out: &mut dyn Write) -> Result<Report, Failur
     let source = || Source::open(Arc::clone(&file));
     match order {
         Order::Probe => probe(source()?).map(Report::Probed),
-        Order::Encode(order) => encode(source()?, order, out).map(Report::Track),
+        Order::Encode(order) => encode(source()?, &[*order], out).map(Report::Track),
+        Order::EncodeAll(orders) => encode(source()?, orders, out).map(Report::Track),
+        Order::Still(order) => still(&file, *order, out).map(Report::Still),
         Order::Sound(order) => sound(source()?, *order, out).map(Report::Track),
         Order::Pictures(order) => pictures(source()?, order, out).map(Report::Pictures),
         Order::Captions { stream } => captions(source()?, *stream, out).map(|()| Report::Captions),

@@ -1,5 +1,6 @@
 //! Uploaded files, opened for reading.
 
+use std::collections::VecDeque;
 use std::fs::File;
 use std::io::Seek;
 use std::os::unix::fs::FileExt;
@@ -13,11 +14,18 @@ use ffmpeg_next::{Dictionary, Error, Packet, Rational, Rescale, format, media};
 use crate::codecs;
 use crate::failure::{Failure, Refusal};
 use crate::foreign;
-use crate::limits::{PROBED_BYTES, PROBED_MICROSECONDS, READ_ERRORS_MAX, STREAMS_MAX};
+use crate::limits::{
+    KEPT_BYTES_MAX, PROBED_BYTES, PROBED_MICROSECONDS, READ_ERRORS_MAX, STREAMS_MAX,
+};
+use crate::timeline::Timeline;
 
 /// Formats that are read, by the names of their readers. Playlists and series of pictures are never among them: they
 /// name other files.
-pub(crate) const FORMATS: &str = "mov,mp4,m4a,3gp,3g2,mj2,matroska,webm,mpegts";
+pub(crate) const FORMATS: &str =
+    "mov,mp4,m4a,3gp,3g2,mj2,matroska,webm,mpegts,mpeg,avi,asf,flv,mxf,dv,rm";
+
+/// Formats that are streams: they have no index, and their time stamps may begin anew anywhere.
+const STREAMS: [&str; 2] = ["mpeg", "mpegts"];
 
 /// By how many bytes a file is recognised: a packet of MPEG-TS, and the first byte of the next.
 const BEGINNING_BYTES: usize = 189;
@@ -29,6 +37,10 @@ pub(crate) struct Source {
     /// The only track that is read, if not all are.
     only: Option<usize>,
     errors: u32,
+    /// The time stamps of a stream.
+    timeline: Option<Timeline>,
+    /// Packets that a seek in a stream has read ahead.
+    ahead: VecDeque<Packet>,
 }
 
 /// A track of a file.
@@ -48,7 +60,7 @@ impl Source {
         let mut options = Dictionary::new();
         options.set("format_whitelist", FORMATS);
         options.set("protocol_whitelist", "none");
-        options.set("codec_whitelist", &codecs::decoders());
+        options.set("codec_whitelist", codecs::decoders());
         options.set("probesize", &PROBED_BYTES.to_string());
         options.set("analyzeduration", &PROBED_MICROSECONDS.to_string());
         // It may have been opened before.
@@ -61,7 +73,13 @@ impl Source {
         if count > STREAMS_MAX {
             return Err(Refusal::StreamCount(count).into());
         }
-        Ok(Self { file, input, only: None, errors: 0 })
+        let timeline = STREAMS.contains(&input.format().name()).then(Timeline::default);
+        Ok(Self { file, input, only: None, errors: 0, timeline, ahead: VecDeque::new() })
+    }
+
+    /// Whether the file is a stream. Only reading it from its beginning tells when a packet is shown.
+    pub(crate) fn is_stream(&self) -> bool {
+        self.timeline.is_some()
     }
 
     /// Restarts at the first packet.
@@ -77,13 +95,16 @@ impl Source {
     /// Leaves all tracks out but one.
     pub(crate) fn read_only(&mut self, index: usize) {
         self.only = Some(index);
-        foreign::read_only(&mut self.input, index);
+        // The timeline has to see the same packets for every track.
+        if !self.is_stream() {
+            foreign::read_only(&mut self.input, index);
+        }
     }
 
-    /// The track with the moving picture: the largest, if there are several.
+    /// The track with the moving picture. Of several it is the default one, or else the largest.
     pub(crate) fn picture(&self) -> Result<Track, Failure> {
         let mut refusal = Refusal::NoPicture;
-        let mut largest = None;
+        let mut best = None;
         for stream in self.input.streams() {
             let parameters = stream.parameters();
             if parameters.medium() != media::Type::Video
@@ -96,12 +117,13 @@ impl Source {
                 continue;
             }
             let (width, height) = foreign::size(&parameters);
-            let pixels = u64::from(width) * u64::from(height);
-            if largest.is_none_or(|(most, _)| pixels > most) {
-                largest = Some((pixels, stream.index()));
+            let is_default = stream.disposition().contains(Disposition::DEFAULT);
+            let rank = (is_default, u64::from(width) * u64::from(height));
+            if best.is_none_or(|(highest, _)| rank > highest) {
+                best = Some((rank, stream.index()));
             }
         }
-        let (_, index) = largest.ok_or(refusal)?;
+        let (_, index) = best.ok_or(refusal)?;
         self.track(index)
     }
 
@@ -133,11 +155,21 @@ impl Source {
 
     /// Reads the next packet, of any track.
     pub(crate) fn read_any(&mut self) -> Result<Option<Packet>, Failure> {
+        if let Some(packet) = self.ahead.pop_front() {
+            return Ok(Some(packet));
+        }
         loop {
             // A new one each time: what it held would not be freed otherwise.
             let mut packet = Packet::empty();
             match packet.read(&mut self.input) {
-                Ok(()) => return Ok(Some(packet)),
+                Ok(()) => {
+                    if let Some(timeline) = &mut self.timeline
+                        && let Some(stream) = self.input.stream(packet.stream())
+                    {
+                        timeline.place(&mut packet, &stream);
+                    }
+                    return Ok(Some(packet));
+                }
                 Err(Error::Eof) => return Ok(None),
                 Err(it) => {
                     self.errors += 1;
@@ -154,8 +186,17 @@ impl Source {
 
     /// Moves to a key frame that is shown at `target` or before, so that all that is shown from `target` on can be decoded.
     ///
-    /// Where a seek lands has to be looked at: indexes are sorted by when frames are decoded, and MPEG-TS has none.
+    /// Where a seek lands has to be looked at: indexes are sorted by when frames are decoded.
     pub(crate) fn seek(&mut self, track: &Track, target: i64) -> Result<(), Failure> {
+        if self.is_stream() {
+            if !self.read_up_to(track, target)? {
+                self.reopen()?;
+                if !self.read_up_to(track, target)? {
+                    self.reopen()?;
+                }
+            }
+            return Ok(());
+        }
         let second = 1.rescale((1, 1), track.time_base).max(1);
         let beginning = track.starts_at.saturating_sub(second);
         let mut back = 0;
@@ -176,6 +217,32 @@ impl Source {
         }
     }
 
+    /// Reads on, and keeps the packets from the last key frame that is shown at `target` or before. False if there is none.
+    fn read_up_to(&mut self, track: &Track, target: i64) -> Result<bool, Failure> {
+        let (mut kept, mut bytes) = (VecDeque::new(), 0);
+        while bytes < KEPT_BYTES_MAX
+            && let Some(packet) = self.read(track)?
+        {
+            let is_behind = packet.dts().is_some_and(|it| it > target);
+            let shown = packet.pts().or(packet.dts());
+            let is_start = packet.is_key() && shown.is_some_and(|it| it <= target);
+            if is_start {
+                (kept, bytes) = (VecDeque::new(), 0);
+            }
+            if is_start || !kept.is_empty() {
+                bytes += size_of::<Packet>() + packet.size();
+                kept.push_back(packet);
+            }
+            if is_behind {
+                break;
+            }
+        }
+        let is_found = !kept.is_empty();
+        kept.append(&mut self.ahead);
+        self.ahead = kept;
+        Ok(is_found)
+    }
+
     /// When the next key frame is shown.
     fn next_key(&mut self, track: &Track) -> Result<Option<i64>, Failure> {
         while let Some(packet) = self.read(track)? {
@@ -194,10 +261,11 @@ fn refusal(file: &File) -> Refusal {
     if is_read && is_video(&bytes) { Refusal::Damaged } else { Refusal::Format }
 }
 
-/// Whether a file that begins so is meant to be MP4, MOV, Matroska or MPEG-TS.
+/// Whether a file that begins so is meant to be MP4, MOV, Matroska, AVI or MPEG-TS.
 fn is_video(bytes: &[u8; BEGINNING_BYTES]) -> bool {
     let boxes = [b"ftyp", b"free", b"mdat", b"moov", b"skip", b"wide"];
     boxes.iter().any(|it| bytes[4..8] == **it)
         || bytes.starts_with(&[0x1a, 0x45, 0xdf, 0xa3])
+        || bytes[8..12] == *b"AVI "
         || (bytes[0], bytes[BEGINNING_BYTES - 1]) == (0x47, 0x47)
 }

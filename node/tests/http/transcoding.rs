@@ -1,4 +1,4 @@
-//! A node with the real `media-worker`: videos in the web app, and pictures as AVIF.
+//! A node with the real `media-worker`: videos in the web app, and pictures in the formats that need it.
 //!
 //! Covers: `media-worker`, `transcode`.
 
@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use config::Config;
 use serde_json::json;
+use testkit::{Scans, flat_jpeg, jpeg_segment};
 use tokio::process::Command;
 
 use crate::files::{address, fetch, photo, processed};
@@ -80,4 +81,45 @@ async fn webp_is_served_when_encoding_avif_fails() {
     let file = processed(&rig, &ann, "a.jpg", &photo(100, 50)).await;
     let served = fetch(&rig, &format!("GET {}", address(&file, "small")), &[ACCEPT]).await;
     assert_eq!((served.status, served.header("content-type")), (200, Some("image/webp")));
+}
+
+/// A file of 32 × 16 pixels in one colour, as `ffmpeg` writes it.
+async fn written(name: &str, frames: &str) -> Vec<u8> {
+    let path = folder("formats").join(name);
+    let colour =
+        "color=c=0xc85a3c:s=32x16,format=rgb24,drawbox=w=1:h=1,noise=alls=2:allf=t,format=rgb24";
+    let mut ffmpeg = Command::new("ffmpeg");
+    ffmpeg.args(["-f", "lavfi", "-i", colour, "-frames:v", frames, "-y"]).arg(&path);
+    assert!(ffmpeg.output().await.expect("it runs").status.success(), "{name}");
+    std::fs::read(path).expect("it is written")
+}
+
+#[tokio::test]
+async fn pictures_in_other_formats_are_shown_without_their_metadata() {
+    let Some(rig) = equipped().await else { return };
+    let ann = rig.register("ann").await;
+    let (components, place) = ([(2, 120), (1, 94), (1, 185)], jpeg_segment(0xfe, b"SECRET PLACE"));
+    let jpeg = |scans| flat_jpeg((32, 16), &components, scans, &place);
+    let whole = jpeg(Scans::One);
+    let files = [
+        ("a.avif", written("a.avif", "1").await),
+        ("a.tiff", written("a.tiff", "1").await),
+        ("a.bmp", written("a.bmp", "1").await),
+        ("a.apng", written("a.apng", "3").await),
+        ("three-scans.jpg", jpeg(Scans::PerComponent)),
+        ("no-end.jpg", whole[..whole.len() - 2].to_vec()),
+    ];
+    for (name, bytes) in files {
+        let file = processed(&rig, &ann, name, &bytes).await;
+        assert_eq!(file["picture"]["is_animated"], name == "a.apng", "{file}");
+        let served = fetch(&rig, &format!("GET {}", address(&file, "original")), &[]).await;
+        assert!(!served.body.windows(6).any(|it| it == b"SECRET"), "{name}");
+        let colour = image::load_from_memory(&served.body).unwrap().to_rgb8().get_pixel(24, 8).0;
+        assert!(
+            colour.iter().zip([200, 90, 60]).all(|(a, b)| a.abs_diff(b) < 8),
+            "{name}: {colour:?}"
+        );
+    }
+    let cut = processed(&rig, &ann, "cut.jpg", &whole[..whole.len() - 7]).await;
+    assert_eq!(cut["state"], "unreadable", "{cut}");
 }

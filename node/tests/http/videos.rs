@@ -252,3 +252,17 @@ async fn a_video_waits_for_a_blob_store_that_takes_nothing() {
     assert_eq!(wait_for_end(&rig, &ann, &video).await["state"], "ready");
     rig.stop().await;
 }
+
+#[tokio::test]
+async fn one_node_makes_all_sizes_of_a_chunk_in_one_process() {
+    let rig = Rig::start(&with_worker().with("video", "processes", "4")).await;
+    let ann = rig.register("ann").await;
+    let video = ended(&rig, &ann, "three sizes").await;
+    assert_eq!((&video["state"], &video["tasks_done"]), (&json!("ready"), &json!(31)), "{video}");
+    assert_eq!(
+        video["reason"],
+        "Some tracks are left out: 8 sound tracks and 8 captions are kept."
+    );
+    assert_eq!(objects(&rig, &ann, video["video"].as_str().expect("an id")).await.len(), 30);
+    rig.stop().await;
+}

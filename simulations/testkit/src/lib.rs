@@ -3,11 +3,14 @@
 //! - `skips`: tools that a test needs, and the one way to skip a test
 //! - `sample`: the part of the nightly tests that runs by day
 //! - `polling`: waiting for a condition
+//! - `jpeg`: JPEG files in layouts that no encoder at hand writes
 
+mod jpeg;
 mod polling;
 mod sample;
 mod skips;
 
+pub use jpeg::{Scans, flat_jpeg, jpeg_segment};
 pub use polling::{POLL_INTERVAL, POLLS_MAX, TIMEOUT, wait_until};
 pub use sample::{by_day_or_night, is_due, is_night, runs_at_night};
 pub use skips::{skip, tool, variable};

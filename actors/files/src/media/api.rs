@@ -87,7 +87,7 @@ pub struct VideoUploaded {
     pub file: FileId,
 }
 
-/// A file is not shown, and its bytes are deleted.
+/// A file is not shown. Its bytes are deleted, unless it is only unreadable.
 #[data]
 pub struct FileRefused {
     /// Whose file it is.
@@ -326,7 +326,7 @@ pub enum FileState {
     Infected,
     /// It is larger than what the virus scanner takes.
     TooLargeToScan,
-    /// It begins like a picture and cannot be shown.
+    /// It begins like a picture and cannot be shown. Its owner can still download it.
     Unreadable,
 }
 

@@ -163,7 +163,8 @@ pub struct StartVideo {
     pub owner: UserId,
 }
 
-/// Reports what became of a task. Only the first report of a task that is under way counts.
+/// Reports what became of a task. Only the first report of a task that is under way counts. What is made of a task that
+/// still waits for its turn counts too.
 #[data]
 pub struct NoteTask {
     /// Which task.
@@ -250,7 +251,7 @@ pub struct VideoView {
     pub state: VideoState,
     /// Whether it can be watched.
     pub is_playable: bool,
-    /// What failed, at most [`REASON_BYTES_MAX`].
+    /// What failed or was left out, at most [`REASON_BYTES_MAX`].
     pub reason: Option<String>,
     /// Tasks that are done.
     pub tasks_done: u32,

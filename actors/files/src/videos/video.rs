@@ -7,8 +7,8 @@ use entity::{Context, Entity, Handle, Id, Never, Stream, Table, Time, data};
 
 use crate::videos::api::{
     Made, NoteTask, Outcome, PROGRESS_MAX, Plan, REASON_BYTES_MAX, StartVideo, TASKS_AT_ONCE,
-    TaskId, TaskNoted, TaskState, VideoEnded, VideoId, VideoJob, VideoPlayable, VideoState, Videos,
-    Work, queue,
+    TRACKS_MAX, TaskId, TaskNoted, TaskState, VideoEnded, VideoId, VideoJob, VideoPlayable,
+    VideoState, Videos, Work, queue,
 };
 use crate::videos::channel::VideoProgress;
 use crate::videos::rendering::Rendering;
@@ -27,7 +27,7 @@ pub struct Details {
     pub(super) owner: UserId,
     pub(super) created_at: Time,
     pub(super) state: VideoState,
-    /// What failed first.
+    /// What failed, or was left out.
     pub(super) reason: Option<String>,
     /// All tasks, how many of them are done, and how many are in the queue or run.
     pub(super) tasks: u32,
@@ -152,8 +152,11 @@ impl Handle<NoteTask> for Video {
         let NoteTask { task, node, outcome, attempt } = note;
         let Some(video) = &mut self.details else { return Ok(TaskNoted::Obsolete) };
         let counted = cx.get::<Attempts>(&task);
-        match cx.get::<Tasks>(&task).map(|it| it.state) {
+        let begun = cx.get::<Tasks>(&task).map(|it| it.state);
+        match begun {
             Some(TaskState::Enqueued) if attempt.is_none() || attempt > counted => {}
+            // It was made before its turn, together with another rendition.
+            None if attempt > counted && cx.get::<Waiting>(&task).is_some() => {}
             Some(TaskState::Done | TaskState::Failed)
                 if attempt.is_none() || attempt == counted =>
             {
@@ -165,7 +168,11 @@ impl Handle<NoteTask> for Video {
             return Ok(TaskNoted::OtherEncoder);
         }
 
-        video.tasks_enqueued -= 1;
+        if begun.is_some() {
+            video.tasks_enqueued -= 1;
+        } else {
+            cx.remove::<Waiting>(&task);
+        }
         video.reported_at = cx.now();
         let kept = video.keep(task, outcome, cx);
         let state = if kept.is_ok() { TaskState::Done } else { TaskState::Failed };
@@ -222,6 +229,10 @@ impl Details {
     fn keep(&mut self, task: TaskId, outcome: Outcome, cx: &mut Cx<'_>) -> Result<(), String> {
         match (task, outcome) {
             (TaskId::Probe, Outcome::Probed(source)) => {
+                if source.sounds.len().max(source.captions.len()) > TRACKS_MAX {
+                    let kept = format!("{TRACKS_MAX} sound tracks and {TRACKS_MAX} captions");
+                    self.reason = Some(format!("Some tracks are left out: {kept} are kept."));
+                }
                 let plan = Plan::of(source.checked()?);
                 self.begin(&plan, cx);
                 cx.put::<Plans>(&(), &plan);
@@ -264,7 +275,10 @@ impl Details {
     /// Leaves out what a failed task was needed for.
     fn fail(&mut self, task: TaskId, mut reason: String, cx: &mut Cx<'_>) {
         reason.truncate(reason.floor_char_boundary(REASON_BYTES_MAX));
-        self.reason.get_or_insert(reason);
+        // What fails the video matters more than a track that is left out.
+        if self.reason.is_none() || matches!(task, TaskId::Probe | TaskId::Encode(..)) {
+            self.reason = Some(reason);
+        }
         match task {
             TaskId::Encode(rendition, _) => self.give_up_rendition(rendition, cx),
             TaskId::Sound(track) => self.sounds_missing &= !(1 << track),

@@ -30,7 +30,7 @@ pub struct WatchedVideo {
     pub state: VideoState,
     /// Whether it can be watched.
     pub is_playable: bool,
-    /// What failed, at most 200 bytes.
+    /// What failed or was left out, at most 200 bytes.
     pub reason: Option<String>,
     /// Tasks that are done.
     pub tasks_done: u32,

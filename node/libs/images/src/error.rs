@@ -5,9 +5,12 @@ use crate::limits::{ANIMATION_PIXELS_MAX, FILE_BYTES_MAX, FRAMES_MAX, PIXELS_MAX
 /// Why bytes are not read as a picture.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ImageError {
-    /// They do not begin like a JPEG, PNG, GIF or WebP file.
-    #[error("not a JPEG, PNG, GIF or WebP file")]
+    /// They are in no [`Format`](crate::Format), or a TIFF file that is more than one picture.
+    #[error("not a picture in a known format")]
     Format,
+    /// Only a [`second_try`](crate::second_try) reads this kind of picture.
+    #[error("this kind of picture is not read without media-worker")]
+    Foreign,
     /// There are more than [`FILE_BYTES_MAX`].
     #[error("{bytes} bytes; at most {FILE_BYTES_MAX} are read")]
     FileSize {

@@ -1,14 +1,23 @@
 use image::ImageFormat;
 
+/// Brands of HEIF files with a still picture. Source: ISO/IEC 23008-12, and the specification of AVIF.
+const HEIF_BRANDS: [&[u8; 4]; 7] = [b"avif", b"heic", b"heim", b"heis", b"heix", b"mif1", b"mif2"];
+
 /// Format of a file that is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
+    /// BMP.
+    Bmp,
     /// GIF, still or animated.
     Gif,
+    /// HEIC or AVIF, still.
+    Heif,
     /// JPEG, baseline or progressive.
     Jpeg,
-    /// PNG. Of an animated one the first frame is shown.
+    /// PNG, still or animated.
     Png,
+    /// TIFF.
+    Tiff,
     /// WebP, still or animated.
     Webp,
 }
@@ -30,26 +39,32 @@ impl Format {
             [0xff, 0xd8, 0xff, ..] => Some(Self::Jpeg),
             [0x89, b'P', b'N', b'G', b'\r', b'\n', 0x1a, b'\n', ..] => Some(Self::Png),
             [b'R', b'I', b'F', b'F', _, _, _, _, b'W', b'E', b'B', b'P', ..] => Some(Self::Webp),
+            [b'I', b'I', 42, 0, ..] | [b'M', b'M', 0, 42, ..] => Some(Self::Tiff),
+            [_, _, _, _, b'f', b't', b'y', b'p', brand @ ..] => {
+                HEIF_BRANDS.iter().any(|it| brand.starts_with(*it)).then_some(Self::Heif)
+            }
+            // Texts may begin so too. The length of the header tells its version.
+            [b'B', b'M', rest @ ..] => {
+                let header = rest.get(12..16);
+                matches!(header, Some([12 | 40 | 52 | 56 | 64 | 108 | 124, 0, 0, 0]))
+                    .then_some(Self::Bmp)
+            }
             _ => None,
         }
     }
 
-    /// The media type.
-    pub fn media_type(self) -> &'static str {
-        match self {
-            Self::Gif => "image/gif",
-            Self::Jpeg => "image/jpeg",
-            Self::Png => "image/png",
-            Self::Webp => "image/webp",
-        }
+    /// Whether only a [`second_try`](crate::second_try) reads it.
+    pub fn is_foreign(self) -> bool {
+        self.decoder().is_none()
     }
 
-    pub(crate) fn decoder(self) -> ImageFormat {
+    pub(crate) fn decoder(self) -> Option<ImageFormat> {
         match self {
-            Self::Gif => ImageFormat::Gif,
-            Self::Jpeg => ImageFormat::Jpeg,
-            Self::Png => ImageFormat::Png,
-            Self::Webp => ImageFormat::WebP,
+            Self::Gif => Some(ImageFormat::Gif),
+            Self::Jpeg => Some(ImageFormat::Jpeg),
+            Self::Png => Some(ImageFormat::Png),
+            Self::Webp => Some(ImageFormat::WebP),
+            Self::Bmp | Self::Heif | Self::Tiff => None,
         }
     }
 }
@@ -60,7 +75,12 @@ mod tests {
 
     #[test]
     fn formats_are_recognised_by_content() {
-        let cases: [(&[u8], Option<Format>); 7] = [
+        let cases: [(&[u8], Option<Format>); 12] = [
+            (b"\0\0\0\x18ftypheic", Some(Format::Heif)),
+            (b"\0\0\0\x18ftypisom", None),
+            (b"MM\0*", Some(Format::Tiff)),
+            (b"BM\x46\0\0\0\0\0\0\0\x36\0\0\0\x28\0\0\0", Some(Format::Bmp)),
+            (b"BMW sells more cars than ever", None),
             (b"GIF89a..", Some(Format::Gif)),
             (b"GIF90a..", None),
             (b"\xff\xd8\xff\xe0", Some(Format::Jpeg)),

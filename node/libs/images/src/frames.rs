@@ -4,12 +4,13 @@ use std::io::Cursor;
 use std::time::Duration;
 
 use image::codecs::gif::GifDecoder;
+use image::codecs::png::PngDecoder;
 use image::codecs::webp::WebPDecoder;
 use image::{AnimationDecoder, DynamicImage, Frame, Frames, ImageDecoder};
 
 use crate::canvas::Canvas;
 use crate::limits::{ANIMATION_PIXELS_MAX, FRAMES_MAX};
-use crate::{Format, ImageError, container, picture};
+use crate::{Format, ImageError, container, picture, png};
 
 /// Shortest time that a frame is shown. What claims less gets [`FRAME_LASTS`], as in all browsers.
 const FRAME_LASTS_MIN: Duration = Duration::from_millis(20);
@@ -41,7 +42,13 @@ impl Extent {
                 let frames = (frames as u64).max(1);
                 Self { frames, pixels: frames * area }
             }
-            Format::Jpeg | Format::Png => Self { frames: 1, pixels: area },
+            Format::Png => {
+                let frames = png::frames(bytes);
+                Self { frames, pixels: frames * area }
+            }
+            Format::Bmp | Format::Heif | Format::Jpeg | Format::Tiff => {
+                Self { frames: 1, pixels: area }
+            }
         }
     }
 
@@ -107,7 +114,13 @@ pub(crate) fn decode(
         Format::Webp => {
             WebPDecoder::new(Cursor::new(bytes)).map_err(ImageError::damaged)?.into_frames()
         }
-        Format::Jpeg | Format::Png => return Err(ImageError::damaged("no animation")),
+        Format::Png => {
+            let decoder = PngDecoder::with_limits(Cursor::new(bytes), picture::decoder_limits());
+            decoder.and_then(PngDecoder::apng).map_err(ImageError::damaged)?.into_frames()
+        }
+        Format::Bmp | Format::Heif | Format::Jpeg | Format::Tiff => {
+            return Err(ImageError::damaged("no animation"));
+        }
     };
     Ok(frames.map_while(Result::ok).map(shown))
 }
@@ -129,7 +142,7 @@ mod tests {
         assert_eq!(Extent::of(gif, Format::Gif, 1), Extent { frames: 1, pixels: 1 });
         assert_eq!(Extent::of(webp, Format::Webp, 3), Extent { frames: 2, pixels: 6 });
         fuzz::target("frames").seeds([&gif[..], &webp[..]]).run(|bytes| {
-            for format in [Format::Gif, Format::Webp] {
+            for format in [Format::Gif, Format::Png, Format::Webp] {
                 // Each has a header of its own.
                 let frames = Extent::of(bytes, format, 1).frames;
                 assert!(frames <= 1 + bytes.len() as u64 / 8, "{frames}");

@@ -4,10 +4,11 @@
 //! - [`limits`]: what is refused before pixels are allocated
 //! - [`ImageError`]: why bytes are not read as a picture
 //! - `format`: recognises formats by content
-//! - `markers`: finds JPEG files that are cut off
+//! - `markers`, `png`, `tiff`: the structure of JPEG, PNG, and TIFF with Exif
+//! - `foreign`: pictures that another process decodes
 //! - `frames`: counts and decodes the frames of animations
 //! - `canvas`: pixels; sizes, turns, flattening
-//! - `colours`: conversion to sRGB
+//! - `colours`, `print`: conversion to sRGB, from RGB and from CMYK
 //! - `webp`: encodes still and animated WebP
 //! - `container`: chunks of WebP files
 //!
@@ -17,13 +18,18 @@ mod canvas;
 mod colours;
 mod container;
 mod error;
+mod foreign;
 mod format;
 mod frames;
 pub mod limits;
 mod markers;
 mod picture;
+mod png;
+mod print;
+mod tiff;
 mod webp;
 
 pub use error::ImageError;
+pub use foreign::{Decoded, second_try};
 pub use format::{Format, Output};
 pub use picture::{Facts, Picture, Pixels, Shape};

@@ -1,9 +1,9 @@
 //! Limits of pictures. All are checked before pixels are allocated.
 
-/// Largest file, in bytes. Photos of phones have up to 20 MB, long GIFs more.
-pub const FILE_BYTES_MAX: usize = 40_000_000;
+/// Largest file, in bytes. Photos of 200 megapixels have up to 70 MB.
+pub const FILE_BYTES_MAX: usize = 100_000_000;
 
-/// Most pixels of a picture. Phones take pictures of 48 megapixels.
+/// Most pixels of a picture that is decoded here. Larger ones get a [`second_try`](crate::second_try).
 pub const PIXELS_MAX: u64 = 50_000_000;
 
 /// Most bytes of a decoded picture: 4 for each of [`PIXELS_MAX`]. Pictures with 16 bits a channel may have half as many

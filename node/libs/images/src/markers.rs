@@ -1,25 +1,68 @@
-//! Markers of JPEG files. The decoder fills what a file lacks with grey, and says nothing. Source: ITU-T T.81, annex B.
+//! Markers of JPEG files. The decoder fills what a file lacks with grey, garbles some layouts, and says nothing. Source:
+//! ITU-T T.81, annex B.
 
 /// The byte before the code of a marker.
 const MARKER: u8 = 0xff;
 
-/// Code of the marker that ends the picture.
+/// Codes of markers: frames that are not progressive, the end of the picture, a scan, and the segment of Exif.
+const BASELINE: u8 = 0xc0;
+const EXTENDED: u8 = 0xc1;
 const END: u8 = 0xd9;
+const SCAN: u8 = 0xda;
+const EXIF: u8 = 0xe1;
 
-/// Whether a file has the end of its picture. That of a thumbnail in its metadata does not count, and anything may
-/// follow: phones append videos.
-pub(crate) fn has_end(mut rest: &[u8]) -> bool {
-    while let Some(at) = rest.iter().position(|it| *it == MARKER) {
-        rest = &rest[at + 1..];
-        match rest {
-            [END, ..] => return true,
-            // Without a length: an escaped byte, restarts, the start, padding.
-            [0x00 | 0x01 | 0xd0..=0xd8 | MARKER, ..] => {}
-            [_, high, low, ..] => {
-                let length = usize::from(u16::from_be_bytes([*high, *low]));
-                rest = rest.get(1 + length..).unwrap_or(&[]);
+/// The codes of the markers with their segments, up to [`END`]. Those of a thumbnail in the metadata are not among them.
+fn segments(mut rest: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
+    std::iter::from_fn(move || {
+        loop {
+            rest = &rest[rest.iter().position(|it| *it == MARKER)? + 1..];
+            match *rest {
+                // Anything may follow: phones append videos.
+                [END, ..] => {
+                    rest = &[];
+                    return Some((END, rest));
+                }
+                // Without a length: an escaped byte, restarts, the start, padding.
+                [0x00 | 0x01 | 0xd0..=0xd8 | MARKER, ..] => {}
+                [code, high, low, ..] => {
+                    let length = usize::from(u16::from_be_bytes([high, low]));
+                    let (segment, behind) = rest.split_at_checked(1 + length)?;
+                    rest = behind;
+                    return Some((code, segment.get(3..).unwrap_or(&[])));
+                }
+                _ => return None,
             }
-            _ => return false,
+        }
+    })
+}
+
+/// Whether a file has the end of its picture.
+pub(crate) fn has_end(file: &[u8]) -> bool {
+    segments(file).any(|(code, _)| code == END)
+}
+
+/// The Exif data of a file.
+pub(crate) fn exif(file: &[u8]) -> Option<&[u8]> {
+    let headers = segments(file).take_while(|(code, _)| *code != SCAN);
+    headers.filter(|(code, _)| *code == EXIF).find_map(|(_, it)| it.strip_prefix(b"Exif\0\0"))
+}
+
+/// Whether the decoder is known to garble a file: its components have different resolutions, and a scan each or more colour
+/// than light.
+pub(crate) fn is_misread(file: &[u8]) -> bool {
+    let mut sampling: Vec<u8> = Vec::new();
+    for (code, segment) in segments(file) {
+        match (code, segment) {
+            (BASELINE | EXTENDED, [_, _, _, _, _, _, components @ ..]) => {
+                sampling = components.chunks_exact(3).map(|it| it[1]).collect();
+            }
+            (SCAN, [components, ..]) => {
+                let is_subsampled = sampling.iter().any(|it| *it != 0x11);
+                let has_more_colour = sampling.iter().any(|it| *it > sampling[0]);
+                return has_more_colour
+                    || is_subsampled && usize::from(*components) < sampling.len();
+            }
+            _ => {}
         }
     }
     false

@@ -9,9 +9,9 @@ use crate::canvas::{Canvas, Channels};
 use crate::colours::ToSrgb;
 use crate::frames::{self, Extent};
 use crate::limits::{DECODED_BYTES_MAX, FILE_BYTES_MAX, PIXELS_MAX, SHOWN_PIXELS_MAX, SIDE_MAX};
-use crate::markers::has_end;
+use crate::markers::{has_end, is_misread};
 use crate::webp::{self, Animation};
-use crate::{Format, ImageError, Output};
+use crate::{Format, ImageError, Output, foreign, print, tiff};
 
 /// Quality of JPEG, of 100.
 const JPEG_QUALITY: u8 = 82;
@@ -89,7 +89,12 @@ impl<'a> Picture<'a> {
         if bytes.len() > FILE_BYTES_MAX {
             return Err(ImageError::FileSize { bytes: bytes.len() as u64 });
         }
-        let mut reader = ImageReader::with_format(Cursor::new(bytes), format.decoder());
+        if format == Format::Tiff && !tiff::is_one_picture(bytes) {
+            return Err(ImageError::Format);
+        }
+        let own = format.decoder().filter(|_| format != Format::Jpeg || !is_misread(bytes));
+        let mut reader =
+            ImageReader::with_format(Cursor::new(bytes), own.ok_or(ImageError::Foreign)?);
         reader.limits(decoder_limits());
         let mut decoder = reader.into_decoder().map_err(ImageError::damaged)?;
         let (width, height) = decoder.dimensions();
@@ -106,28 +111,46 @@ impl<'a> Picture<'a> {
 
         // Damaged metadata is no reason to refuse a picture.
         let turn = decoder.orientation().unwrap_or(Orientation::NoTransforms);
-        let colours = decoder.icc_profile().ok().flatten().and_then(|it| ToSrgb::new(&it));
-        let still = if is_animated {
+        let profile = decoder.icc_profile().ok().flatten().unwrap_or_default();
+        let colours = ToSrgb::new(&profile, foreign::exif(bytes, format));
+        let (still, turn) = if is_animated {
             let first = frames::decode(bytes, format)?.next();
-            first.ok_or_else(|| ImageError::damaged("no complete frame"))?.canvas
+            let first = first.ok_or_else(|| ImageError::damaged("no complete frame"))?;
+            (first.canvas, Orientation::NoTransforms)
+        } else if format == Format::Jpeg
+            && let Some(printed) = print::decode(bytes, &profile)
+        {
+            (printed, turn)
         } else {
-            Canvas::new(DynamicImage::from_decoder(decoder).map_err(ImageError::damaged)?)
+            (Canvas::new(DynamicImage::from_decoder(decoder).map_err(ImageError::damaged)?), turn)
         };
+        let mut picture = Self::of_still(format, still, colours.as_ref(), turn)?;
+        picture.facts.is_animated = is_animated;
+        picture.animation = is_animated.then_some(Source { bytes, colours });
+        Ok(picture)
+    }
+
+    /// Brings decoded pixels into the size, the colours and the position in which they are shown.
+    pub(crate) fn of_still(
+        format: Format,
+        still: Canvas,
+        colours: Option<&ToSrgb>,
+        turn: Orientation,
+    ) -> Result<Self, ImageError> {
         let mut still = reduced(still)?;
-        if let Some(colours) = &colours {
+        if let Some(colours) = colours {
             colours.apply(&mut still);
         }
-        let still = if is_animated { still } else { still.turned(turn) };
+        let still = still.turned(turn);
         let facts = Facts {
             format,
             width: still.width,
             height: still.height,
-            is_animated,
+            is_animated: false,
             is_opaque: still.channels == Channels::Rgb,
             blurhash: blurhash(&still)?,
         };
-        let animation = is_animated.then_some(Source { bytes, colours });
-        Ok(Self { facts, still, animation })
+        Ok(Self { facts, still, animation: None })
     }
 
     /// The properties of the picture.

@@ -13,8 +13,12 @@ use image::{
     Rgb, RgbImage, Rgba, RgbaImage,
 };
 use images::limits::{ANIMATION_PIXELS_MAX, FILE_BYTES_MAX, FRAMES_MAX};
-use images::{Format, ImageError, Output, Picture, Shape};
-use moxcms::ColorProfile;
+use images::{Decoded, Format, ImageError, Output, Picture, Shape, second_try};
+use moxcms::{
+    ColorProfile, DataColorSpace, LutDataType, LutStore, LutType, LutWarehouse, Matrix3d,
+    ProfileClass,
+};
+use testkit::{Scans, flat_jpeg, jpeg_segment};
 
 const RED: Rgb<u8> = Rgb([220, 30, 20]);
 const BLUE: Rgb<u8> = Rgb([20, 40, 210]);
@@ -341,4 +345,99 @@ fn a_deadline_ends_the_work_between_frames_and_sizes() {
     assert_eq!(picture.render_until(Shape::Whole, Output::Webp, &is_late), Err(ImageError::Late));
     assert_eq!(looks.get(), 4, "no later frame is begun");
     assert_eq!(picture.render_until(Shape::Whole, Output::Jpeg, &is_late), Err(ImageError::Late));
+}
+
+fn colour(picture: &Picture<'_>) -> Rgb<u8> {
+    Rgb(*picture.pixels(Shape::Whole).expect("it has pixels").rgb.first_chunk().expect("a pixel"))
+}
+
+#[test]
+fn adobe_rgb_of_a_camera_becomes_srgb() {
+    // Three directories of one entry each: the first names the second, and that the third.
+    let entry = |tag: &[u8], value: &[u8]| [b"\0\x01", tag, b"\0\0\0\x01", value, &[0; 4]].concat();
+    let exif = [
+        b"MM\0*\0\0\0\x08".to_vec(),
+        entry(b"\x87\x69\0\x04", &[0, 0, 0, 26]),
+        entry(b"\xa0\x05\0\x04", &[0, 0, 0, 44]),
+        entry(b"\0\x01\0\x02", b"R03\0"),
+    ];
+    let file = jpeg(&RgbImage::from_pixel(8, 8, Rgb([200, 100, 50])), Some(exif.concat()), None);
+    assert_near(colour(&Picture::read(&file).unwrap()), Rgb([227, 100, 42]), 5);
+}
+
+/// The profile of a press on which only cyan ink shows, and that as grey.
+fn press() -> Vec<u8> {
+    let curves = |count: usize| LutStore::Store16([0, u16::MAX].repeat(count));
+    let corners = [[0xff00, 0x8000, 0x8000].repeat(8), [0x7f80, 0x8000, 0x8000].repeat(8)];
+    let mut profile = ColorProfile::default();
+    (profile.color_space, profile.pcs) = (DataColorSpace::Cmyk, DataColorSpace::Lab);
+    profile.profile_class = ProfileClass::OutputDevice;
+    profile.lut_a_to_b_perceptual = Some(LutWarehouse::Lut(LutDataType {
+        num_input_channels: 4,
+        num_output_channels: 3,
+        num_clut_grid_points: 2,
+        matrix: Matrix3d::IDENTITY,
+        num_input_table_entries: 2,
+        num_output_table_entries: 2,
+        input_table: curves(4),
+        clut_table: LutStore::Store16(corners.concat()),
+        output_table: curves(3),
+        lut_type: LutType::Lut16,
+    }));
+    profile.encode().expect("it is encoded")
+}
+
+#[test]
+fn inks_become_colours_by_the_profile_of_the_press() {
+    let profile = jpeg_segment(0xe2, &[&b"ICC_PROFILE\0\x01\x01"[..], &press()].concat());
+    // Cyan alone, as CMYK and as YCCK.
+    for (transform, values) in [(0, [0, 255, 255, 255]), (2, [76, 85, 255, 255])] {
+        let adobe = jpeg_segment(0xee, &[&b"Adobe\0\x64\0\0\0\0"[..], &[transform]].concat());
+        let segments = [adobe, profile.clone()].concat();
+        let file = flat_jpeg((32, 16), &values.map(|it| (1, it)), Scans::One, &segments);
+        assert_near(colour(&Picture::read(&file).unwrap()), Rgb([119; 3]), 8);
+    }
+}
+
+#[test]
+fn other_formats_and_unusual_files_get_a_second_try() {
+    let flat = |size, scans| flat_jpeg(size, &[(2, 120), (1, 94), (1, 185)], scans, &[]);
+    let whole = flat((32, 32), Scans::One);
+    assert_near(colour(&Picture::read(&whole).unwrap()), Rgb([200, 90, 60]), 3);
+    let cases: [(&[u8], bool); 7] = [
+        (&flat_jpeg((32, 32), &[(1, 120), (2, 94), (2, 185)], Scans::One, &[]), true),
+        (&flat((32, 32), Scans::PerComponent), true),
+        (&flat((8_160, 6_144), Scans::One), true),
+        (&whole[..whole.len() - 2], true),
+        (b"\0\0\0\x18ftypheic", true),
+        (b"II*\0 and no directory", false),
+        (b"GIF89a", false),
+    ];
+    for (file, expected) in cases {
+        let error = Picture::read(file).unwrap_err();
+        assert_eq!(second_try(file, &error), expected, "{error}");
+    }
+}
+
+#[test]
+fn what_another_process_has_decoded_becomes_upright_and_srgb() {
+    let decoded = |profile, primaries| Decoded {
+        width: 2,
+        height: 1,
+        rgba: [200, 100, 50, 255].repeat(2),
+        profile,
+        primaries,
+    };
+    let (turned, heic) = (jpeg(&flag(), Some(exif(6)), None), b"\0\0\0\x18ftypheic");
+    let cases = [
+        (&turned[..], decoded(Vec::new(), 2), 1, [200, 100, 50]),
+        (heic, decoded(ColorProfile::new_display_p3().encode().unwrap(), 2), 2, [215, 95, 33]),
+        (heic, decoded(Vec::new(), 12), 2, [215, 95, 33]),
+    ];
+    for (file, decoded, width, expected) in cases {
+        let picture = Picture::of_decoded(file, decoded).unwrap();
+        assert_eq!((picture.facts().width, picture.facts().is_opaque), (width, true));
+        assert_near(colour(&picture), Rgb(expected), 4);
+    }
+    assert!(Picture::of_decoded(heic, Decoded { height: 2, ..decoded(Vec::new(), 2) }).is_err());
 }

@@ -3,5 +3,5 @@
 mod formats;
 mod render;
 
-pub use formats::{AvifEncoder, Encode, Formats};
-pub use render::{ImageError, Made, Output, Pixels, make, pixels, resize};
+pub use formats::{AvifEncoder, Decode, Encode, Formats, PictureDecoder};
+pub use render::{ImageError, Made, Output, Pixels, make, make_decoded, pixels, resize};

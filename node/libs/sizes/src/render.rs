@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use files::media::api::{AnySize, CustomSize, Picture as PictureView, PictureShape, Size, Stored};
 use files::media::size::AVATAR_SIDE;
+use images::{Decoded, Picture, Shape};
 pub use images::{ImageError, Output, Pixels};
-use images::{Picture, Shape};
 use tokio::time::Instant;
 
 /// A picture in all its sizes.
@@ -23,7 +23,19 @@ pub struct Made {
 ///
 /// [`ImageError`]
 pub fn make(file: &[u8], deadline: Instant) -> Result<Made, ImageError> {
-    let read = Picture::read(file)?;
+    all_sizes(&Picture::read(file)?, deadline)
+}
+
+/// As [`make`], of what another process has decoded of the file.
+///
+/// # Errors
+///
+/// [`ImageError`]
+pub fn make_decoded(file: &[u8], decoded: Decoded, deadline: Instant) -> Result<Made, ImageError> {
+    all_sizes(&Picture::of_decoded(file, decoded)?, deadline)
+}
+
+fn all_sizes(read: &Picture<'_>, deadline: Instant) -> Result<Made, ImageError> {
     let facts = read.facts();
     let picture = PictureView {
         width: facts.width,

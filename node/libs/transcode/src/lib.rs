@@ -16,6 +16,8 @@ pub mod program;
 pub mod report;
 
 pub use frame::{Frame, read_frame, write_frame};
-pub use order::{EncodeOrder, Order, PicturesOrder, Rate, SoundOrder};
+pub use order::{EncodeOrder, Order, PicturesOrder, Rate, SoundOrder, StillFormat, StillOrder};
 pub use program::{CHECK, PROGRAM};
-pub use report::{Checked, MadePictures, MadeTrack, Probed, ProbedTrack, Refused, Report, Segment};
+pub use report::{
+    Checked, MadePictures, MadeStill, MadeTrack, Probed, ProbedTrack, Refused, Report, Segment,
+};

@@ -10,6 +10,9 @@ pub enum Order {
     Probe,
     /// Encode some frames of its picture.
     Encode(EncodeOrder),
+    /// Encode the same frames in several sizes, and decode them once. Each order gets its data and its report, one after
+    /// the other. A refusal is the only report.
+    EncodeAll(Vec<EncodeOrder>),
     /// Encode a sound track as AAC, all of it.
     Sound(SoundOrder),
     /// Make a poster and the pictures for the time line.
@@ -19,6 +22,8 @@ pub enum Order {
         /// Which stream of the file.
         stream: u32,
     },
+    /// Decode it. It is a still picture.
+    Still(StillOrder),
     /// Encode it as AVIF. It is the pixels of a still picture in sRGB, row by row, three bytes each.
     Avif {
         /// Width in pixels.
@@ -86,4 +91,31 @@ pub struct PicturesOrder {
     pub count: u32,
     /// How many in a row.
     pub columns: u32,
+}
+
+/// A still picture to be decoded. One that is too large is reduced, with the same proportions.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct StillOrder {
+    /// The format of the file.
+    pub format: StillFormat,
+    /// Most pixels of the result.
+    pub pixels_max: u32,
+    /// Longest side of the result, in pixels.
+    pub side_max: u32,
+}
+
+/// A format of still pictures.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum StillFormat {
+    /// BMP.
+    Bmp,
+    /// HEIC or AVIF.
+    Heif,
+    /// JPEG.
+    Jpeg,
+    /// PNG.
+    Png,
+    /// TIFF.
+    Tiff,
 }

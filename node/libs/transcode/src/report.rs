@@ -16,6 +16,8 @@ pub enum Report {
     Pictures(MadePictures),
     /// Captions were written.
     Captions,
+    /// The pixels of a still picture were written, row by row as RGBA, and behind them its ICC profile if it has one.
+    Still(MadeStill),
     /// A picture was written as AVIF.
     Avif,
     /// The file cannot be used, and another attempt would not help.
@@ -42,9 +44,9 @@ pub struct Probed {
     pub rate: Rate,
     /// Whether its colours are brighter than those of ordinary screens (PQ, HLG).
     pub is_hdr: bool,
-    /// Sound tracks that can be decoded.
+    /// Sound tracks: the default one first, and those that cannot be decoded last. Their tasks say that they are left out.
     pub sounds: Vec<ProbedTrack>,
-    /// Captions that are text.
+    /// Captions, in the same order.
     pub captions: Vec<ProbedTrack>,
 }
 
@@ -95,6 +97,17 @@ pub struct MadePictures {
     pub previews_bytes: u32,
     /// How many pictures it has: fewer than ordered if the file ends early.
     pub count: u32,
+}
+
+/// A still picture that was decoded.
+#[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct MadeStill {
+    /// Width in pixels.
+    pub width: u32,
+    /// Height in pixels.
+    pub height: u32,
+    /// Its colour primaries, as ITU-T H.273 numbers them.
+    pub primaries: u8,
 }
 
 /// What a `media-worker` says of itself.

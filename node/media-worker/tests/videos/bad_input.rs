@@ -48,7 +48,7 @@ fn videos_without_a_usable_picture_are_refused() {
         ),
         ("pixel.mp4", "-f lavfi -i color=s=2x2:d=1 -c:v mpeg4", "2 × 2"),
         ("large.mp4", "-f lavfi -i color=s=8000x4000:d=0.1:r=10 -c:v mjpeg", "8000 × 4000"),
-        ("still.mkv", "-f lavfi -i color=d=1 -c:v ffv1", "Convert it to H.264"),
+        ("still.mkv", "-f lavfi -i color=d=1 -c:v snow", "Convert it to H.264"),
         (
             "years.mkv",
             "-f lavfi -i color=d=2:r=1 -vf setpts=N*100000000/TB -c:v libx264",

@@ -1,6 +1,8 @@
 //! Renditions whose chunks were encoded apart, of files with time stamps of all kinds.
 
-use crate::rig::{BITS_PER_SECOND_MAX, Clip, Joined, decode, numbered};
+use transcode::{EncodeOrder, Frame, Order, Rate, read_frame};
+
+use crate::rig::{BITS_PER_SECOND_MAX, Clip, Joined, decode, numbered, run, start};
 
 /// Encodes a file in chunks of two segments, each of `segment_frames` frames, and checks which pictures
 /// it shows.
@@ -90,4 +92,32 @@ fn twice_as_many_frames_as_players_like_are_halved() {
     let arguments = format!("{} -c:v libx264 -g 100", numbered("120", 4));
     let Some(clip) = Clip::make("fast.mp4", &arguments) else { return };
     check(&clip, 120, (0..480).step_by(2));
+}
+
+#[test]
+fn sizes_that_are_encoded_together_are_as_if_each_were_alone() {
+    let Some(clip) = Clip::make("sizes.mp4", &format!("{} -c:v libx264", numbered("30", 3))) else {
+        return;
+    };
+    let sizes = [(80, 48), (160, 96), (120, 72)].map(|(width, height)| EncodeOrder {
+        width,
+        height,
+        rate: Rate { frames: 30, seconds: 1 },
+        is_hdr: false,
+        bits_per_second_max: BITS_PER_SECOND_MAX,
+        segment_frames: 20,
+        from_frame: 20,
+        to_frame: None,
+    });
+    let output = start(&clip.path, &Order::EncodeAll(sizes.to_vec())).wait_with_output().unwrap();
+    let (mut from, mut bytes, mut together) = (&output.stdout[..], Vec::new(), Vec::new());
+    while let Some(frame) = read_frame(&mut from).unwrap() {
+        match frame {
+            Frame::Data(more) => bytes.extend(more),
+            Frame::Progress(_) => {}
+            Frame::Report(report) => together.push((std::mem::take(&mut bytes), report)),
+        }
+    }
+    let alone = sizes.map(|it| run(&clip.path, &Order::Encode(it))).map(|it| (it.bytes, it.report));
+    assert_eq!(together, alone);
 }

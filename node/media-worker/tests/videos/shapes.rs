@@ -49,3 +49,30 @@ fn bright_colours_are_brought_down() {
     let light = decode(&joined.clip.path, "-frames:v 1 -vf format=gray -f rawvideo");
     assert!(light.iter().all(|it| (150..=235).contains(it)), "{}", light[0]);
 }
+
+#[test]
+fn hdr_may_have_an_odd_size_and_name_only_its_curve() {
+    let picture = "-f lavfi -i color=s=160x96:d=0.2,scale=161:97,setsar=1,format=yuv420p10le,geq=lum=570:cb=512:cr=512";
+    for tags in ["", "-color_primaries bt2020 -colorspace bt2020nc"] {
+        let arguments = format!("{picture} -c:v ffv1 -color_trc smpte2084 {tags}");
+        let Some(clip) = Clip::make("odd-hdr.mkv", &arguments) else { return };
+        let joined = Joined::encode(&clip.path, 60, 1);
+        let light = decode(&joined.clip.path, "-frames:v 1 -vf format=gray -f rawvideo");
+        assert!(
+            joined.probed.is_hdr && light.iter().all(|it| (150..=235).contains(it)),
+            "{}",
+            light[0]
+        );
+    }
+}
+
+#[test]
+fn a_picture_that_changes_its_proportions_gets_margins() {
+    let part =
+        |size| Clip::make("size.ts", &format!("-f lavfi -i color=white:s={size}:d=1 -c:v libx264"));
+    let Some(wide) = part("160x96").map(|it| it.bytes()) else { return };
+    let both = Clip::of_bytes("sizes.ts", &[wide, part("96x160").unwrap().bytes()].concat());
+    let mut columns = Joined::encode(&both.path, 25, 1).numbers(10, 1);
+    columns.dedup();
+    assert_eq!(columns, [0b11_1111_1111, 0b00_0111_1000]);
+}

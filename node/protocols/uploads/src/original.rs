@@ -27,19 +27,21 @@ const BOXES_MAX: usize = 8;
 const MOVIE_BYTES_MAX: u64 = 16 << 20;
 
 /// Formats of pictures and videos with fields for a location: an offset, and the bytes there.
-const SIGNATURES: [(usize, &[u8]); 28] = [
+const SIGNATURES: [(usize, &[u8]); 30] = [
     // MP4, QuickTime, HEIC, AVIF, CR3
     (4, b"ftyp"),
     (4, b"moov"),
     (4, b"mdat"),
-    // Matroska, AVI, ASF, FLV, MPEG program stream, MXF, Ogg Theora, NUT, RealMedia
+    // Matroska, AVI, ASF, FLV, MPEG program stream, MXF, Ogg Theora with and without an index, DV, NUT, RealMedia
     (0, b"\x1A\x45\xDF\xA3"),
     (8, b"AVI "),
     (0, b"\x30\x26\xB2\x75"),
     (0, b"FLV\x01"),
     (0, b"\0\0\x01\xBA"),
     (0, b"\x06\x0E\x2B\x34"),
+    (28, b"fishead"),
     (28, b"\x80theora"),
+    (0, b"\x1F\x07\0"),
     (0, b"nut/multimedia"),
     (0, b".RMF"),
     // TIFF, and the raw formats of cameras

@@ -12,8 +12,11 @@ use axum::routing::MethodFilter;
 use base::accounts::api::UserId;
 use blobs::FileStorage;
 use entity::digest::{hex, sha256};
-use entity::{Caller, Operating, Operation, Problem};
-use files::media::api::{AnySize, FileAudience, FileId, Located, Size, cache_tag};
+use entity::{Caller, Operating, Operation, Problem, Stop};
+use files::media::api::{
+    AnySize, FileAudience, FileId, FileState, FindFileError, LibraryId, Located, ReadFile, Size,
+    Stored, cache_tag,
+};
 use files::media::find_file::FindFile;
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::authentication::NOTHING;
@@ -107,9 +110,27 @@ async fn attempt(
     (find, audience): (FindFile, FileAudience),
     headers: &HeaderMap,
 ) -> Result<Response, Problem> {
-    let located = pass.run(|cx| find.run(cx)).await?;
+    let (located, is_unread) = pass.run(|cx| locate(&find, cx)).await?;
     let shown = open(files, pass, (&find, audience), &located, takes(headers, AVIF)).await?;
-    Ok(shown.respond(headers, pass.trace()))
+    let mut response = shown.respond(headers, pass.trace()).await?;
+    if is_unread {
+        // This also keeps it out of the edge cache, where other callers would find it.
+        response.headers_mut().insert(header::CACHE_CONTROL, REVALIDATED);
+    }
+    Ok(response)
+}
+
+/// Finds the object of a file, and says whether it is an upload that could not be read. Only its owner finds that.
+fn locate(find: &FindFile, cx: &mut Operating<'_>) -> Result<(Located, bool), Stop> {
+    let FindFile { owner, file, size, .. } = *find;
+    if size == AnySize::Named(Size::Original) && *cx.caller() == Caller::Account(owner.0) {
+        let own = cx.ask(&LibraryId(owner), &ReadFile { file })?.or(Err(FindFileError::Unknown))?;
+        if own.state == FileState::Unreadable {
+            let (key, content_type) = (Stored::Upload.key(file), own.content_type);
+            return Ok((Located { key, content_type, name: own.name, picture: None }, true));
+        }
+    }
+    Ok((find.run(cx)?, false))
 }
 
 /// Finds what is stored, and makes what is not.

@@ -64,9 +64,13 @@ async fn pictures_are_served_without_their_metadata() {
 async fn originals_that_are_not_cleaned_are_served_to_their_owner_only() {
     let rig = Rig::start(&with_worker()).await;
     let (ann, ben) = (rig.register("ann").await, rig.register("ben").await);
-    let starts: [(&[u8], u16); 8] = [
+    let starts: [(&[u8], u16); 11] = [
         (b"\0\0\0\x14ftypqt  ", 403),
-        (b"\0\0\0\x18ftypheic", 403),
+        (b"\0\0\0\x18ftypcrx ", 403),
+        // They begin like pictures, and cannot be read.
+        (b"\0\0\0\x18ftypheic", 404),
+        (b"\xFF\xD8\xFF\xE1", 404),
+        (b"GIF89a", 404),
         (b"\x1A\x45\xDF\xA3", 403),
         (b"II*\0", 403),
         (b"RIFF\0\0\0\0AVI ", 403),
@@ -84,6 +88,7 @@ async fn originals_that_are_not_cleaned_are_served_to_their_owner_only() {
         assert_eq!(fetch(&rig, &line, &[&of_ann, "Range: bytes=1-2"]).await.body, start[1..3]);
         assert_eq!(fetch(&rig, &line, &[&of_ben]).await.status, status, "{start:?}");
         assert_eq!(fetch(&rig, &line, &[]).await.status, status, "{start:?}");
+        assert_eq!(fetch(&rig, &line, &[&of_ann]).await.status, 200, "{start:?}");
     }
     rig.stop().await;
 }

@@ -37,7 +37,7 @@ impl Part for Pictures {
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
-        node.workers.push(worker(FileStorage::new(node.need()), self.clamd));
+        node.workers.push(worker(FileStorage::new(node.need()), self.clamd, node.find()));
         let avif = node.find().filter(|_| self.avif);
         if self.avif && avif.is_none() {
             tracing::warn!("no media-worker beside roost or in the PATH; this node serves no AVIF");

@@ -15,11 +15,11 @@ use files::media::api::{
 };
 use futures::{StreamExt, stream};
 use images::limits::FILE_BYTES_MAX;
-use images::{Format, ImageError};
+use images::{Format, ImageError, second_try};
 use pool::{Failure, Job, JobHandle, Worker};
 use runtime::calls::{ask, call};
 use runtime::client::Client;
-use sizes::{Made, make};
+use sizes::{Made, PictureDecoder, make, make_decoded};
 use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -30,7 +30,7 @@ use crate::videos::{START_BYTES, is_video};
 /// Files that a node works on at once: most of the time it waits for the scanner and the storage.
 const AT_ONCE: u32 = 4;
 
-/// Pictures that a node decodes at once. The largest takes 450 MB meanwhile, and a processor.
+/// Pictures that a node decodes at once. The largest takes 600 MB meanwhile, and a processor.
 const DECODED_AT_ONCE: usize = 1;
 
 /// How long all sizes of a picture may take. Those that wait for their turn meanwhile stay within [`TIMEOUT`].
@@ -43,10 +43,15 @@ const TIMEOUT: Duration = Duration::from_mins(15);
 /// that long.
 const ATTEMPTS_MAX: u32 = 12;
 
-/// The worker of uploaded files. Without a scanner every file counts as clean.
-pub(crate) fn worker(storage: FileStorage, scanner: Option<Clamd>) -> Worker {
+/// The worker of uploaded files. Without a scanner every file counts as clean. Without a decoder, pictures in the formats
+/// that need it are plain files.
+pub(crate) fn worker(
+    storage: FileStorage,
+    scanner: Option<Clamd>,
+    decoder: Option<PictureDecoder>,
+) -> Worker {
     let decoding = Semaphore::new(DECODED_AT_ONCE);
-    let files = Arc::new(FileWorker { storage, scanner, decoding });
+    let files = Arc::new(FileWorker { storage, scanner, decoder, decoding });
     let run = move |job: Job, handle: JobHandle| {
         let files = Arc::clone(&files);
         async move { files.run(job.read()?, handle.client()).await }
@@ -62,6 +67,7 @@ pub(crate) fn worker(storage: FileStorage, scanner: Option<Clamd>) -> Worker {
 struct FileWorker {
     storage: FileStorage,
     scanner: Option<Clamd>,
+    decoder: Option<PictureDecoder>,
     /// Held while a picture is in memory.
     decoding: Semaphore,
 }
@@ -104,15 +110,9 @@ impl FileWorker {
             Recognised::Video => return Ok(Outcome::Video),
             Recognised::Other => return Ok(Outcome::Ready(None)),
         };
-        // A decoder that panics has met a file that it does not know.
-        let made = spawn_blocking(move || make(&picture, Instant::now() + DECODING_MAX)).await;
-        let made = made.unwrap_or_else(|error| {
-            tracing::warn!(file = %job.file, %error, "decoding a picture failed");
-            Err(ImageError::Damaged { reason: "the decoder has failed".to_owned() })
-        });
-        let Made { picture, objects } = match made {
+        let Made { picture, objects } = match self.make(job, picture).await? {
             Ok(made) => made,
-            Err(error) => return Ok(Outcome::Unreadable(error.to_string())),
+            Err(outcome) => return Ok(outcome),
         };
         for (stored, bytes) in objects {
             let mut bytes = stream::iter([Ok(bytes)]);
@@ -126,6 +126,27 @@ impl FileWorker {
             }
         }
         Ok(Outcome::Ready(Some(picture)))
+    }
+
+    /// Makes the sizes of a picture, or says what the file is instead. `media-worker` gets the second try.
+    async fn make(&self, job: MediaJob, file: Bytes) -> io::Result<Result<Made, Outcome>> {
+        let (deadline, bytes) = (Instant::now() + DECODING_MAX, file.clone());
+        let error = match compute(job, move || make(&bytes, deadline)).await {
+            Ok(made) => return Ok(Ok(made)),
+            Err(error) => error,
+        };
+        let unreadable = |error: ImageError| Outcome::Unreadable(error.to_string());
+        let Some(decoder) = self.decoder.as_ref().filter(|_| second_try(&file, &error)) else {
+            let is_plain = Format::of(&file).is_some_and(Format::is_foreign);
+            return Ok(Err(if is_plain { Outcome::Ready(None) } else { unreadable(error) }));
+        };
+        let left = deadline.saturating_duration_since(Instant::now());
+        Ok(match decoder.0(file.clone(), left).await? {
+            Ok(it) => {
+                compute(job, move || make_decoded(&file, it, deadline)).await.map_err(unreadable)
+            }
+            Err(reason) => Err(Outcome::Unreadable(reason)),
+        })
     }
 
     async fn read(&self, job: MediaJob) -> Result<ByteStream, Failure> {
@@ -143,15 +164,26 @@ impl FileWorker {
     }
 }
 
+/// Makes sizes on a thread that may block. A decoder that panics has met a file that it does not know.
+async fn compute(
+    job: MediaJob,
+    make: impl FnOnce() -> Result<Made, ImageError> + Send + 'static,
+) -> Result<Made, ImageError> {
+    spawn_blocking(make).await.unwrap_or_else(|error| {
+        tracing::warn!(file = %job.file, %error, "decoding a picture failed");
+        Err(ImageError::Damaged { reason: "the decoder has failed".to_owned() })
+    })
+}
+
 /// The objects that a reported file does not need.
 fn needless(file: &FileView) -> Vec<Stored> {
     match file.state {
         FileState::Waiting => Vec::new(),
         FileState::Ready if file.picture.is_none() => Vec::new(),
         FileState::Ready => vec![Stored::Upload],
-        FileState::Infected | FileState::TooLargeToScan | FileState::Unreadable => {
-            Stored::all().collect()
-        }
+        // Its owner may have no other copy.
+        FileState::Unreadable => Stored::all().filter(|it| *it != Stored::Upload).collect(),
+        FileState::Infected | FileState::TooLargeToScan => Stored::all().collect(),
     }
 }
 

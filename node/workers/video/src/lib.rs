@@ -5,14 +5,15 @@
 //! - `part`: the section `[video]` of the configuration, and the check of `media-worker` at the start of a node
 //! - `worker`: the worker of the queue `videos.process`
 //! - `order`: what a process is told, and the limits that follow
+//! - `chunks`: all renditions of a chunk by one process, in a cluster of one node
 //! - `copies`: uploaded files on the disk of this node, shared by the tasks of a video
 //! - `process`: a process of `media-worker`
 //! - `output`: what it makes, as a stream into the storage
 //! - `outcome`: its report, checked
 //! - `failure`: why an attempt fails, for operators and for people
-//! - `avif`: still pictures, which `media-worker` encodes as well
+//! - `stills`: still pictures, which `media-worker` encodes and decodes as well
 
-mod avif;
+mod chunks;
 mod copies;
 mod failure;
 mod order;
@@ -20,6 +21,7 @@ mod outcome;
 mod output;
 mod part;
 mod process;
+mod stills;
 mod worker;
 
 pub use part::Video;

@@ -84,6 +84,18 @@ pub(crate) fn order(task: TaskId, plan: Option<&Plan>) -> Option<Limited> {
     })
 }
 
+/// One order for an order and those that encode the same frames in other sizes, and how long it may take.
+pub(crate) fn together(first: &Limited, later: &[Limited]) -> (Order, Duration) {
+    if later.is_empty() {
+        return (first.order.clone(), first.timeout);
+    }
+    let all = || [first].into_iter().chain(later);
+    let sizes =
+        all().filter_map(|it| if let Order::Encode(it) = it.order { Some(it) } else { None });
+    let timeout: Duration = all().map(|it| it.timeout).sum();
+    (Order::EncodeAll(sizes.collect()), timeout.min(TIMEOUT_MAX))
+}
+
 fn encoding(plan: &Plan, rendition: u8, chunk: u16) -> Option<EncodeOrder> {
     let rendition = plan.renditions.get(usize::from(rendition))?;
     let (from_frame, to_frame) = (chunk < plan.chunks).then(|| frames_of_chunk(plan, chunk))?;

@@ -2,8 +2,8 @@
 //! does not end well.
 
 use std::fs::File;
-use std::io;
 use std::path::Path;
+use std::{io, vec};
 
 use bytes::Bytes;
 use files::videos::api::Outcome;
@@ -11,7 +11,7 @@ use futures::Stream;
 use futures::stream::unfold;
 use transcode::{Frame, Order};
 
-use crate::order::Limited;
+use crate::order::{Limited, together};
 use crate::outcome::{HEADER_BYTES_MAX, Written, outcome};
 use crate::process::{Process, ProcessError};
 
@@ -20,6 +20,8 @@ pub(crate) struct Output<P> {
     process: Process,
     order: Order,
     bytes_max: u64,
+    /// Orders that the process answers after this one.
+    later: vec::IntoIter<Limited>,
     /// Callback for progress, in thousandths.
     progress: P,
     written: Written,
@@ -34,19 +36,26 @@ enum Next {
 }
 
 impl<P: FnMut(u16) + Send> Output<P> {
-    /// Starts a process for an order.
+    /// Starts a process for an order, and for those that encode the same frames in other sizes.
     pub(crate) fn start(
         program: &Path,
-        limited: Limited,
+        (limited, later): (Limited, Vec<Limited>),
         file: File,
         progress: P,
     ) -> Result<Self, ProcessError> {
-        let Limited { order, timeout, bytes_max } = limited;
-        let argument = serde_json::to_string(&order).expect("an order has string keys only");
+        let (all, timeout) = together(&limited, &later);
+        let argument = serde_json::to_string(&all).expect("an order has string keys only");
         let process = Process::start(program, &argument, file, timeout);
         let process = process.map_err(ProcessError::System)?;
+        let (Limited { order, bytes_max, .. }, later) = (limited, later.into_iter());
         let written = Written::default();
-        Ok(Self { process, order, bytes_max, progress, written, ended: None })
+        Ok(Self { process, order, bytes_max, later, progress, written, ended: None })
+    }
+
+    /// Turns to the next order, once the one before is made.
+    pub(crate) fn go_on(&mut self) {
+        let Limited { order, bytes_max, .. } = self.later.next().expect("it was ordered");
+        (self.order, self.bytes_max, self.written) = (order, bytes_max, Written::default());
     }
 
     /// What is to be stored. It ends with an error unless the process has reported that it has made what it should.
@@ -120,7 +129,7 @@ mod tests {
         let order = Order::Captions { stream: 2 };
         let timeout = Duration::from_secs(if file == "hang" { 1 } else { 60 });
         let limited = Limited { order, timeout, bytes_max: 1_000 };
-        Output::start(Path::new(program), limited, opened, |_| {})
+        Output::start(Path::new(program), (limited, Vec::new()), opened, |_| {})
     }
 
     /// What a stream has yielded, and whether it has ended well.

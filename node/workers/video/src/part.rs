@@ -11,14 +11,15 @@ use blobs::FileStorage;
 use config::{Config, Section, SettingError, find_program};
 use gateway::part::{Mount, OpenError, Part};
 use serde::Deserialize;
-use sizes::AvifEncoder;
+use sizes::{AvifEncoder, PictureDecoder};
 use tokio::process::Command;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
 use transcode::{CHECK, Checked, PROGRAM};
 
-use crate::avif;
+use crate::chunks::Chunks;
 use crate::copies::Copies;
+use crate::stills;
 use crate::worker::{VideoWorker, worker};
 
 /// How long `media-worker` may take to say whether it works.
@@ -27,7 +28,7 @@ const CHECKED_MAX: Duration = Duration::from_secs(30);
 const SECTION: Section = Section::table("video");
 
 /// The worker of videos, with the section `[video]`. It needs the [`ObjectClient`](blobs::ObjectClient), and provides an
-/// [`AvifEncoder`] if there is a `media-worker`.
+/// [`AvifEncoder`] and a [`PictureDecoder`] if there is a `media-worker`.
 #[derive(Debug, Default, Deserialize, Eq, PartialEq)]
 #[serde(default, deny_unknown_fields)]
 pub struct Video {
@@ -57,11 +58,13 @@ impl Part for Video {
         };
         node.provide(avif_encoder(program.clone()));
         if Handle::current().block_on(works(&program)) {
+            node.provide(picture_decoder(program.clone()));
             let processors = available_parallelism().map_or(1, NonZero::get);
             let processors = u32::try_from(processors).unwrap_or(u32::MAX);
             let at_once = if self.processes == 0 { processors } else { self.processes };
             let storage = FileStorage::new(node.need());
-            node.workers.push(worker(VideoWorker { program, copies, storage }, at_once));
+            let videos = VideoWorker { program, copies, storage, chunks: Chunks::default() };
+            node.workers.push(worker(videos, at_once));
         }
         Ok(())
     }
@@ -84,7 +87,14 @@ impl Video {
 fn avif_encoder(program: PathBuf) -> AvifEncoder {
     AvifEncoder(Arc::new(move |pixels, timeout| {
         let program = program.clone();
-        Box::pin(async move { avif::encode(&program, &pixels, timeout).await })
+        Box::pin(async move { stills::encode(&program, &pixels, timeout).await })
+    }))
+}
+
+fn picture_decoder(program: PathBuf) -> PictureDecoder {
+    PictureDecoder(Arc::new(move |file, timeout| {
+        let program = program.clone();
+        Box::pin(async move { stills::decode(&program, &file, timeout).await })
     }))
 }
 

@@ -24,9 +24,10 @@ use runtime::calls::{ask, call};
 use tasks::NodeContext;
 use tokio::time::sleep;
 
+use crate::chunks::{Chunks, other_renditions};
 use crate::copies::{Copies, Source};
 use crate::failure::AttemptError;
-use crate::order::{Limited, TIMEOUT_MAX, order};
+use crate::order::{TIMEOUT_MAX, order};
 use crate::outcome::failed;
 use crate::output::Output;
 use crate::process::ProcessError;
@@ -56,6 +57,7 @@ pub(crate) struct VideoWorker {
     pub(crate) program: PathBuf,
     pub(crate) copies: Copies,
     pub(crate) storage: FileStorage,
+    pub(crate) chunks: Chunks,
 }
 
 /// The worker of videos.
@@ -86,7 +88,21 @@ impl VideoWorker {
                 return self.delete_all(video).await.map_err(retry);
             }
         };
-        let Err(error) = self.attempt(video, task, &handle).await else { return Ok(()) };
+        // After a failure a task runs alone: another rendition may have caused it.
+        let is_shared = job.attempt == 1 && handle.client().router().roster().nodes.len() == 1;
+        let turn = match task {
+            TaskId::Encode(_, chunk) if is_shared => {
+                Some(self.chunks.turn(video.video, chunk).await)
+            }
+            TaskId::Encode(..)
+            | TaskId::Probe
+            | TaskId::Pictures
+            | TaskId::Sound(_)
+            | TaskId::Captions(_) => None,
+        };
+        let Err(error) = self.attempt(video, task, turn.is_some(), &handle).await else {
+            return Ok(());
+        };
         let is_permanent = error.is_of_file() && job.attempt >= FILE_ATTEMPTS_MAX;
         if job.is_last || is_permanent {
             tracing::warn!(video = %video.video, ?task, %error, "video task failed for good");
@@ -96,11 +112,13 @@ impl VideoWorker {
         Err(error.into())
     }
 
-    /// Runs a task, unless it is done or not wanted any more, and reports what has become of it.
+    /// Runs a task, unless it is done or not wanted any more, and reports what has become of it. If its process
+    /// `is_shared`, it makes the other renditions of the chunk too.
     async fn attempt(
         &self,
         video: VideoJob,
         task: TaskId,
+        is_shared: bool,
         handle: &JobHandle,
     ) -> Result<(), AttemptError> {
         let planned = ask(handle.client(), &video.video, &ReadPlan { task }).await;
@@ -110,14 +128,46 @@ impl VideoWorker {
             // An earlier attempt may have stored its object after the video was deleted, and died with its node.
             Err(UnknownVideoError::Unknown) => return self.delete_all(video).await,
         };
-        let limited = order(task, planned.plan.as_ref()).ok_or(AttemptError::NoTask)?;
+        let others =
+            if is_shared { other_renditions(video.video, task, handle).await? } else { Vec::new() };
+        let limited = |task| order(task, planned.plan.as_ref()).ok_or(AttemptError::NoTask);
+        let orders =
+            (limited(task)?, others.iter().map(|it| limited(*it)).collect::<Result<_, _>>()?);
+        let copy = self.copies.copy(video.video, self.upload(video.owner, video.video)).await?;
+        let progress = |done: u16| handle.progress(done.into(), Some(THOUSANDTHS));
+        let output = Output::start(&self.program, orders, copy.read()?, progress);
+        let mut output = output.map_err(AttemptError::Process)?;
+        let made = async {
+            let mut is_made = self.make(video, task, &mut output, handle).await?;
+            // What is not made here is left to its own job.
+            for other in others {
+                if is_made {
+                    output.go_on();
+                    is_made = self.make(video, other, &mut output, handle).await?;
+                }
+            }
+            Ok(())
+        };
+        let made = made.await;
+        keep(copy, handle);
+        made
+    }
+
+    /// Stores and reports what a process makes of a task. False if it has made nothing.
+    async fn make(
+        &self,
+        video: VideoJob,
+        task: TaskId,
+        output: &mut Output<impl FnMut(u16) + Send>,
+        handle: &JobHandle,
+    ) -> Result<bool, AttemptError> {
         let attempt = self.storage.id();
-        let Some(outcome) = self.make(video, (task, attempt), limited, handle).await? else {
-            return Ok(());
+        let Some(outcome) = self.store(video, (task, attempt), output, handle).await? else {
+            return Ok(false);
         };
         let VideoJob { owner, video, .. } = video;
         if !matches!(outcome, Outcome::Made(_)) {
-            return note(video, task, outcome, None, handle).await.map(drop);
+            return note(video, task, outcome, None, handle).await.map(|_| false);
         }
 
         let noted = note(video, task, outcome, Some(attempt), handle).await?;
@@ -133,24 +183,19 @@ impl VideoWorker {
             TaskNoted::Obsolete if is_wanted(video, task, handle).await? => {
                 Err(AttemptError::Superseded)
             }
-            TaskNoted::Taken | TaskNoted::Obsolete => Ok(()),
+            TaskNoted::Taken | TaskNoted::Obsolete => Ok(true),
             TaskNoted::OtherEncoder => Err(AttemptError::OtherEncoder),
         }
     }
 
-    /// Runs the process of a task, and stores what it makes. None if the task is not wanted any more: the process is
-    /// killed then.
-    async fn make(
+    /// Stores what a process makes of a task. None if the task is not wanted any more.
+    async fn store(
         &self,
         VideoJob { owner, video, .. }: VideoJob,
         (task, attempt): (TaskId, Id),
-        limited: Limited,
+        output: &mut Output<impl FnMut(u16) + Send>,
         handle: &JobHandle,
     ) -> Result<Option<Outcome>, AttemptError> {
-        let copy = self.copies.copy(video, self.upload(owner, video)).await?;
-        let progress = |done: u16| handle.progress(done.into(), Some(THOUSANDTHS));
-        let output = Output::start(&self.program, limited, copy.read()?, progress);
-        let mut output = output.map_err(AttemptError::Process)?;
         let mut is_stopped = false;
         let stored = {
             let (mut made, mut unwanted) =
@@ -173,7 +218,6 @@ impl VideoWorker {
             let said = output.said();
             tracing::info!(%video, ?task, %error, said, "video task failed");
         }
-        keep(copy, handle);
         outcome(ended, stored).map(Some)
     }
 

@@ -39,6 +39,17 @@ fi
 read -r behaviour
 case $behaviour in
 *"held in "*) case $1 in *'"from_frame":0,'*) held "${behaviour#*held in }" && exit ;; esac ;;
+*"three sizes"*)
+    # It has more sound tracks than are kept, and makes its sizes together or not at all.
+    sound='{"stream":1,"language":null,"title":null}'
+    four=$sound,$sound,$sound,$sound
+    case $1 in
+    \"probe\") report '{"probed":{"duration_ms":80000,"width":1280,"height":720,"rate":{"frames":30,"seconds":1},"is_hdr":false,
+        "sounds":['"$four,$four,$sound"'],"captions":[]}}' && exit ;;
+    *encode_all*) track avc1.64001e && track avc1.64001e && track avc1.64001e && exit ;;
+    *encode*) exit 3 ;;
+    esac
+    ;;
 *crash*) data header && kill -SEGV $$ ;;
 *quit*) echo "out of luck" >&2 && exit 3 ;;
 *hang*)
