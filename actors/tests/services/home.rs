@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use actors::feeds::api::{FeedId, Feeds, ITEMS_MAX, Page};
+use actors::feeds::api::{FeedId, Feeds, ITEMS_MAX, MeasureGaps, Page};
 use actors::page::PageLimit;
 use actors::posts::api::PostId;
 use entity::{Address, Key, Kind};
@@ -156,6 +156,26 @@ fn a_post_that_arrives_late_has_its_place() {
     world.settle();
     expected.reverse();
     assert_eq!(read_all(&mut world, 1, 20, |_| {}), expected);
+}
+
+#[test]
+fn what_was_shown_right_after_a_follow_stays() {
+    for seed in 0..SEEDS {
+        let mut world = world(seed, 1..3);
+        follow(&mut world, 1, 2);
+        let mut shown = Vec::new();
+        for _ in 0..60 {
+            match world.below(6) {
+                0 => _ = publish(&mut world, 2),
+                1 => world.call(&FeedId(user(1)), &MeasureGaps {}).expect("it never refuses"),
+                _ => _ = world.deliver(),
+            }
+            let page = read_all(&mut world, 1, 100, |_| ());
+            let stays = shown.iter().all(|it| page.contains(it));
+            assert!(stays, "seed {seed}: {page:?} after {shown:?}");
+            shown = page;
+        }
+    }
 }
 
 #[test]

@@ -105,6 +105,8 @@ named! {
         CrashUncounted,
         /// A feed takes a new follow for one whose author has published nothing before.
         GapForgotten,
+        /// A page takes an author's posts beyond the gap, which may not have been delivered yet.
+        GapOverread,
         /// A feed forgets accounts that its user begins to follow while they are hidden.
         HiddenFollowLost,
         /// A follow that comes at the same moment as a block outlives it.
@@ -143,5 +145,19 @@ named! {
         NotificationChannelUnchecked,
         /// A mail or push has a text that its reader may no longer read.
         DeliveryUnchecked,
+        /// A file is shown to those who may read none of the posts that show it.
+        FileUnchecked,
+        /// A share shows a post that its reader may not read.
+        ShareUnchecked,
+        /// The public channel shows posts across a block.
+        PublicChannelUnchecked,
+        /// The count of comments includes those that are not public.
+        PrivateCommentCounted,
+        /// The members of a conversation are listed for a former member.
+        ChatRosterUnchecked,
+        /// The channel of a conversation shows messages across a block.
+        ChatBlockUnchecked,
+        /// The presence of an account is shown to those from whom it is hidden.
+        PresenceUnchecked,
     }
 }

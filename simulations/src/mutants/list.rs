@@ -111,6 +111,7 @@ pub const GAMES: &[Game] = &[
     executors(Mutant::LeaseUnchecked, 500, &["jobs"]),
     executors(Mutant::CrashUncounted, 500, &["jobs"]),
     executors(Mutant::GapForgotten, 100, &["feeds"]),
+    executors(Mutant::GapOverread, 100, &["feeds"]).of("feeds"),
     executors(Mutant::HiddenFollowLost, 300, &["feeds"]).of("feeds"),
     executors(Mutant::BlockForgotten, 100, &["blocks"]),
     executors(Mutant::FollowersPostShown, 100, &["posts"]).of("posts"),

@@ -223,7 +223,7 @@ pub struct Newest {
 }
 
 /// What a feed knows of a page.
-#[data]
+#[data(version = 2, release = 3, previous = NewestPostsV1)]
 pub struct NewestPosts {
     /// The page begins with the first post older than this one.
     pub before: PostId,
@@ -233,8 +233,37 @@ pub struct NewestPosts {
     pub posts: Vec<FeedPost>,
     /// Authors whose posts the feed may lack.
     pub sources: SourceList,
+    /// The newest post to take from each source that pushes the later ones, at most [`SOURCES_MAX`]. None until the
+    /// cluster is finalized.
+    pub ends: Vec<FeedPost>,
     /// Whether [`MeasureGaps`] has something to ask.
     pub is_unmeasured: bool,
+}
+
+/// [`NewestPosts`] without the ends.
+#[data]
+pub struct NewestPostsV1 {
+    /// [`NewestPosts::before`]
+    pub before: PostId,
+    /// [`NewestPosts::since`]
+    pub since: PostId,
+    /// [`NewestPosts::posts`], at most as many.
+    pub posts: Vec<FeedPost>,
+    /// [`NewestPosts::sources`]
+    pub sources: SourceList,
+    /// [`NewestPosts::is_unmeasured`]
+    pub is_unmeasured: bool,
+}
+
+impl Upgrade<NewestPostsV1> for NewestPosts {
+    fn up(NewestPostsV1 { before, since, posts, sources, is_unmeasured }: NewestPostsV1) -> Self {
+        Self { before, since, posts, sources, ends: Vec::new(), is_unmeasured }
+    }
+
+    fn down(&self) -> NewestPostsV1 {
+        let Self { before, since, posts, sources, is_unmeasured, .. } = self.clone();
+        NewestPostsV1 { before, since, posts, sources, is_unmeasured }
+    }
 }
 
 /// A post of a feed.

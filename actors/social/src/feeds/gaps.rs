@@ -8,6 +8,9 @@
 //! read, or one of the next arrivals, lets the feed ask how far the gap reaches ([`MeasureGaps`]), and the author answers
 //! with its newest post of that time ([`GapMeasured`]). Follow, unfollow and question take the same link, so the author
 //! answers while it knows the follower because of that very follow, or not at all.
+//!
+//! **A page takes from an author only what is in the gap** ([`newest_taken`]), so what it has shown is in later pages too.
+//! A later post would be missing from a page that does not ask the author, until its delivery has arrived.
 
 use base::accounts::api::UserId;
 use entity::{Context, Handle, Id, Never, Table, Time, data};
@@ -123,6 +126,29 @@ pub(super) fn open(author: UserId, cx: &mut Context<'_, Feed>) {
     if cx.get::<Gaps>(&author).is_some() {
         set(author, Some(Gap::Pulled), cx);
     }
+}
+
+/// The newest post that a page may take from an author whose gap has this end; none if it may take any.
+///
+/// A gap that is not measured yet will reach at least to the time of the question: the author handles it later, by the
+/// hybrid clock. If it has not been asked yet, that time is now or later.
+pub(super) fn newest_taken(
+    end: PostId,
+    author: UserId,
+    view: &Context<'_, Feed>,
+) -> Option<PostId> {
+    if probe::mutant!(GapOverread) {
+        return Some(PostId::MAX);
+    }
+    if end < ENDLESS {
+        return Some(end);
+    }
+    let time = match view.get::<Gaps>(&author)? {
+        Gap::Unknown => view.now(),
+        Gap::Asked { at } => at,
+        Gap::Until { .. } | Gap::Pulled => return None,
+    };
+    Some(PostId(Id::of_record(time, u32::MAX, 0)))
 }
 
 /// Whether there are follows of an earlier release that have no gaps yet.

@@ -10,7 +10,7 @@ use crate::feeds::home_item::HomeItem;
 use crate::feeds::hydrate::{HYDRATION_STEPS_MAX, Hydrated};
 use crate::feeds::merge::{Candidate, Merge};
 use crate::feeds::rank::rank;
-use crate::feeds::sources::{ask, posts_of_each};
+use crate::feeds::sources::{ask, positions, posts_of_each};
 use crate::follows::api::FOLLOWING_MAX;
 use crate::posts::api::PostId;
 
@@ -118,11 +118,10 @@ impl Round {
         }
         let mut merge = Merge::new(&newest, limit.items());
         let mut steps = 1 + HYDRATION_STEPS_MAX;
-        let mut sources = newest.sources;
+        let mut sources = newest.sources.clone();
         let each = posts_of_each(sources.authors.len(), limit);
         loop {
-            let asked = sources.authors.into_iter().map(|author| (author, newest.before));
-            steps += ask(&mut merge, asked.collect(), each, cx)?;
+            steps += ask(&mut merge, positions(&sources.authors, &newest), each, cx)?;
             let Some(after) = sources.next else { break };
             sources = cx.ask(&feed, &Sources { after })??;
             steps += 1;

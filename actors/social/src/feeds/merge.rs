@@ -97,6 +97,7 @@ mod tests {
             since: post(since),
             posts: posts.collect(),
             sources: SourceList { authors: Vec::new(), next: None },
+            ends: Vec::new(),
             is_unmeasured: false,
         }
     }

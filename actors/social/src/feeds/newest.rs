@@ -24,20 +24,27 @@ impl Answer<Newest> for Feed {
         let Window { posts, since } = Window::read(before, count, view);
         let has_old_follows = gaps::has_old_follows(view);
         let mut reach = Reach { before, count, since, newest: BTreeSet::new() };
-        let sources = if before <= since {
+        let reaching = if before <= since {
             // Of what is older than the window, the feed knows nothing.
             reach.since = PostId::MIN;
             None
         } else {
             posts.keys().rev().take(count).for_each(|post| reach.take(*post));
-            (!has_old_follows).then(|| reach.sources(view)).flatten()
+            (!has_old_follows).then(|| reach.gaps(view)).flatten()
         };
+        let end = |&(end, author): &(PostId, UserId)| {
+            Some(FeedPost { author, post: gaps::newest_taken(end, author, view)? })
+        };
+        let ends = reaching.iter().flatten().filter_map(end).collect();
+        let authors = reaching.map(|it| it.into_iter().map(|(_, author)| author).collect());
+        let sources = authors.map(|authors| SourceList { authors, next: None });
         let posts = posts.range(reach.since..).rev().take(count);
         Ok(NewestPosts {
             before,
             since: reach.since,
             posts: posts.map(|(post, author)| FeedPost { author: *author, post: *post }).collect(),
             sources: sources.unwrap_or_else(|| everyone(None, view)),
+            ends,
             is_unmeasured: has_old_follows || gaps::has_unknown(view),
         })
     }
@@ -71,9 +78,9 @@ impl Reach {
         }
     }
 
-    /// The authors whose gaps reach into the page; none when they are too many. Each gap ends with a post, which
-    /// fills the page as well, so there are few of them even if nobody whom the user follows has published since.
-    fn sources(&mut self, view: &Context<'_, Feed>) -> Option<SourceList> {
+    /// The ends and authors of the gaps that reach into the page; none when they are too many. Each gap ends with a post,
+    /// which fills the page as well, so there are few of them even if nobody whom the user follows has published since.
+    fn gaps(&mut self, view: &Context<'_, Feed>) -> Option<Vec<(PostId, UserId)>> {
         let mut gaps = Vec::new();
         for (end, author) in gap_ends(view) {
             if end < self.since {
@@ -87,9 +94,8 @@ impl Reach {
                 self.take(end);
             }
         }
-        let reaching = gaps.into_iter().filter(|(end, _)| self.since <= *end);
-        let authors = reaching.map(|(_, author)| author).collect();
-        Some(SourceList { authors, next: None })
+        gaps.retain(|(end, _)| self.since <= *end);
+        Some(gaps)
     }
 }
 
