@@ -15,7 +15,7 @@
 //! - [`public_feed`]: posts of all authors, for visitors without an account
 //! - `channel`: live channel of a feed
 //! - [`service`]: service definition
-//! - `workload`: simulation workload
+//! - `workload`, `newcomer_workload`: simulation workload
 
 pub mod api;
 mod channel;
@@ -30,6 +30,8 @@ mod home_item;
 mod hydrate;
 mod members_feed;
 mod merge;
+#[cfg(feature = "simulated")]
+mod newcomer_workload;
 mod newest;
 pub mod public_feed;
 mod rank;

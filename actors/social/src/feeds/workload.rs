@@ -12,6 +12,7 @@ use workload::{Call, Chance, Done, Odds, PendingOperations, Under, View, Workloa
 use crate::blocks::api::{Block, BlockerId, FindHidden, Mute, Unblock, Unmute};
 use crate::feeds::api::{Backlog, FanOutId, FeedId, HomeItem, ITEMS_MAX, MeasureGaps};
 use crate::feeds::home_feed::{FeedOrder, HomeFeed};
+use crate::feeds::newcomer_workload::Newcomers;
 use crate::follows::api::{Follow, FollowError, FollowerId, Unfollow};
 use crate::follows::workload::followed;
 use crate::posts::api::{
@@ -22,6 +23,9 @@ use crate::posts::workload::archive;
 
 /// The first user of this workload. Authors come first, then readers.
 const USERS_FROM: u128 = 4_000_000;
+
+/// The first of the newcomers, behind all readers.
+const NEWCOMERS_FROM: u128 = USERS_FROM + 100_000;
 
 /// How often one author publishes more than a feed keeps.
 const NOISE: Odds = Odds(40_000);
@@ -46,6 +50,8 @@ struct Reading {
     /// An author who publishes more than a feed keeps before others do anything.
     noisy: Option<UserId>,
     pending: PendingOperations<Operation>,
+    /// One more client.
+    newcomers: Newcomers,
     /// Posts that their authors know of, and have not been asked to delete.
     published: BTreeMap<UserId, BTreeSet<PostId>>,
 }
@@ -68,6 +74,7 @@ impl Reading {
             crowd: None,
             noisy: None,
             pending: PendingOperations::default(),
+            newcomers: Newcomers::new(UserId(Id(USERS_FROM)), NEWCOMERS_FROM),
             published: BTreeMap::new(),
         };
         let sizes = [250, 254, 257, pull_above_followers - 4, pull_above_followers + 1, 520];
@@ -236,7 +243,7 @@ fn without(posts: &[PostId], others: &[PostId]) -> Vec<PostId> {
 
 impl Workload for Reading {
     fn clients(&self) -> usize {
-        self.clients
+        self.clients + 1
     }
 
     fn ground(&mut self, chance: &mut Chance) -> Vec<Call> {
@@ -265,6 +272,9 @@ impl Workload for Reading {
     }
 
     fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        if client == self.clients {
+            return self.newcomers.next(chance);
+        }
         // Half of all changes concern one author and one reader, so that follows and mutes meet in every order.
         let (authors, readers) = if chance.flips() { (self.authors, self.readers) } else { (1, 1) };
         let author = self.author(chance.below(authors));
@@ -293,6 +303,9 @@ impl Workload for Reading {
     }
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        if client == self.clients {
+            return self.newcomers.learn(done, &self.published);
+        }
         let operation = self.pending.end(client);
         if let Done::Refusal(refusal) = done {
             let is_blocked = matches!(FollowError::decode(refusal), Ok(FollowError::Blocked));

@@ -1,0 +1,126 @@
+//! Simulation workload, a part of that of feeds: users follow an author and read at once. What a page has shown stays.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+
+use base::accounts::api::UserId;
+use base::page::PageLimit;
+use entity::Id;
+use workload::{Call, Chance, Done, holds};
+
+use crate::feeds::api::{FeedId, MeasureGaps, Newest, NewestPosts};
+use crate::feeds::merge::Merge;
+use crate::feeds::sources::positions;
+use crate::follows::api::{Follow, FollowerId};
+use crate::posts::api::{AuthorId, PostId, PostIds, PostIdsPage};
+
+/// Users who come, one after the other: each is one more delivery of every post.
+const NEWCOMERS: u32 = 8;
+
+/// Pages that each of them reads.
+const PAGES: u32 = 12;
+
+/// A client that makes pages as the home feed does, call by call, while others publish.
+#[derive(Debug)]
+pub(super) struct Newcomers {
+    author: UserId,
+    first: u128,
+    /// Pages of all of them so far.
+    pages: u32,
+    step: Step,
+    /// What the one who reads now has seen.
+    shown: BTreeSet<PostId>,
+}
+
+/// The call that comes next, or is under way.
+#[derive(Debug, Default)]
+enum Step {
+    Follow,
+    Measure,
+    #[default]
+    Choose,
+    AskFeed(PageLimit),
+    AskAuthor(PageLimit, NewestPosts, PostId),
+}
+
+impl Newcomers {
+    pub(super) fn new(author: UserId, first: u128) -> Self {
+        Self { author, first, pages: 0, step: Step::Follow, shown: BTreeSet::new() }
+    }
+
+    fn reader(&self) -> UserId {
+        UserId(Id(self.first + u128::from(self.pages / PAGES)))
+    }
+
+    pub(super) fn next(&mut self, chance: &mut Chance) -> Option<Call> {
+        let feed = FeedId(self.reader());
+        match self.step {
+            Step::Follow => (self.pages < NEWCOMERS * PAGES)
+                .then(|| Call::command(&FollowerId(feed.0), &Follow { user: self.author })),
+            Step::Measure => Some(Call::command(&feed, &MeasureGaps {})),
+            Step::Choose => {
+                // A long page reaches back into the gap, a short one soon does not.
+                let limit = PageLimit::try_from(*chance.pick(&[1, 20])).expect("within its range");
+                self.step = Step::AskFeed(limit);
+                self.next(chance)
+            }
+            Step::AskFeed(limit) => {
+                Some(Call::query(&feed, &Newest { before: PostId::MAX, item: None, limit }))
+            }
+            Step::AskAuthor(limit, _, before) => {
+                Some(Call::query(&AuthorId(self.author), &PostIds { before, limit }))
+            }
+        }
+    }
+
+    /// `kept` has the posts that nobody has tried to delete.
+    pub(super) fn learn(
+        &mut self,
+        done: &Done,
+        kept: &BTreeMap<UserId, BTreeSet<PostId>>,
+    ) -> Result<(), String> {
+        holds(!matches!(done, Done::Refusal(_)), || format!("{:?} is refused", self.step))?;
+        let (limit, newest, pulled) = match mem::take(&mut self.step) {
+            Step::Follow | Step::Measure | Step::Choose => return Ok(()),
+            Step::AskFeed(limit) => {
+                let Some(newest) = done.reply::<NewestPosts>() else { return Ok(()) };
+                let sources = positions(&newest.sources.authors, &newest);
+                if let Some((_, before)) = sources.into_iter().find(|it| it.0 == self.author) {
+                    self.step = Step::AskAuthor(limit, newest, before);
+                    return Ok(());
+                }
+                (limit, newest, PostIdsPage { posts: Vec::new(), next: None })
+            }
+            Step::AskAuthor(limit, newest, _) => {
+                let Some(pulled) = done.reply() else { return Ok(()) };
+                (limit, newest, pulled)
+            }
+        };
+        let mut merge = Merge::new(&newest, limit.items());
+        merge.add(self.author, pulled);
+        let (page, next) = merge.page();
+        let page: BTreeSet<PostId> = page.into_iter().map(|it| it.post).collect();
+        let is_kept = |post| kept.get(&self.author).is_some_and(|it| it.contains(post));
+        let mut due = self.shown.range(next.unwrap_or(PostId::MIN)..);
+        if let Some(post) = due.find(|it| is_kept(*it) && !page.contains(*it)) {
+            return Err(format!("{} has seen {post}, which the next page lacks", self.reader()));
+        }
+        self.turn(page, &newest);
+        Ok(())
+    }
+
+    /// Notes a page, and says what follows it.
+    fn turn(&mut self, mut page: BTreeSet<PostId>, newest: &NewestPosts) {
+        self.pages += 1;
+        if self.pages.is_multiple_of(PAGES) {
+            self.shown.clear();
+            self.step = Step::Follow;
+        } else if newest.is_unmeasured {
+            // This page ends at the time of the feed's clock, and the clocks of a simulation jump back.
+            self.step = Step::Measure;
+        } else if newest.ends.len() == newest.sources.authors.len() {
+            // Until the cluster is finalized, sources have no ends.
+            self.shown.append(&mut page);
+        }
+    }
+}
