@@ -6,6 +6,7 @@ mod changes;
 mod chat;
 mod feeds;
 mod home;
+mod lifecycle;
 mod notifications;
 mod sagas;
 mod world;

@@ -105,6 +105,8 @@ named! {
         CrashUncounted,
         /// A feed takes a new follow for one whose author has published nothing before.
         GapForgotten,
+        /// A page takes an author's posts beyond the gap, which may not have been delivered yet.
+        GapOverread,
         /// A feed forgets accounts that its user begins to follow while they are hidden.
         HiddenFollowLost,
         /// A follow that comes at the same moment as a block outlives it.
