@@ -84,7 +84,7 @@ export const en = {
     ready: '',
     infected: 'Deleted: it had a virus',
     too_large_to_scan: 'Deleted: too large to be scanned for viruses',
-    unreadable: 'Deleted: it could not be read',
+    unreadable: 'Not shown: it could not be read',
   },
   deleteFile: 'Delete file',
   deleteFileOf: (name: string) => `Delete ${name}`,

@@ -76,7 +76,7 @@ export const ko: Texts = {
     ready: '',
     infected: '삭제됨: 바이러스가 있었어요',
     too_large_to_scan: '삭제됨: 바이러스를 검사하기에 너무 커요',
-    unreadable: '삭제됨: 읽을 수 없었어요',
+    unreadable: '표시되지 않음: 읽을 수 없었어요',
   },
   deleteFile: '파일 삭제',
   deleteFileOf: (name) => `${name} 삭제`,

@@ -257,7 +257,7 @@ async fn an_access_token_takes_the_place_of_a_password() {
             mail_oauth_scope: "mail".to_owned(),
             ..settings
         };
-        let Some(relay) = Post::open_with(&files, with_oauth, &ports).await else { return };
+        let Some(relay) = Post::open(&files, with_oauth).await else { return };
         let sent = relay.send("ann@example.com").await;
         assert_eq!(outcome(&sent).0, expected, "{sent:?}");
     }
