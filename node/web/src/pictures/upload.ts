@@ -9,10 +9,15 @@ import { firstFrame, isCalm } from './motion';
 
 export type FileView = components['schemas']['FileView'];
 
-/** What the server recognises as pictures. Phones that have others convert them when a page asks for these. */
-export const PICTURE_TYPES = ['image/jpeg', 'image/png', 'image/webp', 'image/gif'];
+/** Pictures that every browser shows. */
+const SHOWN_TYPES = ['image/jpeg', 'image/png', 'image/webp', 'image/gif'];
+/** The server reads these as well. They go by name, since some systems do not know their types. */
+const PICTURE_ENDINGS = ['.avif', '.bmp', '.heic', '.heif', '.tif', '.tiff'];
+export const PICTURE_TYPES = [...SHOWN_TYPES, ...PICTURE_ENDINGS];
+const isPictureFile = ({ type, name }: File) =>
+  SHOWN_TYPES.includes(type) || PICTURE_ENDINGS.some((it) => name.toLowerCase().endsWith(it));
 const MOVING_TYPES = ['image/gif', 'image/webp'];
-const PICTURE_BYTES_MAX = 40_000_000;
+const PICTURE_BYTES_MAX = 100_000_000;
 const VIDEO_BYTES_MAX = 1_000_000_000;
 // Some systems do not know these types.
 const VIDEO_NAMES = /\.(mkv|m2ts|mts|ts)$/i;
@@ -71,6 +76,8 @@ export class Upload {
     const stage = this.stage.value;
     // The server has no small pictures of videos.
     if (this.isVideo) return this.source ? this.address : undefined;
+    if (this.source && !SHOWN_TYPES.includes(this.source.type))
+      return stage.is === 'ready' ? addressOf(me.value!.user, stage.picture.file, 'small') : undefined;
     if (!isCalm.value) return this.address;
     if (stage.is !== 'ready') return MOVING_TYPES.includes(this.source?.type ?? '') ? undefined : this.address;
     const { file, is_animated } = stage.picture;
@@ -80,7 +87,7 @@ export class Upload {
   /** The name of a file that is neither a picture nor a video. */
   get otherName() {
     const { source, wanted, isVideo } = this;
-    return wanted === 'files' && source && !isVideo && !PICTURE_TYPES.includes(source.type) ? source.name : null;
+    return wanted === 'files' && source && !isVideo && !isPictureFile(source) ? source.name : null;
   }
 
   /** The picture with its description, once it can be shown. */
@@ -135,7 +142,7 @@ const kindFault = (wanted: Wanted): Fault => (wanted === 'pictures' ? 'no_pictur
 
 function faultOf(file: File, wanted: Wanted): Fault | null {
   if (isVideoFile(file) && wanted !== 'pictures') return file.size > VIDEO_BYTES_MAX ? 'video_size' : null;
-  if (!PICTURE_TYPES.includes(file.type)) return wanted === 'files' ? null : kindFault(wanted);
+  if (!isPictureFile(file)) return wanted === 'files' ? null : kindFault(wanted);
   return file.size > PICTURE_BYTES_MAX ? 'picture_size' : null;
 }
 
