@@ -3,23 +3,30 @@
 /// Bytes of an entry: its tag, its type, a count, and a value of up to four bytes.
 const ENTRY_BYTES: usize = 12;
 
-/// Tags: the kind of picture, its width, further pictures, Exif data, its part on interoperability, the version of DNG.
+/// Tags: the kind of picture, its width, its compression, further pictures, Exif data, its part on interoperability, the version of DNG.
 const SUBFILE_TYPE: u16 = 254;
 const WIDTH: u16 = 256;
+const COMPRESSION: u16 = 259;
 const SUB_DIRECTORIES: u16 = 330;
 const EXIF: u16 = 0x8769;
 const INTEROPERABILITY: u16 = 0xa005;
 const DNG_VERSION: u16 = 0xc612;
 
+/// Compressions that `FFmpeg` decodes reliably: none, three of fax machines, LZW, Deflate (twice) and `PackBits`.
+/// Of JPEG it can make a black picture without an error.
+const DECODED: [u16; 8] = [1, 2, 3, 4, 5, 8, 32_946, 32_773];
+
 /// Tag of the rule that a camera has followed, in the part on interoperability.
 const RULE: u16 = 1;
 
-/// Whether a file is one picture, and neither a document of several pages nor a raw file that begins with a preview.
+/// Whether a file is one picture that can be decoded, and neither a document of several pages nor a raw file that begins with a preview.
 pub(crate) fn is_one_picture(file: &[u8]) -> bool {
     Directory::first(file).is_some_and(|it| {
         let is_preview = it.number(SUBFILE_TYPE).is_some_and(|it| it & 1 == 1);
         let has_more = [SUB_DIRECTORIES, DNG_VERSION].iter().any(|tag| it.value(*tag).is_some());
-        it.value(WIDTH).is_some() && it.is_last && !is_preview && !has_more
+        let compression = it.value(COMPRESSION).and_then(|it| ordered(file, &it));
+        let is_decoded = compression.is_none_or(|it| DECODED.contains(&u16::from_be_bytes(it)));
+        it.value(WIDTH).is_some() && it.is_last && is_decoded && !is_preview && !has_more
     })
 }
 
@@ -94,6 +101,8 @@ mod tests {
             (file(&[(SUBFILE_TYPE, 1), (WIDTH, 9)], 0), false),
             (file(&[(WIDTH, 9), (SUB_DIRECTORIES, 8)], 0), false),
             (file(&[(WIDTH, 9), (DNG_VERSION, 1)], 0), false),
+            (file(&[(WIDTH, 9), (COMPRESSION, 5 << 16)], 0), true),
+            (file(&[(WIDTH, 9), (COMPRESSION, 7 << 16)], 0), false),
             (file(&[], 0), false),
         ];
         for (file, expected) in &cases {
