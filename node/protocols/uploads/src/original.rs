@@ -27,12 +27,12 @@ const BOXES_MAX: usize = 8;
 const MOVIE_BYTES_MAX: u64 = 16 << 20;
 
 /// Formats of pictures and videos with fields for a location: an offset, and the bytes there.
-const SIGNATURES: [(usize, &[u8]); 30] = [
+const SIGNATURES: [(usize, &[u8]); 31] = [
     // MP4, QuickTime, HEIC, AVIF, CR3
     (4, b"ftyp"),
     (4, b"moov"),
     (4, b"mdat"),
-    // Matroska, AVI, ASF, FLV, MPEG program stream, MXF, Ogg Theora with and without an index, DV, NUT, RealMedia
+    // Matroska, AVI, ASF, FLV, MPEG program stream, MXF, Ogg Theora with and without an index, DV, NUT, RealMedia, WTV
     (0, b"\x1A\x45\xDF\xA3"),
     (8, b"AVI "),
     (0, b"\x30\x26\xB2\x75"),
@@ -44,6 +44,7 @@ const SIGNATURES: [(usize, &[u8]); 30] = [
     (0, b"\x1F\x07\0"),
     (0, b"nut/multimedia"),
     (0, b".RMF"),
+    (0, b"\xB7\xD8\0\x20\x37\x49\xDA\x11"),
     // TIFF, and the raw formats of cameras
     (0, b"II*\0"),
     (0, b"MM\0*"),
@@ -76,46 +77,66 @@ pub(crate) async fn may_hold_location(
     found: &Found,
     audience: FileAudience,
 ) -> Result<bool, Problem> {
-    if !is_picture_or_video(&read(storage, found, 0..START_BYTES).await?) {
+    let start = read(storage, found, 0..START_BYTES).await?;
+    if matches!(start.get(4..12), Some(b"ftypM4A " | b"ftypM4B ")) {
+        return Ok(!is_mp4_with(storage, found, is_sound).await?);
+    }
+    if !is_picture_or_video(&start) {
         return Ok(false);
     }
     let is_promised = matches!(audience, FileAudience::Untracked | FileAudience::PublicBackfilled);
-    Ok(!is_promised || !is_bare_mp4(storage, found).await?)
+    Ok(!is_promised || !is_mp4_with(storage, found, is_bare).await?)
 }
 
 fn is_picture_or_video(start: &[u8]) -> bool {
     let has = |at: usize, bytes: &[u8]| start.get(at..).is_some_and(|it| it.starts_with(bytes));
-    let is_sound = has(4, b"ftypM4A ") || has(4, b"ftypM4B ");
     let is_stream = |first: usize, packet: usize| (0..3).all(|it| has(first + it * packet, b"G"));
     let is_quicktime =
         has(0, b"\0") && [b"wide", b"free", b"skip", b"pnot"].iter().any(|it| has(4, *it));
     let is_listed = SIGNATURES.iter().any(|(at, bytes)| has(*at, bytes));
     let is_shifted = (1..=STRAY_BYTES_MAX)
         .any(|at| has(at, b"\xFF\xD8\xFF") || has(at, b"\x89PNG") || has(at + 8, b"WEBPVP8"));
-    is_listed && !is_sound || is_shifted || is_quicktime || is_stream(0, 188) || is_stream(4, 192)
+    is_listed || is_shifted || is_quicktime || is_stream(0, 188) || is_stream(4, 192)
 }
 
-/// Whether a file is an MP4 file of known boxes only, none of which has room for a location.
-async fn is_bare_mp4(storage: &FileStorage, found: &Found) -> Result<bool, Problem> {
+/// Whether a file is an MP4 file all of whose boxes pass `accepts`. It gets their types and, but for media data,
+/// their contents.
+async fn is_mp4_with(
+    storage: &FileStorage,
+    found: &Found,
+    accepts: fn([u8; 4], &[u8]) -> bool,
+) -> Result<bool, Problem> {
     let mut at = 0;
     for _ in 0..BOXES_MAX {
         let head = read(storage, found, at..at + 8).await?;
         let Some((bytes, kind)) = box_head(&head) else { return Ok(false) };
         let end = at + u64::from(bytes);
-        let is_bare = match &kind {
-            b"ftyp" | b"mdat" => true,
-            b"free" | b"wide" => bytes == 8,
-            b"moov" if end - at <= MOVIE_BYTES_MAX => {
-                has_bare_boxes(kind, &read(storage, found, at + 8..end).await?)
-            }
-            _ => false,
-        };
-        if !is_bare || end >= found.size() {
-            return Ok(is_bare);
+        let is_accepted = kind == *b"mdat"
+            || end - at <= MOVIE_BYTES_MAX
+                && accepts(kind, &read(storage, found, at + 8..end).await?);
+        if !is_accepted || end >= found.size() {
+            return Ok(is_accepted);
         }
         at = end;
     }
     Ok(false)
+}
+
+/// Whether a box at the top of a file has no room for a location.
+fn is_bare(kind: [u8; 4], content: &[u8]) -> bool {
+    match &kind {
+        b"ftyp" => true,
+        b"free" | b"wide" => content.is_empty(),
+        b"moov" => has_bare_boxes(kind, content),
+        _ => false,
+    }
+}
+
+/// Whether a box at the top of a sound file names neither a video track nor a location. Titles and covers are fine.
+fn is_sound(_kind: [u8; 4], content: &[u8]) -> bool {
+    let marks: [&[u8]; 5] =
+        [b"hdlr\0\0\0\0\0\0\0\0vide", b"mhlrvide", b"\xA9xyz", b"loci\0", b"location.ISO6709"];
+    !marks.iter().any(|mark| content.windows(mark.len()).any(|it| it == *mark))
 }
 
 /// Whether the content of a box describes picture, sound and subtitle tracks, the encoder, and nothing else.

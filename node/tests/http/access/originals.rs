@@ -64,7 +64,7 @@ async fn pictures_are_served_without_their_metadata() {
 async fn originals_that_are_not_cleaned_are_served_to_their_owner_only() {
     let rig = Rig::start(&with_worker()).await;
     let (ann, ben) = (rig.register("ann").await, rig.register("ben").await);
-    let starts: [(&[u8], u16); 11] = [
+    let starts: [(&[u8], u16); 14] = [
         (b"\0\0\0\x14ftypqt  ", 403),
         (b"\0\0\0\x18ftypcrx ", 403),
         // They begin like pictures, and cannot be read.
@@ -76,6 +76,9 @@ async fn originals_that_are_not_cleaned_are_served_to_their_owner_only() {
         (b"RIFF\0\0\0\0AVI ", 403),
         (b"nut/multimedia container\0", 403),
         (b"\0\xFF\xD8\xFF\xE1", 403),
+        (b"\0\0\0\x0CftypM4A \0\0\x01\0moov\xA9xyz", 403),
+        (b"\0\0\0\x0CftypM4A \0\0\x01\0moovmhlrvide", 403),
+        (b"\0\0\0\x0CftypM4A \0\0\x01\0moov\xA9nam", 200),
         (b"We meet at ", 200),
     ];
     let [of_ann, of_ben] = [&ann, &ben].map(|it| format!("Authorization: Bearer {}", it.token));
