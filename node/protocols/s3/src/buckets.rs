@@ -1,8 +1,9 @@
 //! Buckets, their versioning and their CORS rules.
 
 use files::objects::api::{
-    BucketOption, BucketOptions, BucketView, CorsRule, CreateBucket, DeleteBucket, ListBuckets,
-    NamedCorsRule, ReadBucket, ReadOptions, SetOption, StorageId, Versioning,
+    AbortUpload, BucketOption, BucketOptions, BucketView, CorsRule, CreateBucket, DeleteBucket,
+    ListBuckets, ListUploads, ListVersions, NamedCorsRule, PageVersions, ReadBucket, ReadOptions,
+    SetOption, StorageId, Versioning,
 };
 use s3s::dto::{
     Bucket, BucketVersioningStatus, CORSConfiguration, CORSRule, CreateBucketConfiguration,
@@ -50,6 +51,19 @@ impl Backend {
         request: S3Request<DeleteBucketInput>,
     ) -> S3Result<DeleteBucketOutput> {
         let (owner, bucket) = (owner(&request)?, request.input.bucket);
+        let list =
+            ListVersions { bucket: bucket.clone(), prefix: String::new(), after: None, limit: 1 };
+        let first = self.page_versions(owner, &PageVersions { list, after_version: None }).await?;
+        // Uploads under way end with a bucket that is otherwise empty.
+        if first.versions.is_empty() {
+            let list = ListUploads { bucket: bucket.clone(), prefix: String::new() };
+            for it in self.objects.ask(owner, &list).await.map_err(failed)?.uploads {
+                self.objects
+                    .call(owner, &AbortUpload { upload: it.upload })
+                    .await
+                    .map_err(failed)?;
+            }
+        }
         self.objects.call(owner, &DeleteBucket { bucket }).await.map_err(failed)?;
         Ok(DeleteBucketOutput {})
     }

@@ -173,7 +173,9 @@ def versions(s3: Any) -> None:
     assert marker["IsLatest"]
     s3.delete_object(Bucket="history", Key="a", VersionId=marker["VersionId"])
     assert s3.get_object(Bucket="history", Key="a")["Body"].read() == b"two"
+    s3.create_multipart_upload(Bucket="history", Key="unfinished")
     assert refused(s3.delete_bucket, Bucket="history") == "BucketNotEmpty"
+    assert len(s3.list_multipart_uploads(Bucket="history")["Uploads"]) == 1
     everything = s3.list_object_versions(Bucket="history")["Versions"]
     wanted = [{"Key": it["Key"], "VersionId": it["VersionId"]} for it in everything]
     assert len(s3.delete_objects(Bucket="history", Delete={"Objects": wanted})["Deleted"]) == 3
