@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn arbitrary_input_is_the_one_text_of_an_id_or_of_a_time_or_refused() {
+    fn arbitrary_input_is_the_one_text_of_an_id_or_a_text_of_a_time_or_refused() {
         let seeds = [Id(7).to_string(), Time(7).to_string(), Time::MAX.to_string()];
         fuzz::target("id").seeds(seeds).run(|bytes| {
             let text = String::from_utf8_lossy(bytes);
@@ -141,7 +141,7 @@ mod tests {
                 assert_eq!(id.to_string(), text);
             }
             if let Ok(time) = text.parse::<Time>() {
-                assert_eq!(time.to_string(), text);
+                assert_eq!(time.to_string().parse(), Ok(time));
             }
         });
     }

@@ -60,7 +60,7 @@ async function talk({ way, read, write, connect }) {
   await room.ready();
   await rejects(ann.rpc('Me'), { code: 401 });
 
-  const ben = connect(second, { token: sign({ sub: user, info: 'Бен', channels: [other], subs: { [channel]: { info: [1] } } }) });
+  const ben = connect(second, { token: sign({ sub: user, info: 'Бен', subs: { [other]: {}, [channel]: { info: [1] } } }) });
   const [benGot, benEnded] = ['publication', 'disconnected'].map((it) => events(ben, it));
   const { info } = await joined((it) => it.info.user === user);
   equal([read(info.connInfo), read(info.chanInfo)], ['Бен', [1]]);
