@@ -84,7 +84,7 @@ async fn pictures_are_posted_and_looked_at_in_a_browser() {
     let expected = json!({
         "failed": "roost does not answer. Check your connection, or try again in a moment.",
         "canSendEarly": false,
-        "refused": "This is neither a video nor a picture that browsers show. Use JPEG, PNG, GIF or WebP.",
+        "refused": "This is neither a video nor a picture that can be shown. Use JPEG, PNG, HEIC, GIF or WebP.",
         "seen": [["The sky over the nest", true], ["Picture 2 of 3", true], ["Picture 3 of 3", true]],
         "described": "The sky over the nest",
         "next": "Picture 2 of 3",
