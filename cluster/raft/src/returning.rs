@@ -34,13 +34,15 @@ const PERIOD_OPEN: Duration = Duration::from_secs(1);
 #[derive(Default)]
 pub(crate) struct Gate(Shared<Votes>);
 
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, PartialEq)]
 enum Votes {
     #[default]
     ForAll,
     ForNobody,
     /// For those whose log goes as far, or farther.
     From(LogId),
+    /// The member has stopped. Its log may be another member's by now.
+    Stopped,
 }
 
 /// Another member's report to a restarting member.
@@ -74,14 +76,24 @@ impl Gate {
     pub(crate) fn lets(&self, last: Option<LogId>) -> bool {
         match self.0.with(|it| *it) {
             Votes::ForAll => true,
-            Votes::ForNobody => false,
+            Votes::ForNobody | Votes::Stopped => false,
             Votes::From(shortest) => last >= Some(shortest),
         }
     }
 
     /// Whether the member may stand for election.
     pub(crate) fn is_open(&self) -> bool {
-        matches!(self.0.with(|it| *it), Votes::ForAll)
+        self.0.with(|it| *it == Votes::ForAll)
+    }
+
+    /// Closes it for good.
+    pub(crate) fn stop(&self) {
+        self.0.with(|it| *it = Votes::Stopped);
+    }
+
+    /// Runs `change`, unless the member has stopped. It does not stop meanwhile.
+    fn unless_stopped<T>(&self, change: impl FnOnce(&mut Votes) -> T) -> Option<T> {
+        self.0.with(|it| (*it != Votes::Stopped).then(|| change(it)))
     }
 }
 
@@ -104,7 +116,7 @@ impl Group {
     }
 
     fn set_votes(&self, votes: Votes) {
-        self.gate().0.with(|it| *it = votes);
+        self.gate().unless_stopped(|it| *it = votes);
         self.raft().runtime_config().elect(self.gate().is_open());
     }
 
@@ -180,9 +192,13 @@ impl Group {
 
     /// Stops this member because it has lost data; its node rejoins under a new member id.
     async fn condemn(&self) -> io::Result<()> {
+        // The log of a member that was removed during the check is empty, and has lost nothing.
+        let Some(condemned) = self.gate().unless_stopped(|_| self.storage().condemn()) else {
+            return Ok(());
+        };
         probe::sometimes!(TailLost);
         tracing::error!(group = self.id(), "the log lacks what this replica had acknowledged");
-        self.storage().condemn()?;
+        condemned?;
         self.stop().await;
         Ok(())
     }
@@ -275,5 +291,8 @@ mod tests {
         assert!(!gate.is_open() && !gate.lets(Some(at(9))));
         gate.0.with(|it| *it = Votes::From(at(7)));
         assert!(!gate.is_open() && !gate.lets(Some(at(6))) && gate.lets(Some(at(7))));
+        gate.stop();
+        assert_eq!(gate.unless_stopped(|it| *it = Votes::ForAll), None);
+        assert!(!gate.is_open() && !gate.lets(Some(at(7))));
     }
 }
