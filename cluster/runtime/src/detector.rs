@@ -174,10 +174,10 @@ pub(crate) fn ends(
     heirs: &BTreeMap<ShardId, NodeId>,
 ) {
     let now = shards.peers().context().now();
+    tracing::info!(peer = node.0, "peer announced its shutdown");
     if node == shards.peers().me() || !health.detector.ended(node, now) {
         return;
     }
-    tracing::info!(peer = node.0, "peer announced its shutdown");
     give_up(shards, node);
     for (shard, hosted) in shards.all_hosted() {
         let heir = heirs.get(&shard).copied();

@@ -118,7 +118,7 @@ impl Host {
 
     /// Gives away every shard that this node leads.
     pub(crate) async fn leave(&self) {
-        leave::leave(&self.0.router, &self.0.leave).await;
+        leave::leave(&self.0.router, &self.0.leave, &self.0.health.detector).await;
     }
 
     /// Failures of other nodes, the progress of replicas, and the clock.

@@ -12,6 +12,7 @@ use raft::group::Group;
 use raft::peers::Topic;
 use tokio::sync::watch;
 
+use crate::detector::FailureDetector;
 use crate::membership;
 use crate::router::{Hosted, Router};
 use crate::wire::{Message, Reply, Sign};
@@ -26,8 +27,11 @@ const PERIOD: Duration = Duration::from_millis(20);
 /// How quickly a node that is to lead must answer, or it is not asked to.
 const ALIVE: Duration = Duration::from_millis(100);
 
-/// How long a node keeps answering that it leads nothing after its shutdown notice, while the notice
-/// spreads.
+/// Longest wait until the other nodes have the shutdown notice.
+const NOTICE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a node keeps answering that it leads nothing after its shutdown notice has arrived: requests that were
+/// sent before are still on their way.
 const FAREWELL: Duration = Duration::from_millis(50);
 
 /// Whether this node is to end.
@@ -54,17 +58,28 @@ impl Leave {
 
 /// Hands over every shard that this node leads, as long as another node stays, then sends a shutdown notice
 /// that names the new leaders. Its votes are needed until it knows them.
-pub(crate) async fn leave(shards: &Router, leave: &Leave) {
+pub(crate) async fn leave(shards: &Router, leave: &Leave, detector: &FailureDetector) {
     let context = shards.peers().context();
     let deadline = context.now() + LEAVE_MAX;
     leave.begin();
-    while is_needed(shards) && context.now() < deadline && is_somebody_there(shards).await {
+    while is_needed(shards) && context.now() < deadline && may_any_stay(shards, detector).await {
         context.sleep(PERIOD).await;
     }
     let farewell = Message::Ending(leaders(shards)).encode();
     for node in others(shards) {
         shards.peers().notify(node, Lane::CONTROL, Topic::Node, &farewell);
     }
+    // A lane keeps its order, so a node that answers a probe has the notice.
+    let delivered = |node| async move {
+        let deadline = context.now() + NOTICE_TIMEOUT;
+        while !detector.is_down(node)
+            && context.now() < deadline
+            && sign_of(shards, node, Lane::CONTROL).await.is_none()
+        {
+            context.sleep(PERIOD).await;
+        }
+    };
+    join_all(others(shards).into_iter().map(delivered)).await;
     context.sleep(FAREWELL).await;
 }
 
@@ -139,10 +154,16 @@ fn leaders(shards: &Router) -> BTreeMap<ShardId, NodeId> {
     known.filter(|(_, node)| *node != shards.peers().me()).collect()
 }
 
-/// Whether any other node is there and stays: the last ones of a cluster that ends as a whole have no successor.
-async fn is_somebody_there(shards: &Router) -> bool {
-    let asked = others(shards).into_iter().map(|node| stays(shards, node, Lane::CONTROL));
-    join_all(asked).await.into_iter().any(|it| it)
+/// Whether any other node may stay: the last ones of a cluster that ends as a whole have no successor. One that does
+/// not answer at once counts until it is found to be down, since either machine may be busy for a moment.
+async fn may_any_stay(shards: &Router, detector: &FailureDetector) -> bool {
+    let may_stay = |node| async move {
+        match sign_of(shards, node, Lane::CONTROL).await {
+            Some(sign) => matches!(sign, Sign::Fit | Sign::Unfit),
+            None => !detector.is_down(node),
+        }
+    };
+    join_all(others(shards).into_iter().map(may_stay)).await.into_iter().any(|it| it)
 }
 
 fn others(shards: &Router) -> Vec<NodeId> {
