@@ -5,7 +5,7 @@ use s3s::dto::{
     Checksum, GetObjectAttributesInput, GetObjectAttributesOutput, GetObjectAttributesParts,
     ObjectAttributes, ObjectPart, StorageClass,
 };
-use s3s::{Body, S3Request, S3Result, s3_error};
+use s3s::{S3Request, S3Result, s3_error};
 
 use crate::access::owner;
 use crate::backend::Backend;
@@ -98,11 +98,4 @@ fn checksum(object: &Object) -> Option<Checksum> {
     let mut checksum = object.checksum.clone()?;
     checksum.text.truncate(checksum.text.find('-').unwrap_or(checksum.text.len()));
     Some(Checksum { checksum_type: Some(type_of(&checksum)), ..write(Some(&checksum)) })
-}
-
-/// Takes the quotation marks off the `ETag` of a response: S3 sends this one without them, and `s3s` cannot.
-pub(crate) fn unquoted(body: Body) -> Body {
-    let Some(bytes) = body.bytes() else { return body };
-    let text = String::from_utf8_lossy(&bytes);
-    Body::from(text.replace("<ETag>\"", "<ETag>").replace("\"</ETag>", "</ETag>"))
 }

@@ -28,6 +28,10 @@ struct Expected {
 }
 
 impl Expected {
+    fn is_any(&self) -> bool {
+        *self == Self { etag: Some(ETagCondition::Any), ..Self::default() }
+    }
+
     fn holds(&self, object: &Object) -> bool {
         self.etag.as_ref().is_none_or(|it| is_among(&object.etag, it))
             && self.modified_at.as_ref().is_none_or(|it| is_same_second(it, object.modified_at))
@@ -63,7 +67,8 @@ impl Backend {
         Ok(markers)
     }
 
-    /// Deletes an object if it is as expected. One that is gone counts as deleted, so that a repeat succeeds.
+    /// Deletes an object if it is as expected. One that is gone counts as deleted, so that a repeat succeeds; a delete
+    /// marker in its place has no `ETag`, size or time that could match.
     async fn delete_if(
         &self,
         owner: StorageId,
@@ -78,8 +83,11 @@ impl Backend {
                 Ok(_) => return Err(s3_error!(PreconditionFailed)),
                 Err(problem) => {
                     return match problem.class.code {
-                        "object_deleted" | "object_unknown" => Ok(None),
-                        "object_delete_marker" => Err(s3_error!(PreconditionFailed)),
+                        "object_unknown" => Ok(None),
+                        "object_deleted" if expected.is_any() => Ok(None),
+                        "object_delete_marker" | "object_deleted" => {
+                            Err(s3_error!(PreconditionFailed))
+                        }
                         _ => Err(failed(problem)),
                     };
                 }

@@ -42,7 +42,15 @@ impl Form {
         let (form, name, end) = Self::parse(text, boundary).ok_or_else(malformed)?;
         // `s3s` would read the whole file into memory before it refuses.
         if form.field("x-amz-signature").or_else(|| form.field("signature")).is_none() {
-            return Err(s3_error!(AccessDenied, "Sign the form with an access key."));
+            return Err(match form.access_key() {
+                Some(_) => s3_error!(InvalidArgument, "The form has no signature."),
+                None => s3_error!(AccessDenied, "Sign the form with an access key."),
+            });
+        }
+        // Browsers obey the last of several media types, and `starts-with` of a policy looks at the first.
+        let later = form.field("content-type").and_then(|it| it.split_once(','));
+        if later.is_some_and(|it| it.1.contains('/')) {
+            return Err(s3_error!(AccessDenied, "Send one media type as Content-Type."));
         }
         if text[..end].matches(FILE_NAME).count() * name.len() > FIELDS_BYTES_MAX {
             return Err(malformed());

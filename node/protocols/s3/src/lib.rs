@@ -15,6 +15,7 @@
 //! | `public`     | bucket policies, and requests without a signature                           |
 //! | `cors`       | cross-origin requests of pages                                              |
 //! | `errors`     | errors as clients of S3 know them                                           |
+//! | `amend`      | corrections of the XML that `s3s` writes                                    |
 //! | `checksums`  | `ETag`s and checksums of content                                            |
 //! | `combined`   | checksums of objects that are uploaded in parts                             |
 //! | `conditions` | conditions on what is read, copied or replaced                              |
@@ -32,6 +33,7 @@
 //! | `uploads`    | uploads in parts                                                            |
 
 mod access;
+mod amend;
 mod attributes;
 mod backend;
 mod buckets;

@@ -177,6 +177,9 @@ fn read_filter(filter: LifecycleRuleFilter) -> S3Result<LifecycleFilter> {
     if prefix.as_ref().is_some_and(|it| it.len() > KEY_BYTES_MAX) {
         return Err(s3_error!(InvalidArgument, "The prefix is longer than a key."));
     }
+    if object_size_greater_than.zip(object_size_less_than).is_some_and(|it| it.0 >= it.1) {
+        return Err(s3_error!(InvalidRequest, "No size is between these two."));
+    }
     Ok(LifecycleFilter {
         prefix: prefix.unwrap_or_default(),
         tags: read_tag_set(tags.unwrap_or_default(), TAGS_MAX)?,

@@ -33,6 +33,9 @@ const COPY_ATTEMPTS_MAX: usize = 5;
 /// The content coding that says how a request is framed, and nothing about its object.
 const FRAMED: &str = "aws-chunked";
 
+/// The metadata with which clients of Snowball and `MinIO` ask for an object for each file of an archive.
+const EXTRACT: &str = "snowball-auto-extract";
+
 /// Notes of the requests that store something.
 macro_rules! notes {
     ($input:expr) => {
@@ -65,6 +68,9 @@ pub(crate) fn read_notes(
     let pairs = metadata.into_iter().flatten().map(|(name, text)| TextPair { name, text });
     let mut metadata: Vec<_> = pairs.collect();
     metadata.sort();
+    if metadata.iter().any(|it| it.name == EXTRACT && it.text == "true") {
+        return Err(s3_error!(NotImplemented, "Archives are not extracted; upload each file."));
+    }
     let ObjectHeaders {
         content_type,
         content_disposition,

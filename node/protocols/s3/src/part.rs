@@ -39,7 +39,7 @@ async fn serve(
     body: Body,
 ) -> Result<Response, Problem> {
     let AdapterRequest { arrival, head, .. } = request;
-    let served = service.serve(head, body).await;
+    let served = service.serve(head, body, arrival.trace).await;
     Ok(match served {
         Ok(response) => sandboxed(response.map(Body::new)),
         Err(error) => {

@@ -29,7 +29,7 @@ impl Anonymous {
     pub(crate) fn of(head: &Parts) -> Option<(Self, Uri)> {
         let rest = head.uri.path_and_query()?.as_str().strip_prefix("/public/")?;
         let (owner, rest) = rest.split_at(rest.find('/')?);
-        Some((Self(owner.parse().ok()?), rest.parse().ok()?)).filter(|_| head.method.is_safe())
+        Some((Self(owner.parse().ok()?), rest.parse().ok()?))
     }
 }
 

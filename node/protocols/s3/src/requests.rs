@@ -92,7 +92,7 @@ mod tests {
             (Method::GET, "/photos/a", None, false),
             (Method::GET, "/photos/a?AWSAccessKeyId=a&Signature=b&Expires=1", None, true),
             (Method::GET, "/public/0000000000000g000000000001/photos/a", None, true),
-            (Method::PUT, "/public/0000000000000g000000000001/photos/a", None, false),
+            (Method::PUT, "/public/0000000000000g000000000001/photos/a", None, true),
             (Method::GET, "/public/photos/a", None, false),
         ];
         for (method, uri, signature, expected) in cases {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use blobs::ObjectClient;
+use cluster::request::Trace;
 use files::objects::api::{AccessKeyId, CorsRule, ReadBucket, StorageId};
 use gateway::Gateway;
 use http::request::Parts;
@@ -11,7 +12,7 @@ use s3s::service::{S3Service, S3ServiceBuilder};
 use s3s::{Body, HttpError, S3Error, S3Result, s3_error};
 
 use crate::access::Gate;
-use crate::attributes::unquoted;
+use crate::amend::amend;
 use crate::backend::Dispatcher;
 use crate::cors::CrossOrigin;
 use crate::form::Form;
@@ -47,6 +48,7 @@ impl Service {
         &self,
         mut head: Parts,
         body: axum::body::Body,
+        trace: Trace,
     ) -> Result<Response<Body>, HttpError> {
         let query = read_query(head.uri.query().unwrap_or_default());
         let prepared = match &query {
@@ -73,9 +75,7 @@ impl Service {
                 error.to_http_response().map_err(|it: S3Error| HttpError::new(it.into()))?
             }
         };
-        if query.is_some_and(|it| parameter(&it, "attributes").is_some()) {
-            response = response.map(unquoted);
-        }
+        amend(&mut response, trace, query.is_some_and(|it| parameter(&it, "attributes").is_some()));
         if let Some(asked) = asked {
             asked.answer(&rules, response.headers_mut());
         }
@@ -95,6 +95,9 @@ impl Service {
             return Ok(body);
         }
         match Anonymous::of(head).filter(|_| !is_signed(head)) {
+            Some(_) if !head.method.is_safe() => {
+                return Err(s3_error!(AccessDenied, "Sign the request with an access key."));
+            }
             Some((anonymous, uri)) => {
                 head.uri = uri;
                 head.headers.remove(header::AUTHORIZATION);

@@ -51,6 +51,9 @@ pub(crate) fn prepare(head: &mut Parts, query: &[(String, String)], now: Time) -
         let names = signature.and_then(|it| it.split_once("SignedHeaders=")?.1.split(',').next());
         return check_headers(head, names.unwrap_or_default(), query);
     }
+    if parameter(query, "X-Amz-Expires").is_some_and(|it| it.starts_with('-')) {
+        return Err(s3_error!(AccessDenied, "The URL has expired."));
+    }
     check_ttl(seconds("X-Amz-Expires"))?;
     check_headers(head, parameter(query, "X-Amz-SignedHeaders").unwrap_or_default(), query)?;
     hoist(head, query, |name, value| {

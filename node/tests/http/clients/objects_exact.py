@@ -72,6 +72,7 @@ def promises(s3: Any, box: dict[str, str]) -> None:
         ({"ACL": "public-read"}, "AccessControlListNotSupported"),
         ({"ExpectedBucketOwner": "123456789012"}, "AccessDenied"),
         ({"Tagging": "a=1&a=2"}, "InvalidTag"),
+        ({"Metadata": {"snowball-auto-extract": "true"}}, "NotImplemented"),
     ]:
         assert refused(s3.put_object, **name, **asked) == code == refused(s3.create_multipart_upload, **name, **asked), asked
     assert refused(s3.create_bucket, Bucket="locked", ObjectLockEnabledForBucket=True) == "NotImplemented"
@@ -80,6 +81,10 @@ def promises(s3: Any, box: dict[str, str]) -> None:
     for method, query in [("DELETE", "acl"), ("PUT", "renameObject")]:
         assert send(method, link(method, f"/{box['Bucket']}/a?{query}="))[0] == 501
     assert s3.get_object(**name)["Body"].read() == b"kept"
+    _, body, headers = send("GET", link("GET", f"/{box['Bucket']}/none"))
+    assert f"<RequestId>{headers['x-amz-request-id']}</RequestId>" in body.decode(), body
+    s3.put_object(**box, Key="b\x01")
+    assert b"<Key>b&#x1;</Key>" in send("GET", link("GET", f"/{box['Bucket']}"))[1]
 
 
 def conditions(s3: Any, box: dict[str, str]) -> None:
@@ -126,19 +131,23 @@ def links(s3: Any, box: dict[str, str]) -> None:
     _, body, headers = send("GET", old.generate_presigned_url("get_object", Params=name))
     assert (body, headers["x-amz-meta-by"]) == (b"two", "ben")
     assert send("GET", old.generate_presigned_url("get_object", Params=name, ExpiresIn=8 * 86400))[0] == 400
+    assert send("GET", link("GET", f"/{bucket}/a").replace("Expires=", "Expires=-"))[0] == 403
     assert refused(old.list_buckets) == "InvalidRequest"
 
 
 def forms(s3: Any, box: dict[str, str]) -> None:
     """Forms store a file under its name, with their tags and checksums."""
 
-    def post(fields: dict[str, str]) -> tuple[int, bytes, Any]:
-        form = s3.generate_presigned_post(**box, Key="in/${filename}", Fields=dict(fields), Conditions=[{k: v} for k, v in fields.items()])
+    def post(fields: dict[str, str], *rules: list[str]) -> tuple[int, bytes, Any]:
+        conditions = list(rules) or [["eq", f"${name}", value] for name, value in fields.items()]
+        form = s3.generate_presigned_post(**box, Key="in/${filename}", Fields=dict(fields), Conditions=conditions)
         parts = [f'name="{name}"\r\n\r\n{value}' for name, value in form["fields"].items()] + ['name="file"; filename="é.txt"\r\n\r\nsent']
         body = "".join(f"--line\r\nContent-Disposition: form-data; {it}\r\n" for it in parts) + "--line--\r\n"
         return send("POST", form["url"], body.encode(), {"Content-Type": "multipart/form-data; boundary=line"})
 
     assert post({"acl": "public-read"})[0] == 400 == post({"x-amz-checksum-crc32": "AAAAAQ=="})[0]
+    for kind, status in [("audio/webm;codecs=vp8,opus", 204), ("text/html", 403), ("audio/ogg,text/html", 403)]:
+        assert post({"Content-Type": kind}, ["starts-with", "$Content-Type", "audio/"])[0] == status, kind
     tags = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
     status, body, _ = post({"tagging": tags, "success_action_status": "201"})
     assert status == 201 and "<Key>in/é.txt</Key>" in body.decode(), body
@@ -198,6 +207,7 @@ def versions(s3: Any, box: dict[str, str]) -> None:
             "true",
             marker,
         )
+    assert refused(s3.delete_object, **name, IfMatch='"other"') == "PreconditionFailed"
     s3.put_bucket_versioning(**box, VersioningConfiguration={"Status": "Suspended"})
     assert [s3.delete_object(**name)["VersionId"] for _ in range(2)] == ["null", "null"]
     listed = s3.list_object_versions(**box)
@@ -229,6 +239,8 @@ def options(s3: Any, box: dict[str, str]) -> None:
     assert (s3.get_bucket_tagging(**box)["TagSet"], s3.get_bucket_cors(**box)["CORSRules"]) == (tags, cors)
     assert (s3.get_bucket_lifecycle_configuration(**box)["Rules"], s3.get_bucket_versioning(**box)["Status"]) == (rules, "Enabled")
     assert refused(s3.put_bucket_lifecycle_configuration, **box, LifecycleConfiguration={"Rules": rules + rules}) == "InvalidArgument"
+    never = {**rules[2], "Filter": {"And": {"ObjectSizeGreaterThan": 9, "ObjectSizeLessThan": 3}}}
+    assert refused(s3.put_bucket_lifecycle_configuration, **box, LifecycleConfiguration={"Rules": [never]}) == "InvalidRequest"
     s3.delete_bucket(**box)
     s3.create_bucket(**box)
     assert refused(s3.get_bucket_tagging, **box) == "NoSuchTagSet"
@@ -255,7 +267,7 @@ def public(s3: Any, box: dict[str, str]) -> None:
         "/open/a%20b?response-content-type=a",
     ]:
         assert send("GET", url + rest)[0] == 403, rest
-    assert send("DELETE", f"{url}/open/a%20b")[0] == 404 and s3.get_bucket_policy_status(**box)["PolicyStatus"]["IsPublic"]
+    assert send("DELETE", f"{url}/open/a%20b")[0] == 403 and s3.get_bucket_policy_status(**box)["PolicyStatus"]["IsPublic"]
 
     listed = {"Bucket": "listed"}
     s3.create_bucket(**listed)

@@ -1,0 +1,54 @@
+//! Corrections of the XML that `s3s` writes, where that of S3 is different.
+
+use std::fmt::Write;
+
+use cluster::request::Trace;
+use http::{HeaderValue, Response, StatusCode};
+use s3s::Body;
+use s3s::header::X_AMZ_REQUEST_ID;
+
+/// How `s3s` begins to refuse a form that does not meet its policy, as opposed to a policy that is malformed.
+const UNMET: [&str; 2] = [
+    "<Code>InvalidPolicyDocument</Code><Message>Policy condition",
+    "<Code>InvalidPolicyDocument</Code><Message>Bucket in form field",
+];
+
+/// Corrects a response. The content of an object is a stream, and stays as it is.
+pub(crate) fn amend(response: &mut Response<Body>, trace: Trace, has_attributes: bool) {
+    let id = HeaderValue::from_str(&trace.to_string()).expect("digits are ASCII");
+    response.headers_mut().insert(X_AMZ_REQUEST_ID, id);
+    let Some(bytes) = response.body().bytes().filter(|it| it.starts_with(b"<?xml")) else { return };
+    if response.status().is_success() && !has_attributes && !bytes.iter().any(|it| is_control(*it))
+    {
+        return;
+    }
+    let mut xml = with_references(&String::from_utf8_lossy(&bytes));
+    if UNMET.iter().any(|it| xml.contains(it)) {
+        xml = xml.replacen("InvalidPolicyDocument", "AccessDenied", 1);
+        *response.status_mut() = StatusCode::FORBIDDEN;
+    }
+    if let Some(error) = xml.strip_suffix("</Error>") {
+        xml = format!("{error}<RequestId>{trace}</RequestId></Error>");
+    } else if has_attributes {
+        // S3 sends this one without quotation marks.
+        xml = xml.replace("<ETag>\"", "<ETag>").replace("\"</ETag>", "</ETag>");
+    }
+    *response.body_mut() = Body::from(xml);
+}
+
+/// Whether XML cannot hold a character as it is.
+fn is_control(byte: u8) -> bool {
+    byte < b' ' && !matches!(byte, b'\t' | b'\n')
+}
+
+/// Writes control characters, which keys may have, as character references.
+fn with_references(xml: &str) -> String {
+    let mut written = String::with_capacity(xml.len());
+    for character in xml.chars() {
+        match u8::try_from(character).ok().filter(|it| is_control(*it)) {
+            Some(byte) => write!(written, "&#x{byte:x};").expect("a string takes any text"),
+            None => written.push(character),
+        }
+    }
+    written
+}
