@@ -23,8 +23,9 @@ pub(crate) struct DeleteMessage {
 
 impl Call for DeleteMessage {
     fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
-        let lease = lease(&self.receipt_handle).map_err(Stop::Refused)?;
-        delete(&existing(&self.queue_url, cx)?, vec![lease], cx)?;
+        let queue = existing(&self.queue_url, cx)?;
+        let lease = lease(&queue, &self.receipt_handle).map_err(Stop::Refused)?;
+        delete(&queue, vec![lease], cx)?;
         Ok(Reply::empty())
     }
 }
@@ -53,7 +54,7 @@ impl Call for DeleteMessageBatch {
         let queue = existing(&self.queue_url, cx)?;
         let (mut results, mut leases) = (Results::default(), Vec::new());
         for Received { id, receipt_handle, .. } in &self.entries {
-            match lease(receipt_handle) {
+            match lease(&queue, receipt_handle) {
                 Ok(lease) => {
                     leases.push(lease);
                     results.succeed(json!({ "Id": id }));
@@ -78,8 +79,9 @@ pub(crate) struct ChangeMessageVisibility {
 impl Call for ChangeMessageVisibility {
     fn run(&self, _: &Site, cx: &mut Operating<'_>) -> Result<Reply, Stop> {
         let Self { queue_url, receipt_handle, visibility_timeout } = self;
-        let extension = extension(receipt_handle, *visibility_timeout).map_err(Stop::Refused)?;
         let queue = existing(queue_url, cx)?;
+        let extension =
+            extension(&queue, receipt_handle, *visibility_timeout).map_err(Stop::Refused)?;
         let states = extend(&queue, vec![extension], cx)?;
         is_hidden(states[0]).map_err(Stop::Refused)?;
         Ok(Reply::empty())
@@ -100,7 +102,7 @@ impl Call for ChangeMessageVisibilityBatch {
         let queue = existing(&self.queue_url, cx)?;
         let (mut results, mut ids, mut leases) = (Results::default(), Vec::new(), Vec::new());
         for Received { id, receipt_handle, visibility_timeout } in &self.entries {
-            match extension(receipt_handle, *visibility_timeout) {
+            match extension(&queue, receipt_handle, *visibility_timeout) {
                 Ok(extension) => {
                     ids.push(id);
                     leases.push(extension);
@@ -133,12 +135,12 @@ fn delete(queue: &QueueId, leases: Vec<Lease>, cx: &mut Operating<'_>) -> Result
     Ok(())
 }
 
-fn extension(receipt: &str, seconds: u32) -> Result<Extension, Problem> {
+fn extension(queue: &QueueId, receipt: &str, seconds: u32) -> Result<Extension, Problem> {
     if seconds > HIDDEN_SECONDS_MAX {
         let detail = format!("VisibilityTimeout is {seconds}; use 0 to {HIDDEN_SECONDS_MAX}.");
         return Err(PARAMETER.because(detail));
     }
-    Ok(Extension { lease: lease(receipt)?, seconds, checkpoint: None, progress: None })
+    Ok(Extension { lease: lease(queue, receipt)?, seconds, checkpoint: None, progress: None })
 }
 
 fn extend(

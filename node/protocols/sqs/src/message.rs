@@ -33,6 +33,9 @@ const ATTRIBUTES_MAX: usize = 10;
 /// Longest name of an attribute, in bytes. Source: the quotas of SQS.
 const NAME_BYTES_MAX: usize = 256;
 
+/// How names of attributes begin that clients may not use, in any case.
+const RESERVED: [&str; 2] = ["amazon.", "aws."];
+
 /// Types of attributes. A type may have an addition of the sender behind a full stop.
 const TYPES: [&str; 3] = ["String", "Number", "Binary"];
 
@@ -61,6 +64,21 @@ impl Attribute {
     /// Its value, if it is a text.
     pub(crate) fn text(&self) -> Option<String> {
         self.string_value.clone()
+    }
+
+    fn check_new(&self, name: &str) -> Result<(), Problem> {
+        let lower = name.to_ascii_lowercase();
+        if RESERVED.iter().any(|it| lower.starts_with(it)) || name.split('.').any(str::is_empty) {
+            let detail = format!("The name {name} is reserved, or has a full stop out of place.");
+            return Err(PARAMETER.because(detail));
+        }
+        let text = self.string_value.as_deref().unwrap_or_default();
+        let is_number = || text.parse::<f64>().is_ok_and(f64::is_finite);
+        if !text.chars().all(is_allowed) || (self.data_type.starts_with("Number") && !is_number()) {
+            let detail = format!("The value of {name} is no {}.", self.data_type);
+            return Err(PARAMETER.because(detail));
+        }
+        Ok(())
     }
 
     /// What kind of value it is as the checksum has it, and its bytes. None if it has no value of its type.
@@ -139,7 +157,9 @@ impl<'a> Content<'a> {
             let detail = format!("{name:?} is no system attribute; there is only {TRACE_HEADER}.");
             return Err(PARAMETER.because(detail));
         }
-        self.heading.check()
+        self.heading.check()?;
+        // Only of new messages: stored ones are delivered as they are.
+        self.heading.attributes.iter().try_for_each(|(name, it)| it.check_new(name))
     }
 }
 
@@ -269,6 +289,11 @@ mod tests {
             (r#"{"a": {"DataType": "Text", "StringValue": "a"}}"#, "a", Some(PARAMETER)),
             (r#"{"a": {"DataType": "Binary", "BinaryValue": "?"}}"#, "a", Some(PARAMETER)),
             (r#"{"a b": {"DataType": "String", "StringValue": "a"}}"#, "a", Some(PARAMETER)),
+            (r#"{"a.": {"DataType": "String", "StringValue": "a"}}"#, "a", Some(PARAMETER)),
+            (r#"{"AWS.a": {"DataType": "String", "StringValue": "a"}}"#, "a", Some(PARAMETER)),
+            (r#"{"a": {"DataType": "String", "StringValue": "\u0000"}}"#, "a", Some(PARAMETER)),
+            (r#"{"a": {"DataType": "Number", "StringValue": "nan"}}"#, "a", Some(PARAMETER)),
+            (r#"{"a.b": {"DataType": "Number.a", "StringValue": "-1.5e3"}}"#, "a", None),
         ];
         for (json, body, expected) in cases {
             assert_eq!(check(json, body), expected, "{json} {body:?}");

@@ -5,6 +5,7 @@ use base::jobs::api::{JobId, Lease, QueueError, QueueId, QueueOwnerId, QueueView
 use entity::{Id, Operating, Problem, Stop};
 
 use crate::errors::{INVALID_ADDRESS, NO_QUEUE, NO_RECEIPT, NO_RESOURCE, PARAMETER};
+use crate::message::body_digest;
 
 /// How ARNs of queues begin.
 const ARN: &str = "arn:aws:sqs:";
@@ -106,17 +107,24 @@ pub(crate) fn message_id(job: JobId) -> String {
 }
 
 /// The receipt handle of a message.
-pub(crate) fn receipt(lease: Lease) -> String {
-    format!("{}-{}", lease.job, lease.fence)
+pub(crate) fn receipt(queue: &QueueId, lease: Lease) -> String {
+    format!("{}-{}{}", lease.job, lease.fence, mark(queue))
+}
+
+/// The end of the receipt handles of a queue. Those of release 2 lack it.
+fn mark(queue: &QueueId) -> String {
+    format!("-{}", &body_digest(queue.name())[..8])
 }
 
 /// The lease that a receipt handle stands for.
-pub(crate) fn lease(receipt: &str) -> Result<Lease, Problem> {
-    let lease = receipt.split_once('-').and_then(|(job, fence)| {
+pub(crate) fn lease(queue: &QueueId, receipt: &str) -> Result<Lease, Problem> {
+    let unmarked = receipt.strip_suffix(&mark(queue)).unwrap_or(receipt);
+    let lease = unmarked.split_once('-').and_then(|(job, fence)| {
         let job = JobId(job.parse::<Id>().ok()?);
         Some(Lease { job, fence: fence.parse().ok()? })
     });
-    lease.ok_or_else(|| NO_RECEIPT.because(format!("{receipt:?} is no receipt handle.")))
+    let detail = || format!("{receipt:?} is no receipt handle of this queue.");
+    lease.ok_or_else(|| NO_RECEIPT.because(detail()))
 }
 
 #[cfg(test)]
@@ -153,10 +161,18 @@ mod tests {
     #[test]
     fn receipts_are_leases() {
         let lease = Lease { job: JobId(Id(5 << 64 | 7)), fence: 12 };
-        assert_eq!(super::lease(&receipt(lease)), Ok(lease));
+        let [queue, other] = ["a", "b"].map(|it| format!("{ANN}:{it}").parse::<QueueId>().unwrap());
+        let handle = receipt(&queue, lease);
+        for text in [&handle, &handle[..29]] {
+            assert_eq!(super::lease(&queue, text), Ok(lease));
+        }
         assert_eq!(message_id(lease.job), "00000000-0000-0005-0000-000000000007");
-        for text in ["", "a-1", "-", &receipt(lease)[..27]] {
-            assert_eq!(super::lease(text).map_err(|it| it.class), Err(NO_RECEIPT), "{text}");
+        for text in ["", "a-1", "-", &handle[..27], &receipt(&other, lease)] {
+            assert_eq!(
+                super::lease(&queue, text).map_err(|it| it.class),
+                Err(NO_RECEIPT),
+                "{text}"
+            );
         }
     }
 }

@@ -103,7 +103,7 @@ impl ReceiveMessage {
         attributes.retain(|name, _| self.message_attribute_names.iter().any(|it| fits(name, it)));
         compact(json!({
             "MessageId": message_id(job.lease.job),
-            "ReceiptHandle": receipt(job.lease),
+            "ReceiptHandle": receipt(queue, job.lease),
             "Body": content.body,
             "MD5OfBody": body_digest(content.body),
             "Attributes": (!known.is_empty()).then_some(known),
@@ -158,10 +158,12 @@ fn system_attributes(
     let sender = queue.account().map(|it| it.to_string());
     let sequence = is_fifo(queue).then(|| sequence_number(job.sequence));
     let trace = content.heading.system.get(TRACE_HEADER).and_then(message::Attribute::text);
+    // A message that was moved has its own id for that, as in SQS.
+    let moved = job.source.as_ref().filter(|_| is_fifo(queue)).map(|_| message_id(job.lease.job));
     let others = [
         (TRACE_HEADER, trace),
         ("DeadLetterQueueSourceArn", job.source.as_ref().map(|it| site.arn(it))),
-        ("MessageDeduplicationId", job.unique.clone()),
+        ("MessageDeduplicationId", job.unique.clone().or(moved)),
         ("MessageGroupId", job.group.clone()),
         ("SenderId", sender),
         ("SequenceNumber", sequence),
