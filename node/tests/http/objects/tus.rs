@@ -76,6 +76,20 @@ async fn a_wrong_offset_changes_nothing() {
 }
 
 #[tokio::test]
+async fn a_repeated_creation_makes_one_file_which_termination_deletes() {
+    let tus = Tus::new().await;
+    let headers = ["Upload-Length: 4", "Idempotency-Key: one"];
+    let upload = tus.create(&headers, "once").await;
+    assert_eq!(tus.create(&headers, "once").await, upload);
+    let other = tus.send("POST /files/tus/", &["Upload-Length: 5", headers[1]], "").await;
+    assert_eq!(other.code(), "idempotency_key_reused");
+    assert_eq!(tus.content(&upload).await, "once");
+    assert_eq!(tus.send(&format!("DELETE {upload}"), &[], "").await.status, 204);
+    assert_eq!(tus.head(&upload).await.status, 404);
+    assert_eq!(tus.send("GET /v1/me/files", &[], "").await.json()["files"], serde_json::json!([]));
+}
+
+#[tokio::test]
 async fn headers_of_the_protocol_are_obeyed() {
     let tus = Tus::new().await;
     let old = tus.send("POST /files/tus", &["Tus-Resumable: 0.2.2", "Upload-Length: 1"], "").await;

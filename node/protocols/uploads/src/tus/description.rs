@@ -39,6 +39,7 @@ pub(crate) fn describe(description: &mut Description) {
     .optional("header", "Upload-Metadata", "`filename` and `filetype`, each as base64.")
     .optional("header", "Upload-Concat", "`partial`, or `final;` and the URLs of uploads to join.")
     .optional("header", "Upload-Checksum", CHECKED)
+    .optional("header", "Idempotency-Key", "A repeat with the same key gets the same upload.")
     .body(&[BYTES])
     .reply(201, "Done.", &[])
     .reply_headers(201, &[("Location", "The URL of the upload."), OFFSET, EXPIRES])
@@ -69,11 +70,9 @@ pub(crate) fn describe(description: &mut Description) {
         .reply(200, "Done, for `HEAD`.", &[])
         .reply(204, "Done.", &[])
         .add(description, "post", UPLOAD.path);
-    of_upload("TusTerminate", "Gives an upload up.").reply(204, "Done.", &[]).add(
-        description,
-        "delete",
-        UPLOAD.path,
-    );
+    of_upload("TusTerminate", "Gives an upload up, or deletes the file that it has become.")
+        .reply(204, "Done.", &[])
+        .add(description, "delete", UPLOAD.path);
 }
 
 /// What all requests of an account have.

@@ -6,9 +6,10 @@ use axum::body::{Body, HttpBody};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::Response;
 use axum::routing::MethodFilter;
+use blobs::{FileName, FileStorage};
 use entity::{Command, Id, Problem, Query, Refusal, Time};
 use files::media::api::{
-    AddFile, BUCKET, CheckUpload, FILE_BYTES_MAX, FileId, LibraryId, ReadFile, Stored,
+    AddFile, BUCKET, CheckUpload, DeleteFile, FILE_BYTES_MAX, FileId, LibraryId, ReadFile, Stored,
 };
 use files::objects::api::{
     AbortUpload, BeginUpload, CompleteUpload, Condition, FindObject, FindUpload, JoinUpload,
@@ -18,6 +19,7 @@ use files::objects::api::{
 use gateway::adapter::{Adapter, AdapterRequest};
 use gateway::problem::{NOT_FOUND, respond};
 
+use super::key::named_by_key;
 use super::merging::{Budget, merge};
 use super::protocol::{
     ALGORITHMS, Concat, EXTENSIONS, FINAL, HEADER, METHOD, OTHER_VERSION, RESUMABLE,
@@ -103,12 +105,15 @@ async fn attempt(
     if method == Method::OPTIONS {
         return Ok(offer());
     }
-    let uploader = files.enter(request).await?;
+    let mut uploader = files.enter(request).await?;
     check_support(&head.headers)?;
     let id = head.uri.path().strip_prefix(PATH).unwrap_or_default().trim_matches('/');
     let upload = || id.parse::<Id>().map(UploadId).map_err(|_unreadable| no_upload());
     match (id.is_empty(), method) {
-        (true, &Method::POST) => uploader.create(&head.headers, body).await,
+        (true, &Method::POST) => {
+            let named = named_by_key(&request.gateway, &mut uploader.pass, head).await?;
+            uploader.create(named, &head.headers, body).await
+        }
         (false, &Method::HEAD) => uploader.report_offset(upload()?).await,
         (false, &Method::DELETE) => uploader.terminate(upload()?).await,
         (false, &Method::PATCH) => uploader.resume(upload()?, &head.headers, body).await,
@@ -173,6 +178,14 @@ fn offer() -> Response {
     response
 }
 
+/// Makes a response say that an upload was created.
+fn created(upload: UploadId, mut response: Response) -> Response {
+    *response.status_mut() = StatusCode::CREATED;
+    let location = HeaderValue::try_from(format!("{PATH}/{upload}")).expect("ids are ASCII");
+    response.headers_mut().insert(header::LOCATION, location);
+    response
+}
+
 fn expiry(at: Time) -> (HeaderName, String) {
     let at = std::time::SystemTime::UNIX_EPOCH + std::time::Duration::from_micros(at.0);
     (UPLOAD_EXPIRES, httpdate::fmt_http_date(at))
@@ -203,7 +216,19 @@ impl Uploader {
             .await
     }
 
-    async fn create(&self, headers: &HeaderMap, body: Body) -> Result<Response, Problem> {
+    async fn create(
+        &self,
+        named: Option<UploadId>,
+        headers: &HeaderMap,
+        body: Body,
+    ) -> Result<Response, Problem> {
+        if let Some(upload) = named {
+            match self.report_offset(upload).await {
+                Ok(report) => return Ok(created(upload, report)),
+                Err(problem) if problem.class.status == 404 => {}
+                Err(problem) => return Err(problem),
+            }
+        }
         let concat = concat(headers)?;
         let mut length = length(headers, &concat)?;
         let has_body = body.size_hint().lower() > 0;
@@ -220,7 +245,7 @@ impl Uploader {
         let [name, kind] = metadata(headers)?;
         let name = name.unwrap_or_else(|| "file".to_owned());
         self.check_file(&name, length).await?;
-        let upload = UploadId(self.objects.id());
+        let upload = named.unwrap_or_else(|| UploadId(self.objects.id()));
         let key = match concat {
             Concat::Partial => format!("{upload}{PARTIAL}"),
             Concat::None | Concat::Final(_) => Stored::Upload.key(FileId(upload.0)),
@@ -245,12 +270,11 @@ impl Uploader {
         if let Concat::Final(parts) = concat {
             return self.join(upload, parts).await;
         }
-        let location = (header::LOCATION, format!("{PATH}/{upload}"));
         let view = self.objects.call(self.storage(), &TakeOver { upload }).await?;
         let may_have_body = body.size_hint().exact() != Some(0) && check_type(headers).is_ok();
         let offset = if may_have_body { self.append(&view, headers, body).await? } else { 0 };
         let offset = (UPLOAD_OFFSET, self.finish_at(offset, &view).await?.to_string());
-        Ok(answer(StatusCode::CREATED, [location, offset, expiry(view.expires_at)]))
+        Ok(created(upload, answer(StatusCode::OK, [offset, expiry(view.expires_at)])))
     }
 
     /// How long uploads are together. All have to be partial and complete.
@@ -278,7 +302,7 @@ impl Uploader {
         }
         let view = self.objects.ask(self.storage(), &FindUpload { upload }).await?;
         self.finish(&view).await?;
-        Ok(answer(StatusCode::CREATED, [(header::LOCATION, format!("{PATH}/{upload}"))]))
+        Ok(created(upload, Response::default()))
     }
 
     async fn report_offset(&self, upload: UploadId) -> Result<Response, Problem> {
@@ -428,8 +452,19 @@ impl Uploader {
     }
 
     async fn terminate(&self, upload: UploadId) -> Result<Response, Problem> {
-        own(self.objects.ask(self.storage(), &FindUpload { upload }).await?)?;
-        self.objects.call(self.storage(), &AbortUpload { upload }).await?;
+        match self.objects.ask(self.storage(), &FindUpload { upload }).await {
+            Ok(view) => {
+                own(view)?;
+                self.objects.call(self.storage(), &AbortUpload { upload }).await?;
+            }
+            Err(problem) => {
+                self.finished(upload).await?.ok_or(problem)?;
+                // The bytes go first: a `HEAD` that found them would add the file again.
+                let name = FileName { owner: self.user, file: FileId(upload.0) };
+                FileStorage::new(self.objects.clone()).delete(name, [Stored::Upload]).await?;
+                self.library(&DeleteFile { file: name.file }).await?;
+            }
+        }
         Ok(answer(StatusCode::NO_CONTENT, []))
     }
 }
