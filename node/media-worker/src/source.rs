@@ -22,10 +22,10 @@ use crate::timeline::Timeline;
 /// Formats that are read, by the names of their readers. Playlists and series of pictures are never among them: they
 /// name other files.
 pub(crate) const FORMATS: &str =
-    "mov,mp4,m4a,3gp,3g2,mj2,matroska,webm,mpegts,mpeg,avi,asf,flv,mxf,dv,rm";
+    "mov,mp4,m4a,3gp,3g2,mj2,matroska,webm,mpegts,mpeg,avi,asf,flv,mxf,dv,rm,ogg";
 
 /// Formats that are streams: they have no index, and their time stamps may begin anew anywhere.
-const STREAMS: [&str; 2] = ["mpeg", "mpegts"];
+const STREAMS: [&str; 3] = ["mpeg", "mpegts", "ogg"];
 
 /// By how many bytes a file is recognised: a packet of MPEG-TS, and the first byte of the next.
 const BEGINNING_BYTES: usize = 189;

@@ -17,6 +17,7 @@ fn usual_containers_keep_picture_and_sound() {
         ("windows.wmv", "-c:v wmv2 -c:a wmav2"),
         ("flash.flv", "-c:v flv -c:a libmp3lame"),
         ("disc.vob", "-c:v mpeg2video -c:a ac3"),
+        ("free.ogv", "-c:v libtheora -q:v 8 -c:a libvorbis"),
         ("studio.mxf", "-c:v mpeg2video -c:a pcm_s16le -ar 48000"),
         ("pcm8.mov", "-c:v mjpeg -c:a pcm_u8"),
         ("dashcam.mov", "-c:v libx264 -c:a adpcm_ima_qt"),

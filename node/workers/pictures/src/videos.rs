@@ -26,10 +26,11 @@ const SIGNATURES: [(usize, &[u8]); 9] = [
 ];
 
 /// Formats that often have sound only: how they begin, and what their header has if there is a picture.
-const MIXED: [(&[u8], &[u8]); 2] = [
+const MIXED: [(&[u8], &[u8]); 3] = [
     // ASF
     (b"\x30\x26\xB2\x75", b"\xC0\xEF\x19\xBC\x4D\x5B\xCF\x11"),
     (b".RMF", b"VIDORV"),
+    (b"OggS", b"\x80theora"),
 ];
 
 /// Brands of MP4 files that are no still pictures, and no videos: series of pictures, raw photos, sound.
