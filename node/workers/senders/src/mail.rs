@@ -1,13 +1,14 @@
 //! Mails with text and HTML, and one-click unsubscription (RFC 8058).
 
-use std::fmt::Write;
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
 
-use base64::Engine;
-use base64::prelude::BASE64_STANDARD;
 use entity::Time;
 use idna::domain_to_ascii;
+use mail_builder::MessageBuilder;
+use mail_builder::headers::content_type::ContentType;
+use mail_builder::headers::raw::Raw;
+use mail_builder::headers::url::URL;
+use mail_builder::mime::MimePart;
 use rustls::pki_types::CertificateDer;
 
 use crate::holds::Holds;
@@ -23,12 +24,6 @@ const NAME: &str = "mail";
 
 /// Longest local part of an address, in bytes. Source: RFC 5321, 4.5.3.1.1.
 const USER_BYTES_MAX: usize = 64;
-
-/// Bytes of text in an encoded word, which has at most 75 characters. Source: RFC 2047, 2.
-const WORD_BYTES_MAX: usize = 45;
-
-/// Bytes in a line of base64: it then has 76 characters. Source: RFC 2045, 6.8.
-const LINE_BYTES: usize = 57;
 
 /// Sends mails through a relay.
 #[derive(Debug)]
@@ -100,41 +95,29 @@ impl Mailbox {
     }
 
     /// Writes a mail from here (RFC 5322), with text and HTML (RFC 2046).
-    fn write(&self, to: &str, message: &Message, key: &str, now: Time) -> String {
+    fn write(&self, to: &str, message: &Message, key: &str, now: Time) -> Vec<u8> {
         let name = short_name(key);
-        let date = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_micros(now.micros()));
-        let mut headers = vec![
-            ("From", format!("{} <{}>", header(&self.name), self.address)),
-            ("To", format!("<{to}>")),
-            ("Subject", header(&message.title)),
-            ("Date", date.replace("GMT", "+0000")),
-            ("Message-ID", format!("<{name}@{}>", self.domain())),
-            ("MIME-Version", "1.0".to_owned()),
+        let mut mail = MessageBuilder::new()
+            .from((self.name.as_str(), self.address.as_str()))
+            .to(to)
+            .subject(message.title.replace(char::is_control, " "))
+            .date(now.micros() / 1_000_000)
+            .message_id(format!("{name}@{}", self.domain()))
             // No program is to answer: RFC 3834.
-            ("Auto-Submitted", "auto-generated".to_owned()),
-        ];
+            .header("Auto-Submitted", Raw::new("auto-generated"));
         if let Some(link) = &message.unsubscribe {
-            headers.push(("List-Unsubscribe", format!("<{link}>")));
-            headers.push(("List-Unsubscribe-Post", "List-Unsubscribe=One-Click".to_owned()));
-        }
-        // No line of base64 has such a sign.
-        let boundary = format!("={name}");
-        headers.push(("Content-Type", format!("multipart/alternative; boundary=\"{boundary}\"")));
-        let mut mail = String::new();
-        for (name, value) in headers {
-            write!(mail, "{name}: {value}\r\n").expect("a string takes any text");
+            mail = mail.header("List-Unsubscribe", URL::new(link.as_str()));
+            mail = mail.header("List-Unsubscribe-Post", Raw::new("List-Unsubscribe=One-Click"));
         }
         let text = format!("{}\n\n{}\n", message.body, message.link);
-        for (kind, text) in [("plain", &text), ("html", &message.html)] {
-            let text = text.replace("\r\n", "\n").replace('\n', "\r\n");
-            let lines = text.as_bytes().chunks(LINE_BYTES).map(|it| BASE64_STANDARD.encode(it));
-            let lines = lines.collect::<Vec<_>>().join("\r\n");
-            let head = format!("Content-Type: text/{kind}; charset=utf-8");
-            let encoding = "Content-Transfer-Encoding: base64";
-            write!(mail, "\r\n--{boundary}\r\n{head}\r\n{encoding}\r\n\r\n{lines}\r\n")
-                .expect("a string takes any text");
-        }
-        mail + "--" + &boundary + "--"
+        // A carriage return alone ends a line for some relays.
+        let part =
+            |kind, text: &str| MimePart::new(kind, text.replace("\r\n", "\n").replace('\r', "\n"));
+        let parts = vec![part("text/plain", &text), part("text/html", &message.html)];
+        // Users do not know the key, so no text of theirs has the boundary. The library would draw one.
+        let boundary = format!("={}", short_name(&format!("{key} boundary")));
+        let kind = ContentType::new("multipart/alternative").attribute("boundary", boundary);
+        mail.body(MimePart::new(kind, parts)).write_to_vec().expect("a vector takes any bytes")
     }
 }
 
@@ -147,21 +130,6 @@ fn unquoted(name: &str) -> String {
     let unescaped =
         || letters.next().and_then(|it| if it == '\\' { letters.next() } else { Some(it) });
     std::iter::from_fn(unescaped).collect()
-}
-
-/// Writes a text for a header: as it is if it is simple, or else encoded (RFC 2047). No text can end the header.
-fn header(text: &str) -> String {
-    let is_simple = |it: char| it.is_ascii_alphanumeric() || it == ' ';
-    if text.len() <= WORD_BYTES_MAX && text.chars().all(is_simple) {
-        return text.to_owned();
-    }
-    let (mut words, mut rest) = (Vec::new(), text.replace(char::is_control, " "));
-    while !rest.is_empty() {
-        let after = rest.split_off(rest.floor_char_boundary(WORD_BYTES_MAX));
-        words.push(format!("=?utf-8?B?{}?=", BASE64_STANDARD.encode(&rest)));
-        rest = after;
-    }
-    words.join("\r\n ")
 }
 
 /// Reads an address on the internet, with its domain as relays know it; none if it is no such address.
@@ -216,23 +184,6 @@ mod tests {
         ];
         for (text, expected) in cases {
             assert_eq!(Mailbox::read(text).unwrap().name, expected, "{text}");
-        }
-    }
-
-    #[test]
-    fn headers_are_encoded_where_they_are_not_simple() {
-        let long = "ö".repeat(30);
-        let cases = [
-            ("Ann follows you", "Ann follows you"),
-            ("Röost", "=?utf-8?B?UsO2b3N0?="),
-            ("a\r\nb", "=?utf-8?B?YSAgYg==?="),
-            (
-                &long,
-                "=?utf-8?B?w7bDtsO2w7bDtsO2w7bDtsO2w7bDtsO2w7bDtsO2w7bDtsO2w7bDtsO2w7Y=?=\r\n =?utf-8?B?w7bDtsO2w7bDtsO2w7bDtg==?=",
-            ),
-        ];
-        for (text, expected) in cases {
-            assert_eq!(header(text), expected, "{text}");
         }
     }
 }

@@ -8,6 +8,10 @@ use std::time::Duration;
 
 use config::SettingError;
 use hyper::Uri;
+use lettre::transport::smtp::Error;
+use lettre::transport::smtp::client::AsyncSmtpConnection as Connection;
+use lettre::transport::smtp::commands::{Noop, Rset};
+use lettre::transport::smtp::extension::{ClientId, Extension};
 use rustls::pki_types::CertificateDer;
 use tasks::Shared;
 use tokio::sync::Semaphore;
@@ -17,8 +21,8 @@ use crate::login::Login;
 use crate::outcome::{NotSent, Sent};
 use crate::replies::{Stage, consequence};
 use crate::senders::Ports;
-use crate::settings::{Settings, refuse, trusting};
-use crate::smtp::{Connection, Endpoint, Security, SmtpError};
+use crate::settings::{Settings, refuse};
+use crate::smtp::{Endpoint, Security, SmtpError, trusting};
 
 /// What `mail_connections_max` may be. Relays refuse clients that open many.
 const CONNECTIONS: RangeInclusive<u32> = 1..=100;
@@ -69,12 +73,15 @@ impl Relay {
             let (from, to) = CONNECTIONS.into_inner();
             return Err(refuse("mail_connections_max", format!("expected {from} to {to}")));
         }
+        let host = authority.host().trim_start_matches('[').trim_end_matches(']');
         let endpoint = Endpoint {
-            host: authority.host().trim_start_matches('[').trim_end_matches(']').to_owned(),
+            host: host.to_owned(),
             port: authority.port_u16().unwrap_or(port),
             security,
-            tls: Arc::new(trusting(roots)?),
-            hello: sender.rsplit_once('@').expect("it is an address").1.to_owned(),
+            tls: trusting(host, roots).map_err(|error| refuse("mail_relay", error))?,
+            hello: ClientId::Domain(
+                sender.rsplit_once('@').expect("it is an address").1.to_owned(),
+            ),
         };
         let relay = Arc::new(Self {
             endpoint,
@@ -89,10 +96,10 @@ impl Relay {
     }
 
     /// Hands a mail to the relay. Let it finish: what is dropped half-way may have been sent.
-    pub(crate) async fn deliver(&self, to: &str, content: &str) -> Result<Sent, NotSent> {
+    pub(crate) async fn deliver(&self, to: &str, content: &[u8]) -> Result<Sent, NotSent> {
         let _permit = self.permits.acquire().await.expect("it is never closed");
         let mut connection = self.connection().await?;
-        if !to.is_ascii() && !connection.has_utf8() {
+        if !to.is_ascii() && !connection.server_info().supports_feature(Extension::SmtpUtfEight) {
             self.keep(connection);
             let why = "the relay does not take addresses with such letters";
             return Err(NotSent::Refused(why.to_owned()));
@@ -104,14 +111,14 @@ impl Relay {
             (Stage::Content, "DATA".to_owned()),
         ];
         for (stage, line) in steps {
-            if let Err(error) = self.step(connection.command(&line)).await {
+            if let Err(error) = self.step(connection.command(format!("{line}\r\n"))).await {
                 return Err(self.fail(connection, &error, stage).await);
             }
         }
         let unknown = |why: &dyn fmt::Display| NotSent::Unknown(format!("no reply: {why}"));
-        let taken = timeout(CONTENT_STEPS * self.deadline, connection.content(content)).await;
-        match taken.map_err(|elapsed| unknown(&elapsed))? {
-            Ok(()) => {
+        let taken = timeout(CONTENT_STEPS * self.deadline, connection.message(content)).await;
+        match taken.map_err(|elapsed| unknown(&elapsed))?.map_err(SmtpError::from) {
+            Ok(_) => {
                 self.keep(connection);
                 Ok(Sent)
             }
@@ -126,7 +133,7 @@ impl Relay {
     async fn connection(&self) -> Result<Connection, NotSent> {
         while let Some((mut connection, _)) = self.idle.with(Vec::pop) {
             // The relay may have ended it meanwhile.
-            if self.step(connection.command("NOOP")).await.is_ok() {
+            if self.step(connection.command(Noop)).await.is_ok() {
                 return Ok(connection);
             }
         }
@@ -144,13 +151,13 @@ impl Relay {
     }
 
     async fn log_in(&self, login: &Login, connection: &mut Connection) -> Result<(), NotSent> {
-        if !connection.is_encrypted {
+        if !connection.is_encrypted() {
             let why = "the relay has no TLS; passwords and tokens are not sent without";
             return Err(NotSent::Misconfigured(why.to_owned()));
         }
         let secret = login.secret().await?;
         let credentials = login.credentials(&secret);
-        let done = self.step(connection.log_in(login.mechanisms(), &credentials)).await;
+        let done = self.step(connection.auth(login.mechanisms(), &credentials)).await.map(drop);
         let done = done.map_err(|error| consequence(&error, Stage::Connection, &self.sender));
         if matches!(done, Err(NotSent::Misconfigured(_))) {
             login.forget(&secret).await;
@@ -159,12 +166,9 @@ impl Relay {
     }
 
     /// A step of a conversation. Until the content is sent, one that fails has sent nothing.
-    async fn step<T>(
-        &self,
-        step: impl Future<Output = Result<T, SmtpError>>,
-    ) -> Result<T, SmtpError> {
+    async fn step<T>(&self, step: impl Future<Output = Result<T, Error>>) -> Result<T, SmtpError> {
         let late = |_| SmtpError::Broken("the relay does not answer".to_owned());
-        timeout(self.deadline, step).await.map_err(late)?
+        Ok(timeout(self.deadline, step).await.map_err(late)??)
     }
 
     /// Ends the transaction of a mail that has failed, and yields what that means for it.
@@ -174,7 +178,7 @@ impl Relay {
             return outcome;
         }
         let is_paused = matches!(outcome, NotSent::Misconfigured(_));
-        if !is_paused && self.step(connection.command("RSET")).await.is_ok() {
+        if !is_paused && self.step(connection.command(Rset)).await.is_ok() {
             self.keep(connection);
         } else {
             self.quit(connection).await;
@@ -186,7 +190,7 @@ impl Relay {
         self.idle.with(|idle| idle.push((connection, Instant::now())));
     }
 
-    async fn quit(&self, connection: Connection) {
+    async fn quit(&self, mut connection: Connection) {
         if let Err(error) = self.step(connection.quit()).await {
             tracing::debug!(%error, "QUIT failed");
         }

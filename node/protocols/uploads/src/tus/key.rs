@@ -20,7 +20,7 @@ pub(super) async fn named_by_key(
         .map(|it| head.headers.get(it).map_or(&[][..], |it| it.as_bytes()));
     let fingerprint = fingerprint(&head.method, &head.uri, &values.join(&b'\n'));
     pass.set_key(Some(sent.of(&gateway.driver, pass.caller(), fingerprint).await?));
-    let id = pass.run_anew(|cx| cx.request()).await;
+    let id = pass.run_anew(|cx| cx.request().map(UploadId)).await;
     pass.set_key(None);
-    Ok(Some(UploadId(id?)))
+    id.map(Some)
 }
