@@ -25,6 +25,11 @@ impl<'a> Candidate<'a> {
         Self { node, zone, weight }
     }
 
+    /// Which node it is.
+    pub fn node(&self) -> NodeId {
+        self.node
+    }
+
     /// The higher, the better. With a weight of n it wins n times as often as with 1.
     ///
     /// The usual formula is weight / -ln(u) for a u drawn evenly from (0, 1). A logarithm must not
@@ -82,6 +87,19 @@ pub fn spread(
         spread.insert(shard, nodes);
     }
     spread
+}
+
+/// Puts a node first among those of a shard, if it is a candidate. If it is not among them, it replaces the last one
+/// of its zone, or else the last one.
+pub fn pin(nodes: &mut [NodeId], node: NodeId, candidates: &[Candidate<'_>]) {
+    let zone = |node: NodeId| candidates.iter().find(|it| it.node == node).map(|it| it.zone);
+    if zone(node).is_none() || nodes.is_empty() {
+        return;
+    }
+    let neighbour = || nodes.iter().rposition(|it| zone(*it) == zone(node));
+    let at = nodes.iter().position(|it| *it == node).or_else(neighbour).unwrap_or(nodes.len() - 1);
+    nodes[at] = node;
+    nodes[..=at].rotate_right(1);
 }
 
 /// How many of so many shards each node is to lead, by weight. What does not divide goes to those that lack most.
@@ -212,6 +230,17 @@ mod tests {
         let others = before.iter().filter(|(shard, it)| it[0] != after[shard][0]).count();
         // It takes 22 itself.
         assert!(others <= 66, "{others}");
+    }
+
+    #[test]
+    fn a_pinned_node_comes_first_and_keeps_the_zones_apart() {
+        let zones = (1..).map(NodeId).zip(["a", "b", "c", "b", "d"]);
+        let candidates: Vec<_> = zones.map(|(it, zone)| Candidate::new(it, zone, 100)).collect();
+        for (node, expected) in [(2, [2, 1, 3]), (4, [4, 1, 3]), (5, [5, 1, 2]), (9, [1, 2, 3])] {
+            let mut nodes = [1, 2, 3].map(NodeId);
+            pin(&mut nodes, NodeId(node), &candidates);
+            assert_eq!(nodes, expected.map(NodeId));
+        }
     }
 
     #[test]

@@ -10,12 +10,13 @@ use cluster::executor::{Executor, Input, Knobs, Output, Setup};
 use cluster::ledger::Ledger;
 use cluster::memory::MemoryShard;
 use cluster::meta::api::{
-    Assign, BeginLife, Describe, Description, FOUNDERS_MAX, Finalize, Found, INCARNATIONS_MAX,
-    Join, NAME_BYTES_MAX, NODES_MAX, Resume, Retire, SHARDS_MAX, TakeIncarnations, WEIGHT_MAX,
+    Assign, BeginLife, Describe, Description, Drain, FOUNDERS_MAX, Finalize, Found,
+    INCARNATIONS_MAX, Join, NAME_BYTES_MAX, NODES_MAX, PinShard, RemoveNode, Resume, Retire,
+    SHARDS_MAX, SetDrain, SetWeight, TakeIncarnations, WEIGHT_MAX,
 };
 use cluster::meta::refusals::{
-    AssignError, FinalizeError, FoundError, JoinError, LifeError, MetaError, ResumeError,
-    RetireError,
+    AssignError, FinalizeError, FoundError, JoinError, LifeError, MetaError, MoveError,
+    ResumeError, RetireError,
 };
 use cluster::meta::{Member, Meta, MetaKey, Metas, NodeRecord, Roster, Starts};
 use cluster::request::{Answer, Request, RequestId, Trace, Verb};
@@ -133,6 +134,34 @@ fn a_cluster_is_founded_once() {
     let roster = meta.roster();
     assert_eq!(roster.shard_for(&Address { kind: Metas::TAG, key: MetaKey.to_bytes() }), Ok(META));
     assert!(roster.directory().is_some() && roster.has(ShardId(3)) && !roster.has(ShardId(4)));
+}
+
+#[test]
+fn nodes_are_drained_one_at_a_time_and_never_the_last() {
+    let drain =
+        |node, is_complete| SetDrain { node: NodeId(node), drain: Some(Drain { is_complete }) };
+    assert_eq!(Alone::founded().call(&drain(1, false)), Err(MoveError::NotFinalized));
+    let mut meta = Alone::new();
+    let nodes = ["a", "b", "c"].map(|it| NodeRecord { release: 3, ..node(it) }).into();
+    meta.call(&Found { nodes, ..found(&[]) }).unwrap();
+    assert_eq!(meta.call(&drain(1, false)), Ok(()));
+    assert_eq!(meta.call(&drain(1, true)), Ok(()));
+    assert_eq!(meta.call(&drain(2, false)), Err(MoveError::Draining));
+    assert_eq!(meta.call(&RemoveNode { node: NodeId(1) }), Err(MoveError::NotEmpty));
+    let pin = |node| PinShard { shard: 0, node: Some(NodeId(node)) };
+    assert_eq!(meta.call(&pin(1)), Err(MoveError::Unavailable));
+    assert_eq!(meta.call(&pin(3)), Ok(()));
+    assert_eq!(meta.roster().placement(&BTreeSet::new())[&ShardId(0)], [NodeId(3), NodeId(2)]);
+
+    for (shard, nodes) in meta.roster().placement(&BTreeSet::new()) {
+        meta.call(&Assign { shard: shard.0, after: 1, nodes, voters: Vec::new() }).unwrap();
+    }
+    assert_eq!(meta.call(&SetWeight { node: NodeId(2), weight: 0 }), Ok(()));
+    assert_eq!(meta.call(&drain(3, false)), Err(MoveError::Last));
+    assert_eq!(meta.call(&SetWeight { node: NodeId(3), weight: 0 }), Err(MoveError::Last));
+    assert_eq!(meta.call(&RemoveNode { node: NodeId(1) }), Ok(()));
+    let starts = Starts { count: 1, heard: 0, marks: vec![7] };
+    assert_eq!(meta.call(&Resume { node: NodeId(1), starts }), Err(ResumeError::Removed));
 }
 
 #[test]

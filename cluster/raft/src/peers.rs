@@ -20,6 +20,8 @@ pub enum Topic {
     Raft = 1,
     /// Messages between the runtimes of nodes.
     Node = 2,
+    /// Calls between the parts of nodes.
+    Rpc = 3,
 }
 
 /// The other nodes, as this node sees them. Clones share state.
@@ -175,7 +177,8 @@ impl Peers {
             self.settle(from, number, message);
             return None;
         }
-        let topic = [Topic::Raft, Topic::Node].into_iter().find(|it| *it as u8 == topic)?;
+        let topic =
+            [Topic::Raft, Topic::Node, Topic::Rpc].into_iter().find(|it| *it as u8 == topic)?;
         let question = match kind {
             NOTIFY => None,
             ASK => Some(Question { from, lane, number }),

@@ -194,6 +194,7 @@ pub(crate) fn ends(
 
 /// Gives up what a node was asked and has not answered. It may have happened.
 fn give_up(shards: &Router, node: NodeId) {
+    shards.peers().give_up(node, Topic::Rpc);
     let were_waiting = shards.peers().give_up(node, Topic::Node);
     probe::sometimes!(FellWhileAsked, were_waiting);
 }

@@ -2,11 +2,16 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+/// How the name of the folder with a node's copies of blobs begins; its number follows. The folder keeps its own count of
+/// bytes: it has too many files to add them up every few seconds.
+pub const BLOB_COPIES_FOLDER: &str = "node-";
+
 /// How full a disk is.
 #[derive(Debug, Default)]
 pub struct Disk {
     is_full: AtomicBool,
     used_bytes: AtomicU64,
+    blob_bytes: AtomicU64,
     free_bytes: AtomicU64,
 }
 
@@ -23,10 +28,15 @@ impl Disk {
 
     /// Bytes that the node uses, a few seconds ago. 0 until the disk has been measured.
     pub fn used_bytes(&self) -> u64 {
-        self.used_bytes.load(Ordering::Relaxed)
+        self.used_bytes.load(Ordering::Relaxed) + self.blob_bytes.load(Ordering::Relaxed)
     }
 
-    /// Says how many bytes the node uses.
+    /// Says how many bytes its copies of blobs have.
+    pub fn set_blob_bytes(&self, bytes: u64) {
+        self.blob_bytes.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Says how many bytes the node uses besides.
     pub fn set_used(&self, bytes: u64) {
         self.used_bytes.store(bytes, Ordering::Relaxed);
     }

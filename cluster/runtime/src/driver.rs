@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use cluster::meta::api::{Assign, Retire};
 use cluster::meta::{Member, Roster};
-use cluster::placement::{Candidate, spread};
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 
@@ -86,21 +85,14 @@ fn next_move(
     is_reachable: impl Fn(NodeId) -> bool,
     only: Option<ShardId>,
 ) -> Option<Assign> {
-    let candidates: Vec<_> = roster
-        .nodes
-        .iter()
-        .filter(|(node, _)| !gone.contains(node))
-        .map(|(node, it)| Candidate::new(*node, &it.zone, it.weight))
-        .collect();
-    let copies = usize::from(roster.cluster.copies);
-    let mut spread = spread(roster.assignments.keys().copied(), &candidates, copies);
+    let (mut placement, copies) = (roster.placement(gone), roster.copies());
     let mut shards = roster.assignments.iter().filter(|it| only.is_none_or(|only| *it.0 == only));
     shards.find_map(|(shard, assignment)| {
-        let wanted = spread.remove(shard)?;
+        let wanted = placement.remove(shard)?;
         let held: Vec<_> = assignment.members.iter().map(|it| NodeId(it.node)).collect();
         // A cluster that has lost too many nodes waits for them, or for others.
         let can_begin = wanted.iter().all(|it| held.contains(it) || is_reachable(*it));
-        let is_possible = can_begin && wanted.len() >= held.len().min(copies);
+        let is_possible = can_begin && wanted.len() >= held.len().min(copies).max(1);
         let is_other = is_possible && wanted != held;
         let (shard, after, voters) = (shard.0, assignment.version, Vec::new());
         is_other.then_some(Assign { shard, after, nodes: wanted, voters })
@@ -143,6 +135,7 @@ fn is_lost(wanted: &BTreeSet<Member>, members: &Members, gone: &BTreeSet<NodeId>
 
 #[cfg(test)]
 mod tests {
+    use cluster::meta::api::Drain;
     use cluster::meta::{Assignment, Cluster, Member, NodeRecord};
     use cluster::slots::ShardId;
 
@@ -202,6 +195,17 @@ mod tests {
         cluster.nodes = drained.nodes;
         settle(&mut cluster, &BTreeSet::new());
         assert_eq!(holds(&cluster, 2), 0);
+    }
+
+    #[test]
+    fn a_drain_leaves_fewer_replicas_where_no_node_takes_them() {
+        let mut cluster = roster(3, |_| 100);
+        cluster.assignments.insert(ShardId(0), Assignment { version: 0, members: vec![] });
+        settle(&mut cluster, &BTreeSet::new());
+        cluster.drains.insert(NodeId(2), Drain::default());
+        assert_eq!(settle(&mut cluster, &BTreeSet::from([NodeId(3)])), 0);
+        settle(&mut cluster, &BTreeSet::new());
+        assert_eq!([1, 2, 3].map(|it| holds(&cluster, it)), [1, 0, 1]);
     }
 
     #[test]

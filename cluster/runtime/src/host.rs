@@ -28,7 +28,7 @@ use crate::{leave, member_id, membership, replica};
 
 /// The parts that all shards of a node share. Clones share state.
 #[derive(Clone)]
-pub struct Host(Arc<Parts>);
+pub struct Host(pub(crate) Arc<Parts>);
 
 /// The parts of a [`Host`].
 pub struct Parts {
@@ -136,7 +136,7 @@ impl Host {
         let parts = &self.0;
         let sign = if parts.leave.is_begun() {
             Sign::Leaving
-        } else if membership::is_fit(&parts.health, &parts.disk) {
+        } else if membership::is_fit(&parts.router, &parts.health, &parts.disk) {
             Sign::Fit
         } else {
             Sign::Unfit

@@ -28,6 +28,7 @@
 //! | [`leave`]               | graceful shutdown: leadership transfer                                           |
 //! | [`follow`]              | followed streams and the read cache                                              |
 //! | [`mailboxes`]           | mailboxes: what other nodes take for clients of this one                         |
+//! | [`rpc`]                 | calls between the parts of nodes                                                 |
 //! | `compactor`             | log compaction                                                                   |
 //! | [`supervisor`]          | restarts failed tasks                                                            |
 //! | [`report`], [`traffic`] | status reports and counters, for operators                                       |
@@ -59,6 +60,7 @@ mod progress;
 mod replica;
 pub mod report;
 pub mod router;
+pub mod rpc;
 pub mod shard;
 mod skew;
 pub mod supervisor;

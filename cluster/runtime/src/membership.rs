@@ -50,7 +50,7 @@ pub(crate) async fn keep(
         if !status.leads || probe::buggify!(MembershipSkipped) {
             continue;
         }
-        if !is_fit(health, disk)
+        if !is_fit(shards, health, disk)
             && let Some(heir) = fit_voter(shards, shard, group, &status).await
         {
             return heir;
@@ -191,9 +191,9 @@ fn lag(status: &Status, member: Member) -> Option<u64> {
 }
 
 /// Whether this node is to lead: not while its disk is nearly full, and it takes only what makes room, nor
-/// while its clock is wrong.
-pub(crate) fn is_fit(health: &NodeHealth, disk: &Disk) -> bool {
-    !disk.is_full() && !health.skew.is_wrong()
+/// while its clock is wrong or it is drained.
+pub(crate) fn is_fit(shards: &Router, health: &NodeHealth, disk: &Disk) -> bool {
+    !disk.is_full() && !health.skew.is_wrong() && !shards.is_drained()
 }
 
 /// The member that comes first, if it is another one and can lead.

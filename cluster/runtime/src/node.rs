@@ -1,7 +1,7 @@
 //! Node: assembles router, host, failure detector and supervisor, and handles the messages of other
 //! nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -33,6 +33,7 @@ use crate::leave::Leave;
 use crate::mailboxes::{Delivery, Mailboxes};
 use crate::report::NodeReport;
 use crate::router::{ATTEMPT_TIMEOUT, Router};
+use crate::rpc::Rpc;
 use crate::shard::Item;
 use crate::supervisor::{Child, Supervisor};
 use crate::traffic::Counters;
@@ -86,6 +87,7 @@ pub struct Node {
     context: NodeContext,
     top: Supervisor,
     mailboxes: Mailboxes,
+    rpc: Rpc,
 }
 
 impl Node {
@@ -159,7 +161,8 @@ impl Node {
             progress::watch(it.router().clone(), Arc::clone(it.health()), it.clock()).await;
             Ok(())
         });
-        Ok(Self { host, context, top, mailboxes: Mailboxes::default() })
+        let rpc = Rpc::new(host.router().clone(), Arc::clone(host.health()));
+        Ok(Self { host, context, top, mailboxes: Mailboxes::default(), rpc })
     }
 
     /// The way to the shards.
@@ -180,6 +183,21 @@ impl Node {
     /// The mailboxes of this node.
     pub fn mailboxes(&self) -> &Mailboxes {
         &self.mailboxes
+    }
+
+    /// Calls between the parts of nodes.
+    pub fn rpc(&self) -> &Rpc {
+        &self.rpc
+    }
+
+    /// The usage of its disk.
+    pub fn disk(&self) -> &Arc<Disk> {
+        &self.host.0.disk
+    }
+
+    /// The nodes that have been silent for so long that what they hold is made anew on others.
+    pub fn gone(&self) -> BTreeSet<NodeId> {
+        self.host.health().detector.silent(self.host.0.replace_after, self.context.now())
     }
 
     /// Puts a message into a mailbox of any node, within a second.
@@ -245,6 +263,7 @@ impl Node {
         match incoming.topic {
             Topic::Raft => self.replicate(incoming),
             Topic::Node => self.take(incoming),
+            Topic::Rpc => self.rpc.receive(incoming),
         }
     }
 

@@ -4,7 +4,7 @@ use cluster::executor::Status as Executing;
 use cluster::meta::Member;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
-use entity::data;
+use entity::{Id, data};
 use raft::group::Status as Replicating;
 use tasks::Moment;
 use tokio::sync::oneshot;
@@ -90,6 +90,49 @@ pub struct LedReport {
     pub dead_letters: u64,
     /// Most entries of the log that another copy lacks.
     pub lag_max: u64,
+}
+
+/// The blobs of a node.
+#[data]
+#[derive(Default)]
+pub struct BlobReport {
+    /// The id of the store that it writes to, once no upload to another one is open.
+    pub store: Option<Id>,
+    /// The id of the store that its setting `place` names, or else of its own folder of release 2.
+    pub place: Option<Id>,
+    /// Whether `place` is set.
+    pub is_place_set: bool,
+    /// Blobs that it has moved from one store to the other since it started.
+    pub moved: u64,
+    /// Why it could not move a blob, in its last attempt at all of them.
+    pub move_failure: Option<String>,
+    /// The copies on its disk.
+    pub copies: BlobCopies,
+}
+
+impl BlobReport {
+    /// The [service](crate::rpc) that answers with it.
+    pub const SERVICE: &str = "blobs.report";
+}
+
+/// The copies of blobs on the disk of a node, as its repair has found them.
+#[data]
+#[derive(Default)]
+pub struct BlobCopies {
+    /// How many there are.
+    pub count: u64,
+    /// Their bytes.
+    pub bytes: u64,
+    /// Blobs with too few sound copies on nodes that are up. One node counts each.
+    pub under_replicated: u64,
+    /// The names of some of these.
+    pub examples: Vec<String>,
+    /// Copies here that are damaged, and were not repaired.
+    pub damaged: u64,
+    /// Whether the node takes new copies: it has a weight, and is not drained.
+    pub takes_copies: bool,
+    /// Whether the repair has looked at all of them since the nodes last changed or a write fell short.
+    pub is_checked: bool,
 }
 
 /// The copies that a node holds.

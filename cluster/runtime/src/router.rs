@@ -102,6 +102,11 @@ impl Router {
         self.0.roster.clone()
     }
 
+    /// Whether an operator has this node give everything away.
+    pub fn is_drained(&self) -> bool {
+        self.roster().drains.contains_key(&self.peers().me())
+    }
+
     /// The other nodes.
     pub fn peers(&self) -> &Peers {
         &self.0.peers

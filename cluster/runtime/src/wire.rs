@@ -75,7 +75,7 @@ pub enum Reply {
 pub enum Sign {
     /// It stays, and can lead.
     Fit,
-    /// It stays, but another node should lead: its disk is nearly full, or its clock is wrong.
+    /// It stays, but another node should lead: its disk is nearly full, its clock is wrong, or it is drained.
     Unfit,
     /// It is about to end: it is to lead nothing.
     Leaving,

@@ -4,11 +4,11 @@ use std::fmt;
 use std::str::FromStr;
 
 use entity::route::{Method, Of, Route};
-use entity::{Key, contract, data};
+use entity::{Id, Key, contract, data};
 
 pub use super::refusals::{
-    AssignError, FinalizeError, FoundError, JoinError, LifeError, MetaError, ResumeError,
-    RetireError,
+    AssignError, FinalizeError, FoundError, JoinError, LifeError, MetaError, MoveError,
+    ResumeError, RetireError,
 };
 use super::starts::Starts;
 use crate::transport::NodeId;
@@ -31,6 +31,16 @@ contract! {
             7: Finalize -> () | FinalizeError,
             #[frees_space]
             8: Resume -> () | ResumeError,
+            #[frees_space]
+            9: SetWeight -> () | MoveError,
+            #[frees_space]
+            10: SetDrain -> () | MoveError,
+            #[frees_space]
+            11: RemoveNode -> () | MoveError,
+            #[frees_space]
+            12: PinShard -> () | MoveError,
+            #[frees_space]
+            13: SetBlobStores -> () | MoveError,
         }
         queries {
             1: Describe -> Description,
@@ -223,6 +233,67 @@ pub struct Resume {
     pub node: NodeId,
     /// Its starts, this one among them.
     pub starts: Starts,
+}
+
+/// Changes a node's share of the shards and blobs.
+#[data]
+pub struct SetWeight {
+    /// The node.
+    pub node: NodeId,
+    /// Up to [`WEIGHT_MAX`].
+    pub weight: u32,
+}
+
+/// A node that gives everything away, and gets nothing. It keeps its weight for afterwards.
+#[data]
+#[derive(Copy, Default)]
+pub struct Drain {
+    /// Whether it was seen to hold nothing any more.
+    pub is_complete: bool,
+}
+
+/// Begins or ends the drain of a node. It does not begin while another node is being drained of its shards.
+#[data]
+pub struct SetDrain {
+    /// The node.
+    pub node: NodeId,
+    /// None ends it.
+    pub drain: Option<Drain>,
+}
+
+/// Forgets a node that is drained. Its data folder is refused from then on. A repeat has no effect.
+#[data]
+pub struct RemoveNode {
+    /// The node.
+    pub node: NodeId,
+}
+
+/// Has a node hold and lead a shard, whatever its rank, as long as it can.
+#[data]
+pub struct PinShard {
+    /// The shard.
+    pub shard: u32,
+    /// None leaves it to the ranking again.
+    pub node: Option<NodeId>,
+}
+
+/// The blob stores in use, by their ids, since blobs were first moved.
+#[data]
+#[derive(Copy)]
+pub struct BlobStores {
+    /// The one that takes new blobs.
+    pub current: Id,
+    /// The one before it, until all its blobs have moved.
+    pub previous: Option<Id>,
+}
+
+/// Begins or ends a move of the blobs to another store.
+#[data]
+pub struct SetBlobStores {
+    /// What has to be recorded now.
+    pub before: Option<BlobStores>,
+    /// What is recorded afterwards.
+    pub after: BlobStores,
 }
 
 /// The operator's routes for this entity.

@@ -10,6 +10,7 @@ use super::api::{
     FOUNDERS_MAX, Finalize, Found, INCARNATIONS_MAX, Join, Member, Metas, NAME_BYTES_MAX,
     NODES_MAX, NodeRecord, Resume, Retire, SHARDS_MAX, TakeIncarnations, WEIGHT_MAX,
 };
+use super::moves::{Drains, Pins, Stores, forget, holds_shards, is_finalized};
 use super::refusals::{
     AssignError, FinalizeError, FoundError, JoinError, LifeError, MetaError, ResumeError,
     RetireError,
@@ -32,7 +33,15 @@ pub struct Meta {
 
 impl Entity for Meta {
     type Kind = Metas;
-    type Tables = (Rows<Nodes>, Rows<Assignments>, Rows<Followers>, Rows<LastStarts>);
+    type Tables = (
+        Rows<Nodes>,
+        Rows<Assignments>,
+        Rows<Followers>,
+        Rows<LastStarts>,
+        Rows<Drains>,
+        Rows<Pins>,
+        Rows<Stores>,
+    );
 }
 
 /// The nodes, by number.
@@ -80,7 +89,7 @@ impl Table for LastStarts {
 pub const FIRST_LIFE: u32 = 1;
 
 /// Nodes speak for operators: other callers do not reach the meta group.
-fn is_node(cx: &Context<'_, Meta>) -> bool {
+pub(super) fn is_node(cx: &Context<'_, Meta>) -> bool {
     *cx.caller() == Caller::Operator
 }
 
@@ -257,7 +266,8 @@ impl Handle<Resume> for Meta {
         }
         let Resume { node: NodeId(node), starts } = resume;
         if cx.get::<Nodes>(&node).is_none() {
-            return Err(ResumeError::Unknown);
+            let is_removed = node <= self.last_node && is_finalized(&self.cluster);
+            return Err(if is_removed { ResumeError::Removed } else { ResumeError::Unknown });
         }
         let newest = starts.newest().filter(|_| starts.marks.len() <= STARTS_KEPT);
         let newest = newest.ok_or(ResumeError::Starts)?;
@@ -282,14 +292,10 @@ impl Handle<Retire> for Meta {
         let Some(record) = cx.get::<Nodes>(&node) else { return Ok(()) };
         let nodes = cx.scan_all::<Nodes>(NODES_MAX);
         let is_replaced = nodes.iter().any(|(it, other)| *it > node && other.name == record.name);
-        let shards = cx.scan_all::<Assignments>(SHARDS_MAX as usize + 1);
-        let holds = |(_, it): &(u32, Assignment)| it.members.iter().any(|it| it.node == node);
-        if !is_replaced || shards.iter().any(holds) {
+        if !is_replaced || holds_shards(node, cx) {
             return Err(RetireError::Needed);
         }
-        cx.remove::<Nodes>(&node);
-        cx.remove::<Followers>(&node);
-        cx.remove::<LastStarts>(&node);
+        forget(node, cx);
         Ok(())
     }
 }

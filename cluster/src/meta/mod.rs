@@ -2,6 +2,7 @@
 
 pub mod api;
 pub mod entity;
+pub mod moves;
 pub mod refusals;
 pub mod roster;
 pub mod starts;

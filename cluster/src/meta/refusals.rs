@@ -2,7 +2,7 @@
 
 use entity::refusals;
 
-use super::api::{COPIES_MAX, FOUNDERS_MAX, INCARNATIONS_MAX, NODES_MAX, SHARDS_MAX};
+use super::api::{COPIES_MAX, FOUNDERS_MAX, INCARNATIONS_MAX, NODES_MAX, SHARDS_MAX, WEIGHT_MAX};
 use super::starts::STARTS_KEPT;
 
 refusals! {
@@ -44,12 +44,27 @@ refusals! {
         Starts => 422 "starts_malformed" "Name 1 to {STARTS_KEPT} starts.",
         Ahead => 409 "data_folder_ahead" "The data folder is newer than the cluster, whose other folders were put back. Start with an empty folder, or put this one back too.",
         Outlived => 409 "data_folder_outlived" "The data folder is older than what the cluster has seen of this node, or a copy of it. Start with an empty folder: the others send what is to be in it.",
+        Removed => 409 "node_removed" "This node was removed from the cluster. Start it with an empty folder to join again.",
     }
 
     /// Why a node stays known.
     pub RetireError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
         Needed => 409 "node_needed" "The node holds copies, or no other one has taken its place.",
+    }
+
+    /// Why an operator's move is refused.
+    pub MoveError {
+        Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
+        NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; run `roost finalize` first.",
+        Node => 404 "node_unknown" "There is no such node; `roost status` lists them.",
+        Shard => 404 "shard_unknown" "There is no such shard; `roost shards` lists them.",
+        Weight => 422 "node_weight" "A weight is 0 to {WEIGHT_MAX}.",
+        Last => 409 "node_last" "No other node could take the last copies of the data. Add a node first.",
+        Draining => 409 "drain_running" "Another node is being drained. Wait until it is empty, or undrain it.",
+        NotEmpty => 409 "node_not_empty" "The node is not empty. Drain it first.",
+        Unavailable => 409 "node_takes_nothing" "The node is drained or has the weight 0, so it takes no shards.",
+        Changed => 409 "blob_store_changed" "Another move of the blobs has begun or ended meanwhile. Look again.",
     }
 
     /// Why the version of the cluster stays as it is.
@@ -71,7 +86,7 @@ impl ResumeError {
     /// Whether the node must not go on with the folder.
     pub fn is_final(&self) -> bool {
         match self {
-            Self::Outlived | Self::Ahead => true,
+            Self::Outlived | Self::Ahead | Self::Removed => true,
             Self::Forbidden | Self::Unknown | Self::Starts => false,
         }
     }

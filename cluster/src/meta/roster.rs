@@ -1,15 +1,20 @@
 //! The rows of the meta group, as every node reads them where they have been applied.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
 use entity::transaction::Part;
 use entity::{Address, Data, DataError, Key, Kind, Release, Table};
 
-use super::api::{Assignment, Cluster, Member, MetaKey, Metas, NODES_MAX, NodeRecord, SHARDS_MAX};
+use super::api::{
+    Assignment, BlobStores, Cluster, Drain, Member, MetaKey, Metas, NODES_MAX, NodeRecord,
+    SHARDS_MAX,
+};
 use super::entity::{Assignments, FIRST_LIFE, Followers, LastStarts, Meta, Nodes};
+use super::moves::{Drains, Pins, Stores};
 use super::starts::Start;
+use crate::placement::{Candidate, pin, spread};
 use crate::request::Failure;
 use crate::slots::{Directory, META, ShardId};
 use crate::storage;
@@ -28,20 +33,26 @@ pub struct Roster {
     pub last_life: u32,
     /// The last start of each node that is known of.
     pub starts: BTreeMap<NodeId, Start>,
+    /// The nodes that are drained.
+    pub drains: BTreeMap<NodeId, Drain>,
+    /// The nodes that operators have chosen for shards. Some may have left since.
+    pub pins: BTreeMap<ShardId, NodeId>,
+    /// The blob stores, if blobs were ever moved.
+    pub blob_stores: Option<BlobStores>,
     followers: BTreeMap<NodeId, Member>,
     directory: Option<Arc<Directory>>,
 }
 
 impl Roster {
-    /// Most rows that it is read from: head, nodes, assignments, followers and starts.
-    pub const ROWS_MAX: usize = 2 * (NODES_MAX + SHARDS_MAX as usize);
+    /// Most rows that it is read from: four for each node, two for each shard, and a few others.
+    pub const ROWS_MAX: usize = 4 * (NODES_MAX + SHARDS_MAX as usize);
 
     /// First key and end of the rows.
     pub fn rows() -> (Vec<u8>, Vec<u8>) {
         let prefix = prefix();
         let mut end = prefix.clone();
-        // Head, nodes, assignments, followers and starts; not the replies behind them.
-        end.extend([Part::Row as u8, LastStarts::TAG + 1]);
+        // Head and tables; not the replies behind them.
+        end.extend([Part::Row as u8, Stores::TAG + 1]);
         (prefix, end)
     }
 
@@ -88,6 +99,12 @@ impl Roster {
                 } else if *table == LastStarts::TAG {
                     let start = Start::decode(row).ok();
                     self.starts.extend(start.map(|it| (NodeId(number), it)));
+                } else if *table == Drains::TAG {
+                    self.drains.extend(Drain::decode(row).map(|it| (NodeId(number), it)));
+                } else if *table == Pins::TAG {
+                    self.pins.extend(NodeId::decode(row).map(|it| (ShardId(number), it)));
+                } else if *table == Stores::TAG {
+                    self.blob_stores = BlobStores::decode(row).ok();
                 }
             }
             _ => {}
@@ -109,6 +126,35 @@ impl Roster {
         let member = |it: &Assignment| it.members.iter().find(|it| it.node == node.0).copied();
         let hosted = self.assignments.iter();
         hosted.filter_map(|(shard, it)| member(it).map(|member| (*shard, member))).collect()
+    }
+
+    /// The weight that counts for a node: none while it is drained.
+    pub fn weight(&self, node: NodeId) -> u32 {
+        let record = self.nodes.get(&node).filter(|_| !self.drains.contains_key(&node));
+        record.map_or(0, |it| it.weight)
+    }
+
+    /// The nodes that take shards and blobs, without those that are `gone`.
+    pub fn candidates(&self, gone: &BTreeSet<NodeId>) -> Vec<Candidate<'_>> {
+        let nodes = self.nodes.iter().filter(|it| self.weight(*it.0) > 0 && !gone.contains(it.0));
+        nodes.map(|(node, it)| Candidate::new(*node, &it.zone, it.weight)).collect()
+    }
+
+    /// How many copies of everything there should be: fewer than `copies` if fewer nodes take any.
+    pub fn copies(&self) -> usize {
+        self.candidates(&BTreeSet::new()).len().min(self.cluster.copies.into())
+    }
+
+    /// Where each shard should be while some nodes are `gone`. The first is to lead.
+    pub fn placement(&self, gone: &BTreeSet<NodeId>) -> BTreeMap<ShardId, Vec<NodeId>> {
+        let (candidates, copies) = (self.candidates(gone), self.cluster.copies.into());
+        let mut placement = spread(self.assignments.keys().copied(), &candidates, copies);
+        for (shard, nodes) in &mut placement {
+            if let Some(node) = self.pins.get(shard) {
+                pin(nodes, *node, &candidates);
+            }
+        }
+        placement
     }
 
     /// The member id under which a node follows the meta group, as voter or learner.

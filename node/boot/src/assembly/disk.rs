@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use runtime::disk::Disk;
+use runtime::disk::{BLOB_COPIES_FOLDER, Disk};
 use tasks::NodeContext;
 
 /// Poll interval for free space.
@@ -42,11 +42,14 @@ pub(super) async fn watch(context: NodeContext, folder: PathBuf, min: u64, disk:
     }
 }
 
-/// Bytes of all files in a folder, and in those within it.
+/// Bytes of all files in a folder, and in those within it, without copies of blobs.
 fn used(folder: &Path) -> io::Result<u64> {
     let mut sum = 0;
     for entry in read_dir(folder)? {
         let entry = entry?;
+        if entry.file_name().to_string_lossy().starts_with(BLOB_COPIES_FOLDER) {
+            continue;
+        }
         let found = entry.metadata()?;
         sum += if found.is_dir() { used(&entry.path())? } else { found.len() };
     }

@@ -1,0 +1,170 @@
+//! Moves by operators in the meta entity: weights, drains, removals, pinned shards, and the blob store.
+
+use entity::{Context, Handle, Table};
+
+use super::api::{
+    BlobStores, Cluster, Drain, NODES_MAX, NodeRecord, PinShard, RemoveNode, SHARDS_MAX,
+    SetBlobStores, SetDrain, SetWeight, WEIGHT_MAX,
+};
+use super::entity::{Assignments, Followers, LastStarts, Meta, Nodes, is_node};
+use super::refusals::MoveError;
+use crate::transport::NodeId;
+
+type Cx<'a> = Context<'a, Meta>;
+
+/// The first release that knows these tables. Earlier ones would place shards without them.
+const RELEASE: u16 = 3;
+
+/// The nodes that are drained, by number.
+pub enum Drains {}
+
+impl Table for Drains {
+    const NAME: &'static str = "drains";
+    const TAG: u8 = 5;
+    type Key = u32;
+    type Row = Drain;
+}
+
+/// The node of each pinned shard.
+pub enum Pins {}
+
+impl Table for Pins {
+    const NAME: &'static str = "pins";
+    const TAG: u8 = 6;
+    type Key = u32;
+    type Row = NodeId;
+}
+
+/// The blob stores, in the row 0.
+pub enum Stores {}
+
+impl Table for Stores {
+    const NAME: &'static str = "stores";
+    const TAG: u8 = 7;
+    type Key = u32;
+    type Row = BlobStores;
+}
+
+/// Whether all nodes know moves, and keep copies of blobs.
+pub fn is_finalized(cluster: &Cluster) -> bool {
+    cluster.release >= RELEASE
+}
+
+impl Meta {
+    fn check_move(&self, cx: &Cx<'_>) -> Result<(), MoveError> {
+        if !is_node(cx) {
+            return Err(MoveError::Forbidden);
+        }
+        if is_finalized(&self.cluster) { Ok(()) } else { Err(MoveError::NotFinalized) }
+    }
+}
+
+impl Handle<SetWeight> for Meta {
+    fn handle(&mut self, set: SetWeight, cx: &mut Cx<'_>) -> Result<(), MoveError> {
+        self.check_move(cx)?;
+        let SetWeight { node: NodeId(node), weight } = set;
+        let record = cx.get::<Nodes>(&node).ok_or(MoveError::Node)?;
+        if weight > WEIGHT_MAX {
+            return Err(MoveError::Weight);
+        }
+        if weight == 0 {
+            check_other(node, cx)?;
+        }
+
+        cx.put::<Nodes>(&node, &NodeRecord { weight, ..record });
+        Ok(())
+    }
+}
+
+impl Handle<SetDrain> for Meta {
+    fn handle(&mut self, set: SetDrain, cx: &mut Cx<'_>) -> Result<(), MoveError> {
+        self.check_move(cx)?;
+        let NodeId(node) = set.node;
+        cx.get::<Nodes>(&node).ok_or(MoveError::Node)?;
+        let Some(drain) = set.drain else {
+            cx.remove::<Drains>(&node);
+            return Ok(());
+        };
+        if cx.get::<Drains>(&node).is_none() {
+            if cx.scan_all::<Drains>(NODES_MAX).iter().any(|it| holds_shards(it.0, cx)) {
+                return Err(MoveError::Draining);
+            }
+            check_other(node, cx)?;
+        }
+
+        cx.put::<Drains>(&node, &drain);
+        Ok(())
+    }
+}
+
+impl Handle<RemoveNode> for Meta {
+    fn handle(&mut self, remove: RemoveNode, cx: &mut Cx<'_>) -> Result<(), MoveError> {
+        self.check_move(cx)?;
+        let NodeId(node) = remove.node;
+        if cx.get::<Nodes>(&node).is_none() {
+            return Ok(());
+        }
+        if !cx.get::<Drains>(&node).is_some_and(|it| it.is_complete) || holds_shards(node, cx) {
+            return Err(MoveError::NotEmpty);
+        }
+
+        forget(node, cx);
+        Ok(())
+    }
+}
+
+impl Handle<PinShard> for Meta {
+    fn handle(&mut self, pin: PinShard, cx: &mut Cx<'_>) -> Result<(), MoveError> {
+        self.check_move(cx)?;
+        cx.get::<Assignments>(&pin.shard).ok_or(MoveError::Shard)?;
+        let Some(node) = pin.node else {
+            cx.remove::<Pins>(&pin.shard);
+            return Ok(());
+        };
+        let record = cx.get::<Nodes>(&node.0).ok_or(MoveError::Node)?;
+        if !takes_shards(node.0, &record, cx) {
+            return Err(MoveError::Unavailable);
+        }
+
+        cx.put::<Pins>(&pin.shard, &node);
+        Ok(())
+    }
+}
+
+impl Handle<SetBlobStores> for Meta {
+    fn handle(&mut self, set: SetBlobStores, cx: &mut Cx<'_>) -> Result<(), MoveError> {
+        self.check_move(cx)?;
+        if cx.get::<Stores>(&0) != set.before {
+            return Err(MoveError::Changed);
+        }
+
+        cx.put::<Stores>(&0, &set.after);
+        Ok(())
+    }
+}
+
+fn takes_shards(node: u32, record: &NodeRecord, cx: &Cx<'_>) -> bool {
+    record.weight > 0 && cx.get::<Drains>(&node).is_none()
+}
+
+/// Refuses unless another node takes shards.
+fn check_other(node: u32, cx: &Cx<'_>) -> Result<(), MoveError> {
+    let nodes = cx.scan_all::<Nodes>(NODES_MAX);
+    let is_other = |(other, it): &(u32, NodeRecord)| *other != node && takes_shards(*other, it, cx);
+    if nodes.iter().any(is_other) { Ok(()) } else { Err(MoveError::Last) }
+}
+
+pub(super) fn holds_shards(node: u32, cx: &Cx<'_>) -> bool {
+    let shards = cx.scan_all::<Assignments>(SHARDS_MAX as usize + 1);
+    shards.iter().flat_map(|it| &it.1.members).any(|it| it.node == node)
+}
+
+/// Removes all rows of a node. A shard that was pinned to it is not any more: its number is never used again.
+pub(super) fn forget(node: u32, cx: &mut Cx<'_>) {
+    cx.remove::<Nodes>(&node);
+    cx.remove::<Followers>(&node);
+    cx.remove::<LastStarts>(&node);
+    if cx.get::<Drains>(&node).is_some() {
+        cx.remove::<Drains>(&node);
+    }
+}
