@@ -42,10 +42,12 @@
 //! | [`part`] | protocols and workers, and what they may add to a node |
 //! | [`adapter`], `claim` | their request handlers: by path, signature or host |
 //! | [`page`] | their `GET` routes that no service answers |
+//! | [`action`] | their routes for operators, which look at running nodes |
 //! | [`outline`] | descriptions of their adapters |
 //! | `own_port` | a TCP port of their own |
 //! | [`status`] | their figures for the console |
 
+pub mod action;
 pub mod adapter;
 pub mod answer;
 pub mod authentication;

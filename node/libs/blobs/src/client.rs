@@ -9,14 +9,12 @@ use bytes::Bytes;
 use cluster::request::{Failure, Trace};
 use entity::{Caller, Command, Id, Problem, ProblemClass, Query, Refusal};
 use files::objects::api::{
-    BlobStoreId, Discard, INLINE_BYTES_MAX, NewBody, ObjectPut, PutObject, RegisterStore,
-    StorageId, Storages, StoredBlob,
+    Discard, INLINE_BYTES_MAX, NewBody, ObjectPut, PutObject, StorageId, Storages, StoredBlob,
 };
 use futures::{Stream, StreamExt};
 use runtime::calls;
 use runtime::client::Client;
 
-use crate::cold::ColdAgreement;
 use crate::reads::ReadLog;
 use crate::store::{BlobName, BlobStore};
 use crate::writer::BlobWriter;
@@ -24,7 +22,7 @@ use crate::writer::BlobWriter;
 /// The blob store does not work.
 pub const STORE_FAILED: ProblemClass = ProblemClass { status: 503, code: "blob_store_failed" };
 
-/// The node has a blob store of its own, which the other nodes do not see.
+/// The node does not have the blob store that its cluster uses.
 pub const STORE_NOT_SHARED: ProblemClass =
     ProblemClass { status: 503, code: "blob_store_not_shared" };
 
@@ -41,15 +39,6 @@ pub struct ObjectClient {
     ids: Arc<dyn Fn() -> Id + Send + Sync>,
     is_shared: Arc<AtomicBool>,
     pub(crate) reads: ReadLog,
-}
-
-/// Whether the blob store of a node is that of its cluster.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Agreement {
-    /// It is.
-    Same,
-    /// It is not, and what to do about it.
-    Other(String),
 }
 
 /// Content that has been stored, and that no object names yet.
@@ -95,36 +84,9 @@ impl ObjectClient {
         (self.ids)()
     }
 
-    /// Compares the blob store of this node with that of its cluster, which is the one that was used first, and their cold
-    /// storage.
-    ///
-    /// # Errors
-    ///
-    /// The store or the cluster does not answer.
-    pub async fn agree(&self) -> Result<Agreement, Problem> {
-        let store = self.store.identify(self.id()).await.map_err(|it| failed(&it))?;
-        let registered =
-            calls::call(&self.client, &BlobStoreId::ONLY, &RegisterStore { store }).await;
-        let registered =
-            registered.map_err(|it| it.problem())?.unwrap_or_else(|never| match never {});
-        if registered.store != store {
-            return Ok(Agreement::Other(format!(
-                "blob_store_not_shared: {} is not the blob store that the other nodes use. Set `place` in the section [blobs] to a folder that all nodes share, or to S3.",
-                self.store
-            )));
-        }
-        let cold = self.store.agree_on_cold(&*self.ids).await.map_err(|it| failed(&it))?;
-        Ok(match cold {
-            ColdAgreement::Same => Agreement::Same,
-            ColdAgreement::Other | ColdAgreement::Missing => Agreement::Other(
-                "cold_store_not_shared: this node has other cold storage than its cluster, or none. Set `cold_place` in the section [blobs] as on the other nodes, to another place than `place`.".to_owned(),
-            ),
-        })
-    }
-
-    /// Stores no more blobs: other nodes could not read them.
-    pub fn close(&self) {
-        self.is_shared.store(false, Ordering::Relaxed);
+    /// Says whether the other nodes could read the blobs that this one stores. It stores none otherwise.
+    pub fn set_shared(&self, is_shared: bool) {
+        self.is_shared.store(is_shared, Ordering::Relaxed);
     }
 
     /// Sends a command to the storage of an account.
@@ -219,7 +181,7 @@ impl ObjectClient {
     ) -> Result<StoredBlob, Problem> {
         if !self.is_shared.load(Ordering::Relaxed) {
             return Err(STORE_NOT_SHARED.because(
-                "Other nodes cannot read the blob folder of this node. Set `place` in the section [blobs] to a folder that all nodes share, or to S3.",
+                "This node does not have the blob store of its cluster. Set the section [blobs] as on the other nodes; after an upgrade, run `roost finalize`.",
             ));
         }
         let mut writer =

@@ -101,23 +101,36 @@ impl BlobStore {
     ///
     /// One of the stores does not work.
     pub async fn cool(&self, name: BlobName) -> io::Result<()> {
-        let (path, Some(cold)) = (name.path(), self.cold()) else { return Ok(()) };
+        let Some(cold) = self.cold() else { return Ok(()) };
+        self.move_to(name, &cold.store).await
+    }
+
+    /// Moves a blob to another store, like [`BlobStore::cool`].
+    ///
+    /// # Errors
+    ///
+    /// One of the stores does not work.
+    pub async fn move_to(&self, name: BlobName, to: &Self) -> io::Result<()> {
+        let path = name.path();
         let size = match self.store.head(&path).await {
             Ok(found) => found.size,
             // It was removed, or moved by another node.
             Err(object_store::Error::NotFound { .. }) => return Ok(()),
             Err(error) => return Err(error.into()),
         };
-        self.copy(name, size, &cold.store).await?;
-        let copied = cold.store.store.head(&path).await?.size;
+        self.copy(name, size, to).await?;
+        let copied = to.store.head(&path).await?.size;
         if copied != size {
-            let why = format!("{name:?} has {size} bytes, and {copied} of them in cold storage");
+            let why = format!("{name:?} has {size} bytes, and {copied} of them in {to}");
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, why));
         }
         Ok(self.store.delete(&path).await?)
     }
 
     async fn copy(&self, name: BlobName, size: u64, to: &Self) -> io::Result<()> {
+        if size == 0 {
+            return Ok(to.store.put(&name.path(), PutPayload::new()).await.map(drop)?);
+        }
         let mut bytes = reader::stored(self, name, 0..size).await?;
         if size <= PART_BYTES as u64 {
             let pieces: Vec<_> = bytes.try_collect().await?;

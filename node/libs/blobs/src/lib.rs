@@ -1,4 +1,4 @@
-//! Blobs: the bytes of objects, in a folder or on S3, and a client that stores and reads objects with them.
+//! Blobs: the bytes of objects, on the nodes' disks, in a folder or on S3, and a client that stores and reads objects with them.
 //!
 //! In reading order:
 //!
@@ -7,6 +7,7 @@
 //! | `s3`          | clients of S3 services                                                              |
 //! | [`settings`]  | section `[blobs]` of the configuration                                              |
 //! | [`store`]     | blob store: bytes under the ids of an account and a blob                            |
+//! | [`switch`]    | the nodes' disks or the shared place, whichever the cluster uses                    |
 //! | [`cold`]      | cold storage: a second, cheaper store for blobs that were not read for long         |
 //! | `frames`      | compression in frames, so that ranges can be read                                   |
 //! | [`writer`]    | streaming write of a blob, with its hash                                            |
@@ -26,6 +27,7 @@ pub mod reads;
 mod s3;
 pub mod settings;
 pub mod store;
+pub mod switch;
 pub mod writer;
 
 pub use client::{ObjectClient, Received};

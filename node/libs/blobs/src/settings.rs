@@ -1,6 +1,7 @@
 //! Settings of the blob store: the section `[blobs]` of the configuration.
 
 use std::fs;
+use std::num::NonZero;
 use std::path::Path;
 use std::time::Duration;
 
@@ -24,6 +25,9 @@ const COLD_AFTER_DAYS: u32 = 90;
 /// Fewest days after which blobs may be cold. Reads are noted once in a seventh of that time.
 const COLD_AFTER_DAYS_MIN: u32 = 7;
 
+/// The rate of repairs and moves, unless it is set: about half of a gigabit link.
+const REPAIR_MIB_PER_SECOND: u32 = 50;
+
 const DAY: Duration = Duration::from_hours(24);
 
 /// What an operator may set.
@@ -35,6 +39,8 @@ pub struct Settings {
     pub cold: Place,
     /// Blobs that were not read for so long go there: `cold_after_days`.
     pub cold_after: Duration,
+    /// Most bytes that a node repairs or moves in a second: `repair_mib_per_second`.
+    pub repair_bytes_per_second: u64,
 }
 
 /// Where blobs are. Empty texts are not set.
@@ -67,6 +73,7 @@ struct Written {
     cold_access_key_id: String,
     cold_secret_access_key_file: String,
     cold_after_days: Option<u32>,
+    repair_mib_per_second: Option<NonZero<u32>>,
 }
 
 impl Settings {
@@ -83,6 +90,7 @@ impl Settings {
                 SECTION.refuse(format!("cold_after_days: {COLD_AFTER_DAYS_MIN} days at least"))
             );
         }
+        let rate = it.repair_mib_per_second.map_or(REPAIR_MIB_PER_SECOND, NonZero::get);
         let cold = Place {
             place: it.cold_place,
             endpoint: it.cold_endpoint,
@@ -92,7 +100,12 @@ impl Settings {
         };
         let Written { place, endpoint, region, access_key_id, secret_access_key_file, .. } = it;
         let place = Place { place, endpoint, region, access_key_id, secret_access_key_file };
-        Ok(Self { place, cold, cold_after: DAY * days })
+        Ok(Self {
+            place,
+            cold,
+            cold_after: DAY * days,
+            repair_bytes_per_second: u64::from(rate) << 20,
+        })
     }
 
     /// Whether a place was chosen by an operator, who then wants it to be used.
@@ -100,23 +113,20 @@ impl Settings {
         self.place.is_set() || self.cold.is_set()
     }
 
-    /// Opens the store. `data` is the data folder of the node.
+    /// Opens the store at `place`, or else in `folder`; and the cold storage.
     ///
     /// # Errors
     ///
-    /// It cannot be used as it is set.
-    pub fn open(&self, data: &Path) -> Result<BlobStore, SettingError> {
-        let store = self.place.open(&data.join("blobs"))?;
-        if !self.cold.is_set() {
-            return Ok(store);
-        }
-        let (place, after) = (self.cold.open(Path::new("")), self.cold_after);
-        Ok(store.with_cold(Cold { store: place?, after }))
+    /// They cannot be used as they are set.
+    pub fn open(&self, folder: &Path) -> Result<(BlobStore, Option<Cold>), SettingError> {
+        let cold = self.cold.is_set().then(|| self.cold.open(Path::new(""))).transpose()?;
+        Ok((self.place.open(folder)?, cold.map(|store| Cold { store, after: self.cold_after })))
     }
 }
 
 impl Place {
-    fn is_set(&self) -> bool {
+    /// Whether an operator has named it.
+    pub fn is_set(&self) -> bool {
         !self.place.is_empty()
     }
 

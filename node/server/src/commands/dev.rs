@@ -123,7 +123,10 @@ impl Dev {
         }
         let settings: Vec<_> = settings.iter().map(|(name, it)| format!("{name}={it}")).collect();
         let mut variables = vec![["ROOST_SETTINGS".to_owned(), settings.join(",")]];
-        if blobs::Settings::read(config).is_ok_and(|it| it.place.place.is_empty()) {
+        // Clusters of release 2 have a shared folder, and those of release 1 need one until they are finalized.
+        let has = |path: &str| self.data.join(path).exists();
+        let is_old = has("blobs") || (has("n1/log") && !has("n1/blobs"));
+        if is_old && blobs::Settings::read(config).is_ok_and(|it| !it.place.is_set()) {
             let place = toml::Value::String(self.data.join("blobs").display().to_string());
             variables.push(["ROOST_BLOBS".to_owned(), format!("{{place = {place}}}")]);
         }

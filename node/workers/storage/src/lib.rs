@@ -1,6 +1,9 @@
 //! Workers of the blob store.
 //!
 //! - `part`: opens the store, and starts the rest
+//! - `stores`: follows the cluster's choice of a store
+//! - `mover`: moves blobs from the previous store
+//! - `routes`: routes and metrics for operators
 //! - `collector`: removes bytes that nothing refers to
 //! - `check`: daily check of the stores
 //! - `tiering`: moves blobs to cold storage
@@ -8,8 +11,11 @@
 
 mod check;
 mod collector;
+mod mover;
 mod pages;
 mod part;
+mod routes;
+mod stores;
 mod tiering;
 
 pub use part::Storage;

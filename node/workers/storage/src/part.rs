@@ -1,27 +1,35 @@
-//! The part: opens the blob store, and starts its workers and tasks.
+//! The part: opens the blob stores, and starts their workers and tasks.
 
+use std::future::ready;
 use std::sync::Arc;
-use std::time::Duration;
 
-use blobs::client::Agreement;
 use blobs::reads::note_reads;
 use blobs::settings::SECTION;
-use blobs::{ObjectClient, Settings};
-use boot::assembly::die;
+use blobs::switch::Switch;
+use blobs::{BlobStore, ObjectClient, Settings};
 use boot::world;
 use config::{Config, Section, SettingError};
+use entity::{Data, Release};
 use gateway::part::{Mount, OpenError, Part};
-use tokio::time::sleep;
+use replicas::{Replicas, Setup};
+use runtime::disk::BLOB_COPIES_FOLDER;
+use runtime::report::BlobReport;
+use tasks::Offload;
+use tokio::runtime::{Builder, Runtime};
 
 use crate::check::{self, ask_for_checks};
-use crate::{collector, tiering};
+use crate::stores::Stores;
+use crate::{collector, routes, tiering};
 
-/// Pause before the blob store is compared again, while the cluster does not answer.
-const RETRY_PAUSE: Duration = Duration::from_millis(50);
+/// Most threads that wait for the disk on behalf of blobs. Raft has others.
+const DISK_THREADS_MAX: usize = 16;
 
 /// The blob store. It provides the [`ObjectClient`].
 #[derive(Debug)]
 pub struct Storage(Settings);
+
+/// Threads for blocking work, which may be dropped within a runtime.
+struct Threads(Option<Runtime>);
 
 impl Part for Storage {
     const SECTIONS: &[Section] = &[SECTION];
@@ -31,13 +39,26 @@ impl Part for Storage {
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
-        let (client, store) = (&node.gateway.client, self.0.open(&node.config.data)?);
-        let objects = ObjectClient::new(client.clone(), store, Arc::new(world::id));
-        let (agreed, checked, read) = (objects.clone(), objects.clone(), objects.clone());
-        let (supervisor, is_chosen) = (client.supervisor(), self.0.is_chosen());
-        supervisor.keep("blobs.agree", move || agree(agreed.clone(), is_chosen));
-        supervisor.keep("blobs.checks", move || ask_for_checks(checked.clone()));
-        supervisor.keep("blobs.reads", move || note_reads(read.clone()));
+        let (client, folder) = (node.gateway.client.clone(), node.config.data.join("blobs"));
+        let (place, cold) = self.0.open(&folder)?;
+        let peers = client.router().peers();
+        let failed = |error| OpenError::Io(folder.display().to_string(), error);
+        let replicas = Replicas::open(Setup {
+            folder: folder.join(format!("{BLOB_COPIES_FOLDER}{}", peers.me().0)),
+            cluster: Box::new(client.clone()),
+            context: peers.context().clone(),
+            offload: threads().map_err(failed)?,
+            repair_bytes_per_second: self.0.repair_bytes_per_second,
+        });
+        let replicas = replicas.map_err(failed)?;
+        let switch =
+            Switch::new(BlobStore::new(Arc::new(replicas.clone()), &replicas.to_string()), place);
+        let store = BlobStore::new(Arc::new(switch.clone()), &switch.to_string());
+        let store = cold.into_iter().fold(store, BlobStore::with_cold);
+        let objects = ObjectClient::new(client, store, Arc::new(world::id));
+        let stores = Arc::new(Stores::new(objects.clone(), replicas, switch, self.0));
+        supervise(&stores);
+        routes::add(node, &stores);
         node.workers.extend(
             [check::worker, collector::worker, tiering::worker].map(|it| it(objects.clone())),
         );
@@ -46,22 +67,46 @@ impl Part for Storage {
     }
 }
 
-/// Checks that the node uses the blob store of its cluster. With another one it does not start if that was chosen;
-/// otherwise it goes on without storing blobs.
-async fn agree(objects: ObjectClient, is_chosen: bool) {
-    let why = loop {
-        match objects.agree().await {
-            Ok(Agreement::Same) => return,
-            Ok(Agreement::Other(why)) => break why,
-            Err(problem) => {
-                tracing::debug!(problem = problem.detail, "the blob store is not checked yet");
-            }
-        }
-        sleep(RETRY_PAUSE).await;
-    };
-    if is_chosen {
-        die(&why);
+fn supervise(stores: &Arc<Stores>) {
+    fn keep<F: Future<Output = ()> + Send + 'static>(
+        stores: &Arc<Stores>,
+        name: &'static str,
+        work: fn(Arc<Stores>) -> F,
+    ) {
+        let kept = Arc::clone(stores);
+        stores.client().supervisor().keep(name, move || work(Arc::clone(&kept)));
     }
-    tracing::warn!("{why}");
-    objects.close();
+    keep(stores, "blobs.copies", |it| async move {
+        let answer = |request| it.replicas.clone().answer(request);
+        it.client().node().rpc().serve(replicas::cluster::SERVICE, answer).await;
+    });
+    keep(stores, "blobs.report", |it| async move {
+        let answer = |_| ready(it.report().encoded(Release::NEWEST).to_vec());
+        it.client().node().rpc().serve(BlobReport::SERVICE, answer).await;
+    });
+    keep(stores, "blobs.repair", |it| it.replicas.clone().repair());
+    keep(stores, "blobs.follow", |it| async move { it.follow().await });
+    keep(stores, "blobs.checks", |it| ask_for_checks(it.objects.clone()));
+    keep(stores, "blobs.reads", |it| note_reads(it.objects.clone()));
+}
+
+fn threads() -> std::io::Result<Offload> {
+    let mut builder = Builder::new_current_thread();
+    let runtime = builder.max_blocking_threads(DISK_THREADS_MAX).thread_name("blobs").build()?;
+    let threads = Threads(Some(runtime));
+    Ok(Offload::to(move |work| threads.run(work)))
+}
+
+impl Threads {
+    fn run(&self, work: tasks::Work) {
+        drop(self.0.as_ref().map(|it| it.spawn_blocking(work)));
+    }
+}
+
+impl Drop for Threads {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
 }

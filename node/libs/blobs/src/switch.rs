@@ -1,0 +1,208 @@
+//! Switch between the two stores of a node: the disks of all nodes, and its `place`. Blobs move between them while they
+//! are read.
+
+use std::fmt;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
+use object_store::path::Path;
+use object_store::{
+    CopyOptions, Error, GetOptions, GetResult, ListResult, MultipartUpload, ObjectMeta,
+    ObjectStore, ObjectStoreExt, PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
+    UploadPart,
+};
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use crate::store::BlobStore;
+
+/// How long a request waits on a node that has just started and does not know its route yet.
+const ROUTE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// One of the two stores.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Side {
+    /// The disks of the nodes.
+    Nodes,
+    /// The setting `place`; without it, the folder that release 2 kept in the data folder.
+    Place,
+}
+
+/// Which stores the cluster uses.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct Route {
+    /// The one that takes new blobs.
+    pub to: Side,
+    /// Whether the other one still has blobs of this cluster. If not, it is never listed or changed.
+    pub is_moving: bool,
+}
+
+/// Both stores as one. Clones share state.
+#[derive(Clone, Debug)]
+pub struct Switch {
+    /// Each write holds a clone of its store, so that open writes can be counted.
+    stores: Arc<[Arc<BlobStore>; 2]>,
+    route: watch::Sender<Option<Route>>,
+}
+
+/// An upload that holds its store.
+#[derive(Debug)]
+struct Open {
+    upload: Box<dyn MultipartUpload>,
+    _store: Arc<BlobStore>,
+}
+
+impl Side {
+    /// The other one.
+    #[must_use]
+    pub fn other(self) -> Self {
+        if self == Self::Nodes { Self::Place } else { Self::Nodes }
+    }
+}
+
+impl Switch {
+    /// A switch without a route.
+    pub fn new(nodes: BlobStore, place: BlobStore) -> Self {
+        Self { stores: Arc::new([nodes, place].map(Arc::new)), route: watch::Sender::new(None) }
+    }
+
+    /// One of its stores.
+    pub fn store(&self, side: Side) -> &BlobStore {
+        &self.stores[side as usize]
+    }
+
+    /// Sets the route of later requests.
+    pub fn set(&self, route: Route) {
+        self.route.send_replace(Some(route));
+    }
+
+    /// Whether a write to a store is open.
+    pub fn is_writing(&self, side: Side) -> bool {
+        Arc::strong_count(&self.stores[side as usize]) > 1
+    }
+
+    /// Calls `choose` with the route, which does not change meanwhile.
+    async fn with_route<T>(&self, choose: impl FnOnce(Route) -> T) -> Result<T> {
+        let mut routes = self.route.subscribe();
+        let route = timeout(ROUTE_TIMEOUT, routes.wait_for(Option::is_some)).await;
+        let chosen = route.ok().and_then(|it| it.ok()?.map(choose));
+        chosen.ok_or_else(|| {
+            failed(io::Error::other("this node does not know the store of its cluster yet"))
+        })
+    }
+
+    async fn for_writing(&self) -> Result<Arc<BlobStore>> {
+        self.with_route(|it| Arc::clone(&self.stores[it.to as usize])).await
+    }
+
+    /// The stores that have blobs, in the order in which these move.
+    async fn in_use(&self) -> Result<Vec<Arc<dyn ObjectStore>>> {
+        let Route { to, is_moving } = self.with_route(|it| it).await?;
+        let sides = is_moving.then(|| to.other()).into_iter().chain([to]);
+        Ok(sides.map(|it| Arc::clone(&self.store(it).store)).collect())
+    }
+}
+
+#[async_trait]
+impl ObjectStore for Switch {
+    async fn put_opts(
+        &self,
+        path: &Path,
+        payload: PutPayload,
+        options: PutOptions,
+    ) -> Result<PutResult> {
+        let store = self.for_writing().await?;
+        store.store.put_opts(path, payload, options).await
+    }
+
+    async fn put_multipart_opts(
+        &self,
+        path: &Path,
+        options: PutMultipartOptions,
+    ) -> Result<Box<dyn MultipartUpload>> {
+        let store = self.for_writing().await?;
+        Ok(Box::new(Open {
+            upload: store.store.put_multipart_opts(path, options).await?,
+            _store: store,
+        }))
+    }
+
+    /// A blob is in its new store before it leaves the old one, so that one is asked first. The other store is asked
+    /// also without a move: this node may be the last to hear of one.
+    async fn get_opts(&self, path: &Path, options: GetOptions) -> Result<GetResult> {
+        let Route { to, is_moving } = self.with_route(|it| it).await?;
+        let first = if is_moving { to.other() } else { to };
+        let error = match self.store(first).store.get_opts(path, options.clone()).await {
+            Ok(found) => return Ok(found),
+            Err(error) => error,
+        };
+        let second = self.store(first.other()).store.get_opts(path, options).await;
+        if is_moving && matches!(error, Error::NotFound { .. }) {
+            second
+        } else {
+            second.or(Err(error))
+        }
+    }
+
+    fn delete_stream(
+        &self,
+        paths: BoxStream<'static, Result<Path>>,
+    ) -> BoxStream<'static, Result<Path>> {
+        let delete = async |switch: Self, path: Path| {
+            for store in switch.in_use().await? {
+                match store.delete(&path).await {
+                    Ok(()) | Err(Error::NotFound { .. }) => {}
+                    Err(error) => return Err(error),
+                }
+            }
+            Ok(path)
+        };
+        let switch = self.clone();
+        paths.and_then(move |path| delete(switch.clone(), path)).boxed()
+    }
+
+    fn list(&self, prefix: Option<&Path>) -> BoxStream<'static, Result<ObjectMeta>> {
+        let (switch, prefix) = (self.clone(), prefix.cloned());
+        let listed = async move {
+            let stores = stream::iter(switch.in_use().await?);
+            Result::<_>::Ok(stores.flat_map(move |it| it.list(prefix.as_ref())))
+        };
+        stream::once(listed).try_flatten().boxed()
+    }
+
+    async fn list_with_delimiter(&self, _: Option<&Path>) -> Result<ListResult> {
+        Err(failed(io::ErrorKind::Unsupported.into()))
+    }
+
+    async fn copy_opts(&self, _: &Path, _: &Path, _: CopyOptions) -> Result<()> {
+        Err(failed(io::ErrorKind::Unsupported.into()))
+    }
+}
+
+#[async_trait]
+impl MultipartUpload for Open {
+    fn put_part(&mut self, part: PutPayload) -> UploadPart {
+        self.upload.put_part(part)
+    }
+
+    async fn complete(&mut self) -> Result<PutResult> {
+        self.upload.complete().await
+    }
+
+    async fn abort(&mut self) -> Result<()> {
+        self.upload.abort().await
+    }
+}
+
+impl fmt::Display for Switch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} or {}", self.store(Side::Nodes), self.store(Side::Place))
+    }
+}
+
+fn failed(error: io::Error) -> Error {
+    Error::Generic { store: "blob store", source: error.into() }
+}

@@ -1,0 +1,134 @@
+//! Quorum writes: a blob streams to several nodes at once, and is written when a majority of them has synced it.
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cluster::transport::NodeId;
+use futures::future::join_all;
+use futures::stream::{self, FuturesUnordered, StreamExt, TryStreamExt};
+use tasks::Shared;
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
+
+use crate::name::Name;
+use crate::node::Replicas;
+use crate::wire::{CHUNK_BYTES, Facts, Request, encode};
+
+/// Chunks of one write that are on their way at once.
+const CHUNKS_AHEAD: usize = 2;
+
+/// A blob on its way to some nodes. If it is dropped unfinished, they drop what they have of it.
+#[derive(Debug)]
+pub(crate) struct Upload {
+    replicas: Replicas,
+    id: u64,
+    name: Name,
+    quorum: usize,
+    /// The nodes that have taken all of it so far, and have not synced it.
+    targets: Shared<Vec<NodeId>>,
+    /// The nodes that have failed.
+    failed: Shared<Vec<NodeId>>,
+}
+
+impl Upload {
+    pub(crate) fn new(
+        replicas: Replicas,
+        name: Name,
+        targets: Vec<NodeId>,
+        quorum: usize,
+    ) -> Arc<Self> {
+        let (id, targets, failed) =
+            (replicas.0.context.seed(), Shared::new(targets), Shared::default());
+        Arc::new(Self { replicas, id, name, quorum, targets, failed })
+    }
+
+    /// Sends bytes that begin at a block. A node that fails gets no more.
+    pub(crate) async fn write(&self, from: u64, bytes: Bytes) -> io::Result<()> {
+        let chunks = stream::iter((0..bytes.len()).step_by(CHUNK_BYTES)).map(Ok);
+        let send = |at: usize| {
+            let chunk = &bytes[at..bytes.len().min(at + CHUNK_BYTES)];
+            let request = self.request(from + at as u64, chunk, None);
+            async move {
+                let targets = self.targets.with(|it| it.clone());
+                let sent =
+                    join_all(targets.into_iter().map(|it| self.send(it, request.clone(), 0))).await;
+                self.check(sent.into_iter().find_map(Result::err))
+            }
+        };
+        chunks.try_for_each_concurrent(CHUNKS_AHEAD, send).await
+    }
+
+    /// Sends the last chunk, and waits for a quorum. Slower nodes finish afterwards.
+    pub(crate) async fn finish(self: Arc<Self>, last: &[u8], facts: Facts) -> io::Result<()> {
+        self.check(None)?;
+        let request = self.request(facts.size - last.len() as u64, last, Some(facts));
+        let (acknowledge, acknowledged) = oneshot::channel();
+        self.replicas.0.context.clone().spawn(async move {
+            let targets = self.targets.with(|it| it.clone()).into_iter();
+            let commit = async |node| {
+                self.send(node, request.clone(), facts.size).await?;
+                self.targets.with(|targets| targets.retain(|it| *it != node));
+                Ok(())
+            };
+            let mut commits: FuturesUnordered<_> = targets.map(commit).collect();
+            let (mut synced, mut failure) = (0, None);
+            while synced < self.quorum
+                && let Some(commit) = commits.next().await
+            {
+                synced += usize::from(commit.is_ok());
+                failure = commit.err().or(failure);
+            }
+            let outcome = if synced < self.quorum { Err(self.too_few(failure)) } else { Ok(()) };
+            // The caller may have gone.
+            acknowledge.send(outcome).ok();
+            commits.count().await;
+            if self.failed.with(|it| !it.is_empty()) {
+                self.replicas.call_for_repair();
+            }
+        });
+        acknowledged.await.map_err(|_dropped| io::Error::other("the node is shutting down"))?
+    }
+
+    fn request(&self, from: u64, chunk: &[u8], facts: Option<Facts>) -> Bytes {
+        encode(&Request::Write { upload: self.id, name: self.name.clone(), from, facts }, chunk)
+            .into()
+    }
+
+    async fn send(&self, node: NodeId, request: Bytes, synced_bytes: u64) -> io::Result<()> {
+        let sent = self.replicas.send_chunk(node, request, synced_bytes).await;
+        if let Err(error) = &sent {
+            tracing::debug!(blob = %self.name.path(), %error, "writing a blob copy failed");
+            self.targets.with(|targets| targets.retain(|it| *it != node));
+            self.failed.with(|it| it.push(node));
+        }
+        sent.map(drop)
+    }
+
+    fn check(&self, failure: Option<io::Error>) -> io::Result<()> {
+        if self.targets.with(|it| it.len()) < self.quorum {
+            Err(self.too_few(failure))
+        } else {
+            Ok(())
+        }
+    }
+
+    fn too_few(&self, failure: Option<io::Error>) -> io::Error {
+        let why = failure.map_or_else(|| "the others are down".to_owned(), |it| it.to_string());
+        io::Error::other(format!("fewer than {} nodes take a copy ({why})", self.quorum))
+    }
+}
+
+impl Drop for Upload {
+    fn drop(&mut self) {
+        let nodes = [&self.targets, &self.failed].map(|it| it.with(std::mem::take)).concat();
+        if nodes.is_empty() || Handle::try_current().is_err() {
+            return;
+        }
+        let (replicas, abort) = (self.replicas.clone(), Request::Abort { upload: self.id });
+        // A node that does not hear this drops its bytes after a day, or at its next start.
+        self.replicas.0.context.spawn(async move {
+            join_all(nodes.into_iter().map(|it| replicas.ask(it, &abort))).await
+        });
+    }
+}

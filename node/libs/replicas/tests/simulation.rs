@@ -1,0 +1,308 @@
+//! Several stores with real folders on a simulated network: messages are late or lost, nodes restart, lose disks and
+//! blocks, and learn of new weights at different times. No acknowledged blob may lose its last copy.
+#![expect(clippy::unwrap_used, reason = "a test")]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::meta::{NodeRecord, Roster};
+use cluster::transport::NodeId;
+use entity::Time;
+use futures::TryStreamExt;
+use futures::future::BoxFuture;
+use object_store::path::Path;
+use object_store::{Error, ObjectStore, ObjectStoreExt};
+use replicas::cluster::{Cluster, View};
+use replicas::{Replicas, Setup};
+use tasks::{Drift, NodeContext, Offload, Shared};
+use tokio::time::{sleep, timeout};
+
+const SECOND: Duration = Duration::from_secs(1);
+
+struct World {
+    folder: PathBuf,
+    chance: NodeContext,
+    state: Shared<State>,
+}
+
+#[derive(Default)]
+struct State {
+    running: BTreeMap<u32, (Replicas, NodeContext)>,
+    /// What each node believes.
+    rosters: BTreeMap<u32, Arc<Roster>>,
+    full: BTreeSet<u32>,
+    /// Of 100 messages.
+    lost: u64,
+}
+
+struct Port(Arc<World>, u32);
+
+impl Cluster for Port {
+    fn view(&self) -> View {
+        self.0.state.with(|state| {
+            let roster = Arc::clone(&state.rosters[&self.1]);
+            let down = roster.nodes.keys().filter(|it| !state.running.contains_key(&it.0));
+            View {
+                me: NodeId(self.1),
+                down: down.copied().collect(),
+                roster,
+                gone: BTreeSet::new(),
+            }
+        })
+    }
+
+    fn now(&self) -> Time {
+        Time(1 << 50)
+    }
+
+    fn is_full(&self) -> bool {
+        self.0.state.with(|it| it.full.contains(&self.1))
+    }
+
+    fn call(&self, node: NodeId, request: Bytes, limit: Duration) -> BoxFuture<'_, Option<Bytes>> {
+        let world = &self.0;
+        let travel = async move || {
+            if node.0 != self.1 {
+                sleep(Duration::from_millis(world.draw(400))).await;
+                if world.draw(100) < world.state.with(|it| it.lost) {
+                    sleep(limit).await;
+                }
+            }
+        };
+        let call = async move {
+            travel().await;
+            let (replicas, _) = world.state.with(|it| it.running.get(&node.0).cloned())?;
+            let response = replicas.answer(request).await;
+            travel().await;
+            Some(response.into())
+        };
+        Box::pin(async move { timeout(limit, call).await.ok().flatten() })
+    }
+}
+
+impl World {
+    fn new(name: &str, seed: u64, copies: u8, weights: &[u32]) -> Arc<Self> {
+        let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("replicas").join(name);
+        // What an earlier run left is of no use.
+        fs::remove_dir_all(&folder).ok();
+        let chance = NodeContext::new(seed, Drift::default());
+        let world = Arc::new(Self { folder, chance, state: Shared::default() });
+        for node in (1..).take(weights.len()) {
+            world.tell(node, copies, weights);
+            world.start(node);
+        }
+        world
+    }
+
+    fn draw(&self, below: u64) -> u64 {
+        self.chance.seed() % below
+    }
+
+    fn tell(&self, node: u32, copies: u8, weights: &[u32]) {
+        let mut roster = Roster::default();
+        (roster.cluster.copies, roster.cluster.release) = (copies, 3);
+        for (number, &weight) in (1..).zip(weights) {
+            let (name, zone, address) = Default::default();
+            let record = NodeRecord { name, disk: 0, zone, weight, address, release: 3 };
+            roster.nodes.insert(NodeId(number), record);
+        }
+        self.state.with(|it| it.rosters.insert(node, Arc::new(roster)));
+    }
+
+    fn start(self: &Arc<Self>, node: u32) {
+        self.kill(node);
+        let context = NodeContext::new(self.draw(u64::MAX), Drift::default());
+        let setup = Setup {
+            folder: self.folder.join(node.to_string()),
+            cluster: Box::new(Port(Arc::clone(self), node)),
+            context: context.clone(),
+            offload: Offload::inline(),
+            repair_bytes_per_second: 1 << 20,
+        };
+        let replicas = Replicas::open(setup).unwrap();
+        context.spawn(replicas.clone().repair());
+        self.state.with(|it| it.running.insert(node, (replicas, context)));
+    }
+
+    fn kill(&self, node: u32) {
+        if let Some((_, context)) = self.state.with(|it| it.running.remove(&node)) {
+            context.end();
+        }
+    }
+
+    fn store(&self, node: u32) -> Replicas {
+        self.state.with(|it| it.running[&node].0.clone())
+    }
+
+    /// The file of each node that has a copy of a blob.
+    fn copies(&self, blob: u64) -> BTreeMap<u32, PathBuf> {
+        let name = format!("blobs.{blob}");
+        let partition = format!("{:03x}", crc32c::crc32c(name.as_bytes()) % 1_024);
+        let file = |node: u32| self.folder.join(node.to_string()).join(&partition).join(&name);
+        (1..=5).map(|it| (it, file(it))).filter(|it| it.1.exists()).collect()
+    }
+
+    async fn put(&self, node: u32, blob: u64, bytes: usize) -> Result<(), Error> {
+        self.store(node).put(&path(blob), content(blob, bytes).into()).await.map(drop)
+    }
+
+    async fn get(&self, node: u32, blob: u64) -> Result<Bytes, Error> {
+        self.store(node).get(&path(blob)).await?.bytes().await
+    }
+
+    fn flip(&self, node: u32, blob: u64, at: usize) {
+        let file = &self.copies(blob)[&node];
+        let mut bytes = fs::read(file).unwrap();
+        bytes[at] ^= 1;
+        fs::write(file, bytes).unwrap();
+    }
+}
+
+fn path(blob: u64) -> Path {
+    Path::from(format!("blobs/{blob}"))
+}
+
+fn content(blob: u64, bytes: usize) -> Vec<u8> {
+    let words = (blob..).map(|it| it.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_le_bytes());
+    let mut content = words.take(bytes.div_ceil(8)).collect::<Vec<_>>().concat();
+    content.truncate(bytes);
+    content
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_size_and_range_comes_back_from_any_node() {
+    let world = World::new("sizes", 1, 3, &[100; 4]);
+    for (blob, bytes) in (0..).zip([0, 1, 65_535, 65_536, 65_537, 1 << 20, (2 << 20) + 5]) {
+        world.put(1, blob, bytes).await.unwrap();
+        let expected = content(blob, bytes);
+        assert!(world.get(4, blob).await.unwrap() == expected, "{bytes}");
+        if bytes > 2 {
+            let range = bytes as u64 / 3..bytes as u64 - 1;
+            let read = world.store(2).get_range(&path(blob), range).await.unwrap();
+            assert!(read == expected[bytes / 3..bytes - 1], "{bytes}");
+        }
+    }
+    let listed: Vec<_> = world.store(3).list(None).try_collect().await.unwrap();
+    assert_eq!((listed.len(), listed.iter().map(|it| it.size).max()), (7, Some((2 << 20) + 5)));
+    world.store(2).delete(&path(1)).await.unwrap();
+    assert!(matches!(world.get(1, 1).await, Err(Error::NotFound { .. })));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_needs_a_majority_and_a_restart_in_the_middle_leaves_no_holes() {
+    let world = World::new("majority", 1, 3, &[100; 3]);
+    let expected = content(1, 1 << 17);
+    let mut upload = world.store(1).put_multipart(&path(1)).await.unwrap();
+    upload.put_part(expected[..1 << 16].to_vec().into()).await.unwrap();
+    world.start(2);
+    upload.put_part(expected[1 << 16..].to_vec().into()).await.unwrap();
+    upload.complete().await.unwrap();
+    sleep(20 * SECOND).await;
+    world.kill(1);
+    world.kill(3);
+    assert!(world.get(2, 1).await.unwrap() == expected);
+
+    assert!(matches!(world.get(2, 2).await, Err(Error::Generic { .. })), "the others may have it");
+    assert!(world.put(2, 2, 9).await.is_err());
+    world.start(1);
+    world.state.with(|it| it.full.insert(1));
+    assert!(world.put(2, 3, 9).await.unwrap_err().to_string().contains("nearly full"));
+    world.state.with(|it| it.full.clear());
+    world.put(2, 4, 9).await.unwrap();
+    sleep(30 * SECOND).await;
+    let reports = [1, 2].map(|it| world.store(it).report().examples).concat();
+    assert!(reports.contains(&"blobs/4".to_owned()), "{reports:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn damage_on_one_node_then_on_two_then_on_all_is_repaired() {
+    let world = World::new("damage", 1, 3, &[100; 3]);
+    let bytes = 3 << 20;
+    world.put(1, 1, bytes).await.unwrap();
+    sleep(5 * SECOND).await;
+    let sound = fs::read(&world.copies(1)[&3]).unwrap();
+    let places: [&[usize]; 4] = [&[7], &[9, 9], &[sound.len() - 1], &[7, 3 << 19, 5 << 19]];
+    for places in places {
+        (1..).zip(places).for_each(|(node, at)| world.flip(node, 1, *at));
+        for node in 1..=3 {
+            assert!(world.get(node, 1).await.unwrap() == content(1, bytes), "{places:?}");
+        }
+        sleep(60 * SECOND).await;
+        assert!(world.copies(1).values().all(|it| fs::read(it).unwrap() == sound), "{places:?}");
+    }
+    (1..=3).for_each(|node| world.flip(node, 1, 7));
+    assert!(world.get(1, 1).await.is_err());
+    sleep(30 * SECOND).await;
+    assert_eq!((world.copies(1).len(), world.store(1).report().damaged), (3, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_copy_goes_before_its_successor_is_sound() {
+    let world = World::new("successor", 1, 1, &[100, 0]);
+    world.put(1, 1, 9).await.unwrap();
+    let original = world.copies(1)[&1].clone();
+    let twin = world.folder.join("2").join(original.strip_prefix(world.folder.join("1")).unwrap());
+    fs::create_dir_all(twin.parent().unwrap()).unwrap();
+    fs::copy(original, twin).unwrap();
+    world.flip(2, 1, 3);
+    (1..=2).for_each(|node| world.tell(node, 1, &[0, 100]));
+    sleep(60 * SECOND).await;
+    assert_eq!(world.copies(1).into_keys().collect::<Vec<_>>(), [2]);
+    assert_eq!(world.get(2, 1).await.unwrap(), content(1, 9));
+}
+
+/// Runs faults for some minutes. Then all nodes learn the same weights, and every blob has to be where it belongs.
+async fn run(seed: u64) {
+    let (copies, nodes) = if seed.is_multiple_of(2) { (1, 2) } else { (3, 5) };
+    let world = World::new("faults", seed, copies, &vec![100; nodes as usize]);
+    let any = || u32::try_from(world.draw(nodes.into())).unwrap() + 1;
+    let without =
+        |drained: u32| (1..=nodes).map(|it| 100 * u32::from(it != drained)).collect::<Vec<_>>();
+    let mut written = BTreeMap::new();
+    world.state.with(|it| it.lost = seed % 5);
+    for step in 0..120 {
+        let node = any();
+        match world.draw(12) {
+            0 => world.kill(node),
+            1..=3 => world.start(node),
+            4 if world.state.with(|it| it.running.contains_key(&node)) => {
+                if world.put(node, step, 99).await.is_ok() {
+                    written.insert(step, world.copies(step).len().min(usize::from(copies)));
+                    assert!(written[&step] > usize::from(copies / 2), "seed {seed}: no majority");
+                }
+            }
+            _ => world.tell(node, copies, &without(any())),
+        }
+        sleep(Duration::from_millis(world.draw(1_500))).await;
+        for (blob, before) in &written {
+            assert!(world.copies(*blob).len() >= *before, "seed {seed}: blob {blob} lost a copy");
+        }
+    }
+    world.state.with(|it| it.lost = 0);
+    for node in 1..=nodes {
+        world.tell(node, copies, &without(1));
+        if !world.state.with(|it| it.running.contains_key(&node)) {
+            world.start(node);
+        }
+    }
+    sleep(300 * SECOND).await;
+    for blob in written.into_keys() {
+        assert_eq!(world.get(1, blob).await.unwrap(), content(blob, 99), "seed {seed}");
+        assert_eq!(world.copies(blob).len(), usize::from(copies), "seed {seed}: blob {blob}");
+    }
+    let reports = (1..=nodes).map(|it| world.store(it).report()).collect::<Vec<_>>();
+    let is_well = reports.iter().all(|it| it.is_checked && it.under_replicated == 0);
+    assert!(is_well && reports[0].count == 0, "seed {seed}: {reports:?}");
+    (1..=nodes).for_each(|it| world.kill(it));
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_blob_loses_a_copy_whatever_the_nodes_believe() {
+    for seed in 0..20 {
+        run(seed).await;
+    }
+}

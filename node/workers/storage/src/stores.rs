@@ -1,0 +1,180 @@
+//! The stores of a node, and the cluster's choice between them.
+//!
+//! A cluster uses the store that its first node has registered, until the meta group records a move.
+
+use std::time::Duration;
+
+use blobs::cold::ColdAgreement;
+use blobs::switch::{Route, Side, Switch};
+use blobs::{ObjectClient, Settings};
+use boot::assembly::die;
+use cluster::meta::api::{BlobStores, SetBlobStores};
+use cluster::meta::moves::is_finalized;
+use entity::Id;
+use files::objects::api::{BlobStoreId, RegisterStore};
+use replicas::Replicas;
+use runtime::calls::call;
+use runtime::client::Client;
+use runtime::meta;
+use runtime::report::BlobReport;
+use tasks::Shared;
+use tokio::time::{sleep, timeout};
+
+/// The id of the store on the disks of the nodes. Those of places are drawn.
+pub(crate) const NODES: Id = Id(1);
+
+/// Pause before the store is registered again, while it or the cluster does not answer.
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
+
+/// Longest pause between two looks at the cluster's choice.
+const PERIOD: Duration = Duration::from_secs(1);
+
+pub(crate) struct Stores {
+    pub(crate) objects: ObjectClient,
+    pub(crate) replicas: Replicas,
+    pub(crate) switch: Switch,
+    pub(crate) settings: Settings,
+    pub(crate) known: Shared<Known>,
+}
+
+#[derive(Default)]
+pub(crate) struct Known {
+    /// The store that the cluster began with.
+    pub(crate) first: Option<Id>,
+    pub(crate) report: BlobReport,
+}
+
+impl Stores {
+    pub(crate) fn new(
+        objects: ObjectClient,
+        replicas: Replicas,
+        switch: Switch,
+        settings: Settings,
+    ) -> Self {
+        Self { objects, replicas, switch, settings, known: Shared::default() }
+    }
+
+    pub(crate) fn client(&self) -> &Client {
+        self.objects.client()
+    }
+
+    pub(crate) fn report(&self) -> BlobReport {
+        let (copies, is_place_set) = (self.replicas.report(), self.settings.place.is_set());
+        BlobReport { is_place_set, copies, ..self.known.with(|it| it.report.clone()) }
+    }
+
+    /// The stores that the cluster uses, once this node knows.
+    pub(crate) fn in_use(&self) -> Option<BlobStores> {
+        let first =
+            self.known.with(|it| it.first).map(|current| BlobStores { current, previous: None });
+        self.client().router().roster().blob_stores.or(first)
+    }
+
+    /// Uses the store of the cluster, and takes part in moves, for as long as the node runs.
+    ///
+    /// The route changes only between two rounds of moving. So when all nodes report the same store, none moves blobs in
+    /// the other direction.
+    pub(crate) async fn follow(&self) {
+        let place = loop {
+            match self.register().await {
+                Ok(place) => break place,
+                Err(why) => tracing::debug!(why, "the blob store is not registered yet"),
+            }
+            sleep(RETRY_PAUSE).await;
+        };
+        let (mut rosters, mut cold, mut last) = (self.client().router().rosters(), None, None);
+        loop {
+            rosters.mark_unchanged();
+            let stores = self.in_use().expect("one is registered");
+            let to = if stores.current == NODES { Side::Nodes } else { Side::Place };
+            let is_known = to == Side::Nodes || stores.current == place;
+            let is_moving =
+                is_known && stores.previous.is_some_and(|it| it == NODES || it == place);
+            self.objects.set_shared(is_known && cold.is_none_or(|it| it == ColdAgreement::Same));
+            self.switch.set(Route { to, is_moving });
+            if last.replace(stores.current) != Some(stores.current) {
+                self.tell(to, is_known);
+            }
+            let store = (is_known && !self.switch.is_writing(to.other())).then_some(stores.current);
+            self.known.with(|it| it.report.store = store);
+            self.client().node().disk().set_blob_bytes(self.replicas.report().bytes);
+            if cold.is_none() && is_known {
+                cold = self.agree_on_cold().await;
+            }
+            if let Err(why) = self.go_on(stores, place).await {
+                tracing::warn!(why, "moving blobs failed; retrying");
+            }
+            // A sender that is gone ends the node.
+            timeout(PERIOD, rosters.changed()).await.ok();
+        }
+    }
+
+    /// Offers a store to a cluster that has none yet. Returns the id of this node's place.
+    async fn register(&self) -> Result<Id, String> {
+        let (roster, me) = (self.client().router().roster(), self.client().router().peers().me());
+        // An older roster may name a store that was given up before this node joined.
+        roster.nodes.get(&me).ok_or("this node has not heard that it has joined")?;
+        let place = self.switch.store(Side::Place).identify(self.objects.id()).await;
+        let place = place.map_err(|it| it.to_string())?;
+        let is_replicated = !self.settings.place.is_set() && is_finalized(&roster.cluster);
+        let register = RegisterStore { store: if is_replicated { NODES } else { place } };
+        let first = call(self.client(), &BlobStoreId::ONLY, &register).await;
+        let first =
+            first.map_err(|it| it.to_string())?.unwrap_or_else(|never| match never {}).store;
+        self.known.with(|it| (it.first, it.report.place) = (Some(first), Some(place)));
+        Ok(place)
+    }
+
+    /// Says so if the settings name another store than the cluster uses. A node whose `place` is of no use does not run.
+    fn tell(&self, to: Side, is_known: bool) {
+        let place = self.switch.store(Side::Place);
+        if !is_known {
+            let why = format!(
+                "blob_store_not_shared: {place} is not the blob store that the other nodes use. Set `place` in the section [blobs] as they have it; if they have none, run `roost finalize`."
+            );
+            if self.settings.place.is_set() {
+                die(&why);
+            }
+            tracing::warn!("{why}");
+        } else if to == Side::Nodes && self.settings.place.is_set() {
+            tracing::warn!(%place, "`place` takes no blobs until `roost blobs move place`");
+        }
+    }
+
+    /// Compares the cold storage with that of the other nodes. None while a store does not answer.
+    async fn agree_on_cold(&self) -> Option<ColdAgreement> {
+        let agreement = self.objects.store().agree_on_cold(&|| self.objects.id()).await;
+        let agreement = agreement
+            .inspect_err(|error| tracing::debug!(%error, "cold storage is not checked yet"))
+            .ok()?;
+        if agreement != ColdAgreement::Same {
+            let why = "cold_store_not_shared: this node has other cold storage than its cluster, or none. Set `cold_place` in the section [blobs] as on the other nodes, to another place than `place`.";
+            if self.settings.is_chosen() {
+                die(why);
+            }
+            tracing::warn!("{why}");
+            self.objects.set_shared(false);
+        }
+        Some(agreement)
+    }
+
+    /// Does this node's part of a move.
+    async fn go_on(&self, stores: BlobStores, place: Id) -> Result<(), String> {
+        let roster = self.client().router().roster();
+        let is_own_folder = stores.current == place && !self.settings.place.is_set();
+        if is_own_folder && roster.blob_stores.is_none() && is_finalized(&roster.cluster) {
+            tracing::info!("moving the blobs of release 2 to the disks of the nodes");
+            return self.record(None, BlobStores { current: NODES, previous: Some(place) }).await;
+        }
+        if stores.previous.is_some() && self.move_some(stores).await? {
+            tracing::info!("all blobs have moved");
+            return self.record(Some(stores), BlobStores { previous: None, ..stores }).await;
+        }
+        Ok(())
+    }
+
+    async fn record(&self, before: Option<BlobStores>, after: BlobStores) -> Result<(), String> {
+        let set = SetBlobStores { before, after };
+        meta::once(self.client().router(), "blobs", &set).await.map_err(|it| it.to_string())
+    }
+}
