@@ -2,10 +2,12 @@
 
 use bench::Bench;
 use clap::{Parser, Subcommand};
+use client::operate::blobs::Blobs;
 use client::operate::consumers::Consumers;
 use client::operate::files::Files;
 use client::operate::finalize::Finalize;
 use client::operate::jobs::Jobs;
+use client::operate::moves::Moves;
 use client::operate::shards::Shards;
 use client::operate::status::Status;
 use client::operate::token::Token;
@@ -32,6 +34,8 @@ Examples:
 enum Command {
     /// Runs benchmarks on this machine or against a running cluster.
     Bench(Bench),
+    /// Shows the copies of blobs on the nodes; moves blobs to another store.
+    Blobs(Blobs),
     /// Shows the consumers of events and their lag.
     Consumers(Consumers),
     /// Starts a local development cluster.
@@ -52,6 +56,8 @@ enum Command {
     Status(Status),
     /// Prints the operator token.
     Token(Token),
+    #[command(flatten)]
+    Moves(Moves),
 }
 
 impl Cli {
@@ -63,12 +69,14 @@ impl Cli {
     pub async fn run(self) -> Result<(), Box<dyn std::error::Error>> {
         match self.command {
             Command::Bench(bench) => bench.run().await?,
+            Command::Blobs(blobs) => blobs.run().await?,
             Command::Consumers(consumers) => consumers.run().await?,
             Command::Dev(dev) => dev.run().await?,
             Command::Files(files) => files.run().await?,
             Command::Finalize(finalize) => finalize.run().await?,
             Command::Import(import) => import.run().await?,
             Command::Jobs(jobs) => jobs.run().await?,
+            Command::Moves(moves) => moves.run().await?,
             Command::Node(node) => node.run().await?,
             Command::Shards(shards) => shards.run().await?,
             Command::Status(status) => status.run().await?,
@@ -94,6 +102,21 @@ mod tests {
     fn the_packaged_unit_starts_a_node() {
         let cli = Cli::try_parse_from(unit("ExecStart").split(' ')).expect("flags that there are");
         assert!(matches!(cli.command, Command::Node(_)), "{cli:?}");
+    }
+
+    #[test]
+    fn deployments_name_only_settings() {
+        let files = [
+            include_str!("../tools/deploy/compose.yaml"),
+            include_str!("../tools/deploy/kubernetes.yaml"),
+        ];
+        for rest in files.iter().flat_map(|it| it.split("ROOST_").skip(1)) {
+            let name = rest.split([':', ')', '\n']).next().unwrap().to_lowercase();
+            assert!(
+                include_str!("../../config/roost.toml").contains(&format!("\n{name} = ")),
+                "{name}"
+            );
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A node.
 #[derive(Clone, Debug, Deserialize, JsonSchema, Serialize)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts, as JSON has them")]
 pub struct NodeStatus {
     /// Its number.
     pub node: u32,
@@ -16,6 +17,9 @@ pub struct NodeStatus {
     pub zone: String,
     /// Its share of the shards, beside those of the others.
     pub weight: u32,
+    /// Whether it is drained: it gives everything away, whatever its weight.
+    #[serde(default)]
+    pub is_draining: bool,
     /// Where other nodes find it.
     pub address: String,
     /// The newest release whose layouts its program can read.

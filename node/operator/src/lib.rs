@@ -10,6 +10,9 @@
 //! | `preview`   | Open Graph tags of public posts and profiles            |
 //! | `scrape`    | metrics that are read when Prometheus asks              |
 //! | `overview`  | status of nodes and shards, and readiness               |
+//! | `placement` | where shards are and should be, and what moves wait for |
+//! | `moves`     | routes that drain, remove and weigh nodes, move shards  |
+//! | `load`      | load of nodes, and how many there should be             |
 //! | `consumers` | consumers of the event logs, and their lag              |
 //! | `console`   | live status for the console                             |
 //! | `waiting`   | responses of a node that has not joined its cluster yet |
@@ -17,9 +20,12 @@
 mod app;
 mod console;
 mod consumers;
+mod load;
+mod moves;
 mod overview;
 mod pages;
 mod part;
+mod placement;
 mod preview;
 mod scrape;
 mod waiting;

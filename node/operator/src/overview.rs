@@ -55,6 +55,7 @@ impl Overview {
             name,
             zone,
             weight,
+            is_draining: self.known.drains.contains_key(&node),
             address,
             release,
             is_there: report.is_some(),

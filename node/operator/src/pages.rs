@@ -56,9 +56,14 @@ pub(crate) fn add_public(node: &mut Mount<'_>) {
         Page::json("OpenApi", "/openapi.json", "Describes all routes, as this document does.");
     node.page(&page, async |request: AdapterRequest| Ok(body(request.gateway.openapi())));
     let summary = "Readiness probe: succeeds if every shard of this node has a known leader and a reachable quorum, \
-                   its replica applies committed entries, and no task keeps failing.";
+                   its replica applies committed entries, no task keeps failing, and the node is not drained.";
     let page = Page { problems: &[TIMEOUT], ..Page::json("Ready", "/readyz", summary) };
     node.page(&page, async |request: AdapterRequest| {
+        if request.gateway.client.router().is_drained() {
+            return Err(
+                NOT_READY.because("This node is drained; use another one, or `roost undrain` it.")
+            );
+        }
         ready(&readiness(&request.gateway.client).await).map(body)
     });
 }

@@ -8,7 +8,7 @@ use gateway::part::{Mount, OpenError, Part};
 use gateway::status::StatusChannel;
 
 use crate::console::{CHANNEL, ClusterStatus, Observer};
-use crate::{app, pages, preview};
+use crate::{app, load, moves, pages, preview};
 
 /// Health checks, metrics, the console and the web app. It shows the figures of the parts before it, and provides the
 /// console's [`StatusChannel`].
@@ -23,6 +23,8 @@ impl Part for Operator {
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         pages::add_public(node);
         pages::add_private(node);
+        moves::add(node);
+        load::measure(&node.gateway.client);
         preview::add(node);
         node.fallback =
             |request| app::find(request.method(), request.uri().path(), request.headers());

@@ -10,7 +10,7 @@ use client::status::ConsumerStatus;
 use cluster::slots::META;
 use entity::{Problem, Time};
 use futures::FutureExt;
-use futures::future::join3;
+use futures::future::join4;
 use gateway::Gateway;
 use gateway::metrics::{add, as_float};
 use gateway::problem::INTERNAL;
@@ -21,6 +21,7 @@ use runtime::report::{CopyReport, LedReport, NodeReport};
 use tokio::time::timeout;
 
 use crate::consumers::Consumers;
+use crate::load;
 
 /// How long queues are asked: figures of the node are wanted above all when shards do not answer.
 const QUEUES_MAX: Duration = Duration::from_secs(1);
@@ -86,9 +87,11 @@ pub(crate) async fn text(gateway: &Gateway) -> Result<Bytes, Problem> {
     let client = &gateway.client;
     let queues = timeout(QUEUES_MAX, survey(client)).map(Result::unwrap_or_default);
     let consumers = Consumers::led_here(client);
-    let (report, queues, led) = join3(client.node().report(), queues, consumers).await;
+    let (report, queues, led, load) =
+        join4(client.node().report(), queues, consumers, load::metrics(client)).await;
     let mut families = gateway.metrics.gather();
     families.extend(of_node(&report).gather());
+    families.extend(load.gather());
     families.extend(of_tasks(client).gather());
     families.extend(of_queues(&queues, client.now()).gather());
     families.extend(of_consumers(&led.consumers, client.now()).gather());

@@ -1,8 +1,8 @@
-//! The console in a real browser, while the node that serves it is killed.
+//! The console in a real browser, while nodes are killed and drained.
 
 use std::process::Command;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use testkit::tool;
 use tokio::runtime::Builder;
 
@@ -61,4 +61,25 @@ fn a_killed_node_is_seen_and_that_others_lead() {
             "{shown}"
         );
     }
+}
+
+#[test]
+fn a_shard_is_moved_and_a_node_drained_with_buttons() {
+    let Some(browser) = tool("ROOST_TEST_CHROMIUM") else { return };
+    let cluster = Cluster::new("console-moves", 3);
+    let url = cluster.url("n1") + "/console";
+    let open = |modules: &str| {
+        let mut command = Command::new("node");
+        command.args([&page("moves.mjs"), modules, &browser, &url, cluster.operator()]);
+        command
+    };
+    let Some(mut page) = Follower::start("ROOST_TEST_CENTRIFUGE_JS", open) else { return };
+    page.wait_for(Value::is_object);
+    let expected = json!({
+        "blobs": "Files are on the disks of the nodes: 0 copies, 0 B.",
+        "pinned": "n2",
+        "refused": "The node n3 is empty, and still runs. Stop it first.",
+        "errors": [],
+    });
+    assert_eq!(page.heard, [expected]);
 }

@@ -3,6 +3,7 @@
 //! Each module tests one situation, which its first line names. These serve the others:
 //!
 //! - `cluster`: starts, kills and pauses processes
+//! - `machines`: the same for nodes that share nothing, without `roost dev`
 //! - `client`: sends requests to whichever node answers
 //! - `author`, `load`: test clients that publish posts, with a check
 //! - `balancer`: one address in front of all nodes
@@ -29,9 +30,11 @@ mod join_refusals;
 mod live_feeds;
 mod load;
 mod login_flood;
+mod machines;
 mod manual;
 #[path = "../shared/media_worker.rs"]
 mod media_worker;
+mod moves;
 mod namespaces;
 mod observability;
 #[path = "../shared/oracle.rs"]

@@ -15,12 +15,13 @@ const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const EXAMPLES: &str = "docs/http-api.md";
 
 /// A block with one of these texts is not run, and why.
-const NOT_RUN: [(&str, &str); 7] = [
+const NOT_RUN: [(&str, &str); 8] = [
     ("./dev ", "builds the program and runs the tests"),
     ("cargo ", "builds the program or the simulator"),
     ("npm ", "builds the web app"),
     ("sudo install", "changes the machine; the test of the packages installs them"),
     ("sudo systemctl", "needs the installed service; `backup` restores a copy"),
+    ("kubectl ", "needs Kubernetes; `moves` drains and removes a node"),
     ("roost node ", "needs other machines"),
     ("aws ", "needs the AWS command line; `objects` runs other clients of S3"),
 ];

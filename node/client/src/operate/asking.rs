@@ -34,6 +34,9 @@ pub enum OperateError {
     /// The answer has a format that this release does not know.
     #[error("the node runs another release: {0}")]
     Answer(serde_json::Error),
+    /// What was waited for will not happen.
+    #[error("{0}")]
+    Cancelled(String),
 }
 
 impl Asking {

@@ -2,6 +2,8 @@
 //!
 //! - [`status`]: `roost status`: the nodes and the shards
 //! - [`shards`]: `roost shards`: the shards and their replicas
+//! - [`moves`]: `roost drain`, `undrain`, `remove`, `weight`, `move` and `explain`
+//! - [`blobs`]: `roost blobs`: copies of blobs, and their move to another store
 //! - [`jobs`]: `roost jobs`: the job queues
 //! - [`consumers`]: `roost consumers`: the consumers of events
 //! - [`files`]: `roost files`: the files of an account
@@ -9,13 +11,17 @@
 //! - [`token`]: `roost token`: the operator token
 //! - [`asking`]: shared options and requests
 //! - [`proof`]: operator credentials
+//! - `progress`: waits for a move, and reports how far it is
 //! - `table`: text tables
 
 pub mod asking;
+pub mod blobs;
 pub mod consumers;
 pub mod files;
 pub mod finalize;
 pub mod jobs;
+pub mod moves;
+mod progress;
 pub mod proof;
 pub mod shards;
 pub mod status;

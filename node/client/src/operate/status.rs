@@ -72,7 +72,7 @@ fn table(nodes: &[NodeStatus]) -> String {
             node.node.to_string(),
             node.name.clone(),
             or_dash(&node.zone),
-            node.weight.to_string(),
+            if node.is_draining { "drained".to_owned() } else { node.weight.to_string() },
             yes(node.is_there),
             node.leads.to_string(),
             node.copies.to_string(),

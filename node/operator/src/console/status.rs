@@ -151,6 +151,7 @@ pub(super) mod tests {
             name: format!("n{number}"),
             zone: String::new(),
             weight: 1,
+            is_draining: false,
             address: format!("10.0.0.{number}:7400"),
             release: 1,
             is_there: true,

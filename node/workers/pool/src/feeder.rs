@@ -49,10 +49,10 @@ pub(crate) struct Feeder {
 }
 
 impl Feeder {
-    /// Takes jobs until the pool is drained.
+    /// Takes jobs, except while the pool is drained.
     pub(crate) async fn feed(mut self) -> Result<(), String> {
         let context = self.client.router().peers().context().clone();
-        while !*self.draining.borrow_and_update() {
+        while self.draining.wait_for(|it| !it).await.is_ok() {
             let is_notified = self.partition.is_ready.swap(false, Ordering::AcqRel);
             if !is_notified {
                 tokio::select! {

@@ -3,11 +3,13 @@
 use std::fmt;
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use base::jobs::api::{ChangeQueue, OpenQueue, QueueOwnerId, ReadQueue, SettingsError, WorkerId};
 use runtime::calls::{ask, call};
 use runtime::client::Client;
+use runtime::router::Router;
 use runtime::supervisor::{Child, Supervisor};
 use tasks::NodeContext;
 use tokio::runtime::{Builder, Runtime};
@@ -38,13 +40,21 @@ const RETRY: Duration = Duration::from_secs(1);
 
 /// The worker pool of a node.
 pub struct Pool {
-    partitions: Vec<Arc<Partition>>,
-    context: NodeContext,
-    draining: watch::Sender<bool>,
+    intake: Intake,
     threads: Runtime,
     supervisor: Supervisor,
     /// The names of its children there.
     children: Vec<String>,
+}
+
+/// Whether a pool takes jobs.
+#[derive(Clone)]
+struct Intake {
+    partitions: Vec<Arc<Partition>>,
+    context: NodeContext,
+    draining: watch::Sender<bool>,
+    /// Set when the node stops: it takes no jobs again.
+    is_final: Arc<AtomicBool>,
 }
 
 impl Pool {
@@ -78,14 +88,46 @@ impl Pool {
             feeders.extend(partitions.map(|it| feeder(&worker, it, &capacity)));
         }
         let partitions = feeders.iter().map(|it| Arc::clone(&it.partition)).collect();
-        let children = supervise(client, feeders, me);
-        let supervisor = client.supervisor().clone();
-        Ok(Self { partitions, context, draining, threads, supervisor, children })
+        let intake = Intake { partitions, context, draining, is_final: Arc::default() };
+        let mut children = supervise(client, feeders, me);
+        let (supervisor, name) = (client.supervisor().clone(), format!("jobs.drain {}", me.life));
+        let (following, router) = (intake.clone(), client.router().clone());
+        supervisor.run(Child::transient(&name, move || following.clone().follow(router.clone())));
+        children.push(name);
+        Ok(Self { intake, threads, supervisor, children })
     }
 
     /// Takes no more jobs, lets those that run go on for a moment, and gives the others back: they go on elsewhere from
     /// their last checkpoints, and lose no attempt.
     pub async fn drain(&self) {
+        self.intake.is_final.store(true, Ordering::Relaxed);
+        self.intake.drain().await;
+    }
+
+    /// Ends its tasks, and the threads of jobs. A job that never pauses is left alone.
+    pub fn stop(self) {
+        self.children.iter().for_each(|it| self.supervisor.stop(it));
+        self.threads.shutdown_background();
+    }
+}
+
+impl Intake {
+    /// Drains the pool whenever an operator drains its node.
+    async fn follow(self, router: Router) -> Result<(), String> {
+        let mut rosters = router.rosters();
+        loop {
+            let is_draining = *self.draining.borrow();
+            if router.is_drained() && !is_draining {
+                self.drain().await;
+            } else if !router.is_drained() && is_draining {
+                self.draining.send_modify(|it| *it = self.is_final.load(Ordering::Relaxed));
+                self.partitions.iter().for_each(|it| it.wake());
+            }
+            rosters.changed().await.map_err(|_ended| "the roster task stopped")?;
+        }
+    }
+
+    async fn drain(&self) {
         self.draining.send_replace(true);
         let idle = async {
             while !self.partitions.iter().all(|it| it.is_idle()) {
@@ -106,12 +148,6 @@ impl Pool {
                 "returning jobs failed; they go on elsewhere when their leases have ended"
             );
         }
-    }
-
-    /// Ends its tasks, and the threads of jobs. A job that never pauses is left alone.
-    pub fn stop(self) {
-        self.children.iter().for_each(|it| self.supervisor.stop(it));
-        self.threads.shutdown_background();
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::request::Trace;
@@ -28,6 +29,12 @@ use super::wire::{Sent, Wire};
 use crate::channels::codes::INSUFFICIENT_STATE;
 use crate::channels::{End, Outbox, Push};
 use crate::part::Realtime;
+
+/// Time between two sockets that a stopping node sends away.
+const TURN: Duration = Duration::from_micros(250);
+
+/// More sockets share turns: all have gone after three seconds, before the server closes what is left.
+const TURNS_MAX: u64 = 12_000;
 
 /// What the supervisor calls sessions.
 pub(super) const TASKS: &str = "sessions";
@@ -61,7 +68,8 @@ pub(super) struct Session {
     pub(super) joins: u64,
     /// Ends the connection when its token is not valid any more.
     pub(super) watching: Option<Watching>,
-    is_ending: bool,
+    /// When it is sent away: the node stops, or is drained.
+    ends_at: Option<Instant>,
     pub(super) heartbeat: Heartbeat,
 }
 
@@ -119,7 +127,7 @@ impl Session {
             room,
             joins: 0,
             watching: None,
-            is_ending: false,
+            ends_at: None,
             heartbeat: Heartbeat::new(),
         }
     }
@@ -147,22 +155,24 @@ impl Session {
     async fn talk(&mut self, wire: &mut Wire) -> Result<(), Disconnect> {
         loop {
             // What was begun is answered before the end.
-            if self.is_ending && self.running.is_empty() {
+            let is_ending = self.ends_at.is_some_and(|it| it <= Instant::now());
+            if is_ending && self.running.is_empty() {
                 return Err(SHUTDOWN);
             }
             let has_room = self.running.len() < RPCS_MAX && self.running_bytes < RPC_BYTES;
-            let is_listening = has_room && !self.is_ending;
+            let is_listening = has_room && !is_ending;
             if !is_listening {
                 // The answer to a ping may be there.
                 self.heartbeat.heard();
             }
-            let due_at = self.due_at();
+            let waited = self.ends_at.filter(|_| !is_ending);
+            let due_at = waited.into_iter().fold(self.due_at(), Instant::min);
             let event = tokio::select! {
                 Some(answered) = self.running.next() => Event::Replied(answered),
                 said = wire.hear(), if is_listening => Event::Heard(said),
                 pushed = self.outbox.take() => Event::Pushed(pushed),
                 () = sleep_until(due_at) => Event::Due,
-                () = self.connection.ended(), if !self.is_ending => Event::Ending,
+                () = self.connection.ended(), if self.ends_at.is_none() => Event::Ending,
             };
             let mut replies = wire.encoding().frame();
             match event {
@@ -186,13 +196,24 @@ impl Session {
                     self.heartbeat.due()?;
                     is_of_use(&self.realtime)?;
                     replies.add(Reply::Ping);
+                    // Pings are spread over their interval, and so are the clients that a drain sends away.
+                    if self.realtime.gateway.client.router().is_drained() {
+                        self.ends_at = Some(Instant::now());
+                    }
                 }
-                Event::Ending => self.is_ending = true,
+                Event::Ending => self.ends_at = Some(Instant::now() + self.turn_to_end()),
             }
             if replies.len() > 0 && wire.send(replies).await? == Sent::InVain {
                 return Ok(());
             }
         }
+    }
+
+    /// How long it stays on a node that stops, so that the other nodes do not get all clients at once.
+    fn turn_to_end(&self) -> Duration {
+        let sockets = self.realtime.gateway.client.node().counters().traffic().sockets;
+        let turn = self.trace.0 % u128::from(sockets.clamp(1, TURNS_MAX));
+        TURN * u32::try_from(turn).expect("a remainder")
     }
 
     /// When it is time for a ping, or a token runs out.

@@ -6,7 +6,7 @@ import { Changes } from './Changes';
 import { cacheOf, Health, sentenceOf, Totals } from './Health';
 import { Nodes } from './Nodes';
 import { isShardMeant, Shards } from './Shards';
-import { Store } from './Store';
+import { Copies, Store } from './Store';
 import { silentMs, status } from './session';
 import { isNodeTroubled, type NodeLine, namesOf, type Status } from './status';
 import { texts } from './texts';
@@ -33,6 +33,7 @@ const Board = ({ status: now }: { status: Status }) => {
         {texts.value.overTime} {cacheOf(now)}
       </p>
       <Store />
+      <Copies />
       <search class="finder">
         <label class="field">
           <span class="unseen">{texts.value.filter}</span>

@@ -4,6 +4,7 @@ import type { ComponentChildren } from 'preact';
 import { Perched } from '../../parts/Bird';
 import { bytes, lasting, number, rate } from './format';
 import { clockOf, shardName } from './Health';
+import { NodeMoves } from './Moves';
 import { Sign } from './Sign';
 import { Spark } from './Spark';
 import { movedAt } from './session';
@@ -128,6 +129,7 @@ const Card = ({ node, status }: { node: NodeLine; status: Status }) => {
     <>
       <Facts node={node} />
       {led.length > 0 && <Chips shards={led} hue={hueOf(node.node)} title={said.ledHere(node.name)} />}
+      <NodeMoves name={node.name} />
     </>
   );
   return (
@@ -138,6 +140,7 @@ const Card = ({ node, status }: { node: NodeLine; status: Status }) => {
         <p>
           <Sign level={isNodeTroubled(node) ? 'degraded' : 'well'} />
           {time[state]}
+          {node.is_draining && `, ${said.moves.drained}`}
           {node.node === status.node && <em>{said.isHere}</em>}
         </p>
       </header>

@@ -1,6 +1,7 @@
 // A row for each shard. On a phone a row is a card, so each cell knows its title.
 import { lasting, number, rate } from './format';
 import { shardName, troubleOf } from './Health';
+import { ShardMoves } from './Moves';
 import { movedClass } from './Nodes';
 import { Sign } from './Sign';
 import { BEHIND, hueOf, isShardTroubled, namesOf, type ShardLine, type Status } from './status';
@@ -75,6 +76,7 @@ const Row = ({ shard: it, names }: { shard: ShardLine; names: Names }) => {
             {remarks}
           </>
         )}
+        <ShardMoves shard={it.shard} />
       </td>
     </tr>
   );

@@ -1,4 +1,4 @@
-// Space that files take, as the last check of the blob store has found it, and what for.
+// The blob store: the space that files take, as its last check has found it, and their copies on the nodes.
 import { call } from '../../api/client';
 import { bytes, number } from './format';
 import { token } from './session';
@@ -28,5 +28,38 @@ export const Store = () => {
       {said.space(bytes(space.picture_bytes), bytes(space.file_bytes), bytes(space.object_bytes))}
       {space.cold_bytes > 0 && ` ${said.cold(bytes(space.cold_bytes))}`} {said.storeLater}
     </p>
+  );
+};
+
+const readCopies = () =>
+  call('get', '/v1/operator/blob-store/location', { token: token.value ?? '', isPatient: false });
+
+export const Copies = () => {
+  const view = useWatched('blob-copies', readCopies).value.value;
+  if (!view || (view.location === 'place' && !view.is_moving)) return null;
+  const said = texts.value.copiesOfBlobs;
+  const copies = view.nodes.flatMap((it) => it.report?.copies ?? []);
+  const sum = (of: 'count' | 'bytes' | 'under_replicated' | 'damaged') => copies.reduce((all, it) => all + it[of], 0);
+  const [short, damaged] = [sum('under_replicated'), sum('damaged')];
+  const examples = copies.flatMap((it) => it.examples);
+  return (
+    <div id="blob-copies">
+      <p class={short + damaged > 0 ? 'error' : undefined}>
+        {said.held(number(sum('count')), bytes(sum('bytes')))}
+        {view.is_moving && ` ${said.moving[view.location]}`}
+        {view.waits_for && ` ${texts.value.moves.waits(view.waits_for)}`}
+        {damaged > 0 && ` ${said.damaged(number(damaged))}`}
+      </p>
+      {short > 0 && (
+        <details>
+          <summary class="error">{said.short(number(short))}</summary>
+          <ul>
+            {examples.map((it) => (
+              <li key={it}>{it}</li>
+            ))}
+          </ul>
+        </details>
+      )}
+    </div>
   );
 };

@@ -1,0 +1,126 @@
+//! `roost blobs`: the copies of blobs, and their move to another store.
+
+use axum::http::Method;
+use clap::{Args, Subcommand};
+use runtime::report::BlobReport;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::asking::{Asking, OperateError};
+use super::progress::{Waiting, print, read};
+use super::table::{Table, bytes, yes};
+
+const PATH: &str = "blob-store/location";
+
+/// Shows where the blobs of files and objects are kept, and which have too few copies; moves them.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+pub struct Blobs {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+#[derive(Clone, Debug, Subcommand)]
+enum Command {
+    /// Moves all blobs to another store while the cluster serves, and returns when they are there.
+    #[command(
+        after_help = "Examples:\n  roost blobs move place\n  roost blobs move nodes --no-wait"
+    )]
+    Move {
+        /// `nodes`: the disks of the nodes. `place`: the folder or S3 bucket of that setting, which all nodes need.
+        #[arg(value_parser = ["nodes", "place"])]
+        location: String,
+        #[command(flatten)]
+        waiting: Waiting,
+    },
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  roost blobs
+  roost blobs --json
+  roost blobs move place";
+
+#[derive(Deserialize)]
+struct View {
+    location: String,
+    is_moving: bool,
+    waits_for: Option<String>,
+    nodes: Vec<Node>,
+}
+
+#[derive(Deserialize)]
+struct Node {
+    name: String,
+    report: Option<BlobReport>,
+}
+
+impl Blobs {
+    /// Does what the command says.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        let (answer, asking) = match self.command {
+            None => (self.asking.send(Method::GET, PATH, None).await?, self.asking),
+            Some(Command::Move { location, waiting }) => {
+                let begun = waiting.asking.put(PATH, json!({ "location": location })).await?;
+                let progress = |it: &View| {
+                    let cancelled = || {
+                        OperateError::Cancelled(
+                            "blob_move_cancelled: the blobs move back.".to_owned(),
+                        )
+                    };
+                    (it.location == location).then(|| it.progress()).ok_or_else(cancelled)
+                };
+                (waiting.follow(PATH, begun, progress).await?.0, waiting.asking)
+            }
+        };
+        print(&asking, &answer, &read::<View>(&answer)?.text());
+        Ok(())
+    }
+}
+
+impl View {
+    fn reports(&self) -> impl Iterator<Item = &BlobReport> {
+        self.nodes.iter().flat_map(|it| &it.report)
+    }
+
+    fn progress(&self) -> Option<String> {
+        let moved: u64 = self.reports().map(|it| it.moved).sum();
+        let waits =
+            self.waits_for.as_ref().map(|it| format!("; waiting for {it}")).unwrap_or_default();
+        self.is_moving.then(|| format!("Blobs are moving: {moved} so far{waits}."))
+    }
+
+    fn text(&self) -> String {
+        let mut table =
+            Table::new(&["node", "copies", "size", "under-replicated", "damaged", "checked"]);
+        for Node { name, report } in &self.nodes {
+            let cells =
+                report.as_ref().map(|it| &it.copies).map_or(["-"; 5].map(str::to_owned), |it| {
+                    [
+                        it.count.to_string(),
+                        bytes(it.bytes),
+                        it.under_replicated.to_string(),
+                        it.damaged.to_string(),
+                        yes(it.is_checked),
+                    ]
+                });
+            table.row([name.clone()].into_iter().chain(cells).collect());
+        }
+        let location =
+            if self.location == "nodes" { "on the disks of the nodes" } else { "at `place`" };
+        let mut lines = vec![table.to_string(), format!("New blobs are kept {location}.")];
+        lines.extend(self.progress());
+        lines.extend(
+            self.reports()
+                .flat_map(|it| &it.copies.examples)
+                .map(|it| format!("too few copies: {it}")),
+        );
+        lines.join("\n")
+    }
+}

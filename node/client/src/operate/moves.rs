@@ -1,0 +1,218 @@
+//! `roost drain`, `undrain`, `remove`, `weight`, `move` and `explain`: moves of shards by command.
+
+use axum::http::Method;
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::asking::{Asking, OperateError};
+use super::progress::{Waiting, print, read};
+use super::status::TWO_NODES;
+use super::table::{Table, or_dash};
+use crate::placement::{NodePlacement, ShardPlacement, ShardRole};
+
+/// Said of a move that is not waited for.
+const BEGUN: &str = "The move has begun.";
+
+/// The commands.
+#[derive(Clone, Debug, Subcommand)]
+pub enum Moves {
+    /// Moves all shards, blobs, jobs and sockets off a node, and returns when it is empty.
+    #[command(after_help = "Examples:\n  roost drain c\n  roost drain c --no-wait --json")]
+    Drain(OfNode),
+    /// Explains why a shard is where it is, and what it waits for.
+    #[command(after_help = "Examples:\n  roost explain 3\n  roost explain meta --json")]
+    Explain(Explain),
+    /// Has a node hold and lead a shard.
+    #[command(after_help = "Examples:\n  roost move 3 b\n  roost move 3 --auto")]
+    Move(Move),
+    /// Removes a node that is drained and stopped.
+    #[command(after_help = "Examples:\n  roost remove c")]
+    Remove(Remove),
+    /// Ends a drain: the node takes its share again.
+    #[command(after_help = "Examples:\n  roost undrain c")]
+    Undrain(OfNode),
+    /// Changes a node's share of shards and blobs.
+    #[command(after_help = "Examples:\n  roost weight c 200")]
+    Weight(Weight),
+}
+
+/// A move that concerns a node.
+#[derive(Args, Clone, Debug)]
+pub struct OfNode {
+    /// Name of the node.
+    #[arg(value_parser = word)]
+    name: String,
+    #[command(flatten)]
+    waiting: Waiting,
+}
+
+/// A node to remove.
+#[derive(Args, Clone, Debug)]
+pub struct Remove {
+    /// Name of the node.
+    #[arg(value_parser = word)]
+    name: String,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+/// A new weight.
+#[derive(Args, Clone, Debug)]
+pub struct Weight {
+    #[command(flatten)]
+    node: OfNode,
+    /// 0 to 1000; nodes begin with 100.
+    weight: u32,
+}
+
+/// A shard to explain.
+#[derive(Args, Clone, Debug)]
+pub struct Explain {
+    /// Number of the shard, or `meta`.
+    #[arg(value_parser = word)]
+    shard: String,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+/// A shard to move.
+#[derive(Args, Clone, Debug)]
+pub struct Move {
+    /// Number of the shard, or `meta`.
+    #[arg(value_parser = word)]
+    shard: String,
+    /// Name of the node. The shard stays there until `--auto`, except while the node is drained or gone.
+    #[arg(required_unless_present = "auto")]
+    name: Option<String>,
+    /// Leaves the shard to the ranking of the nodes again.
+    #[arg(long, conflicts_with = "name")]
+    auto: bool,
+    #[command(flatten)]
+    waiting: Waiting,
+}
+
+impl Moves {
+    /// Does what the command says.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        match self {
+            Self::Drain(node) => node.drain().await,
+            Self::Explain(Explain { shard, asking }) => {
+                let answer =
+                    asking.send(Method::GET, &format!("shards/{shard}/placement"), None).await?;
+                print(&asking, &answer, &explanation(&read(&answer)?));
+                Ok(())
+            }
+            Self::Move(shard) => shard.run().await,
+            Self::Remove(Remove { name, asking }) => {
+                let answer = asking.send(Method::DELETE, &format!("nodes/{name}"), None).await?;
+                print(&asking, &answer, &format!("{name} is removed."));
+                Ok(())
+            }
+            Self::Undrain(node) => node.rebalance(Method::DELETE, "drain", None).await,
+            Self::Weight(Weight { node, weight }) => {
+                node.rebalance(Method::PUT, "weight", Some(json!({ "weight": weight }))).await
+            }
+        }
+    }
+}
+
+impl OfNode {
+    async fn drain(&self) -> Result<(), OperateError> {
+        let Self { name, waiting } = self;
+        let (path, drain) = (format!("nodes/{name}"), format!("nodes/{name}/drain"));
+        let begun = waiting.asking.send(Method::PUT, &drain, None).await?;
+        let progress = |it: &NodePlacement| match (it.is_draining, it.is_empty) {
+            (false, _) => Err(OperateError::Cancelled(format!(
+                "drain_cancelled: {name} was undrained meanwhile."
+            ))),
+            (true, is_empty) => Ok((!is_empty).then(|| progress(it))),
+        };
+        let (mut answer, is_empty) = waiting.follow(&path, begun, progress).await?;
+        let mut text = BEGUN.to_owned();
+        if is_empty {
+            // The cluster notes that it is empty, so that it can be removed when it has stopped.
+            answer = waiting.asking.send(Method::PUT, &drain, None).await?;
+            text = format!(
+                "{name} is empty. Stop it and `roost remove {name}`, or `roost undrain {name}`."
+            );
+        }
+        match read::<NodePlacement>(&answer)?.copies {
+            1 => text += "\nThe cluster keeps a single copy of its data.",
+            2 => text = format!("{text}\n{TWO_NODES}"),
+            _ => {}
+        }
+        print(&waiting.asking, &answer, &text);
+        Ok(())
+    }
+
+    /// Changes something about the node, and waits until all shards are where they should be.
+    async fn rebalance(
+        &self,
+        method: Method,
+        what: &str,
+        body: Option<Value>,
+    ) -> Result<(), OperateError> {
+        let (waiting, path) = (&self.waiting, format!("nodes/{}", self.name));
+        let begun = waiting.asking.send(method, &format!("{path}/{what}"), body).await?;
+        let progress = |it: &NodePlacement| Ok((it.shards_to_move > 0).then(|| progress(it)));
+        let (answer, is_over) = waiting.follow(&path, begun, progress).await?;
+        let NodePlacement { name, weight, replicas, .. } = read(&answer)?;
+        let text = format!("{name} has the weight {weight}, and holds {replicas} replicas.");
+        print(&waiting.asking, &answer, if is_over { &text } else { BEGUN });
+        Ok(())
+    }
+}
+
+impl Move {
+    async fn run(self) -> Result<(), OperateError> {
+        let (waiting, path) = (self.waiting, format!("shards/{}/placement", self.shard));
+        let method = if self.auto { Method::DELETE } else { Method::PUT };
+        let begun =
+            waiting.asking.send(method, &path, self.name.map(|it| json!({ "node": it }))).await?;
+        let progress =
+            |it: &ShardPlacement| Ok(it.waits_for.as_ref().map(|it| format!("waiting for {it}")));
+        let (answer, _) = waiting.follow(&path, begun, progress).await?;
+        print(&waiting.asking, &answer, &explanation(&read(&answer)?));
+        Ok(())
+    }
+}
+
+/// Takes a text that is one part of a path.
+fn word(text: &str) -> Result<String, &'static str> {
+    let is_plain = text.chars().all(|it| it.is_ascii_alphanumeric() || ".-_".contains(it));
+    (is_plain && !text.is_empty())
+        .then(|| text.to_owned())
+        .ok_or("use letters, digits, dots, hyphens and underscores")
+}
+
+fn progress(node: &NodePlacement) -> String {
+    let NodePlacement { name, replicas, shards_to_move, .. } = node;
+    let blobs = node.blobs.map_or_else(|| "no answer".to_owned(), |it| format!("{it} blobs"));
+    let waits = node.waits_for.as_ref().map(|it| format!("; waiting for {it}")).unwrap_or_default();
+    format!("{name}: {replicas} replicas, {blobs}; {shards_to_move} shards to move{waits}")
+}
+
+fn explanation(shard: &ShardPlacement) -> String {
+    let role = |role| match role {
+        ShardRole::Leader => "leader",
+        ShardRole::Voter => "voter",
+        ShardRole::Learner => "learner",
+        ShardRole::None => "-",
+    };
+    let mut table = Table::new(&["node", "zone", "is", "should be", "because"]);
+    for it in &shard.nodes {
+        table.row(
+            [&it.name, &or_dash(&it.zone), role(it.role), role(it.wanted), &it.reason]
+                .map(str::to_owned)
+                .into(),
+        );
+    }
+    match &shard.waits_for {
+        Some(what) => format!("{table}\nThe shard waits for {what}."),
+        None => format!("{table}\nThe shard is where it should be."),
+    }
+}

@@ -1,0 +1,173 @@
+//! Routes that drain, remove and weigh nodes, and move shards. Each answers at once; the moves follow.
+
+use std::sync::Arc;
+
+use client::placement::{NodePlacement, ShardPlacement};
+use cluster::meta::Roster;
+use cluster::meta::api::{Drain, MoveError, PinShard, RemoveNode, SetDrain, SetWeight, WEIGHT_MAX};
+use cluster::slots::{META, ShardId};
+use cluster::transport::NodeId;
+use entity::Method::{Delete, Get, Put};
+use entity::{Problem, ProblemClass, Refusal, data};
+use gateway::action::{Action, Nothing, change_meta};
+use gateway::part::Mount;
+use runtime::client::Client;
+
+use crate::placement::{DISK_FULL, Placement, QUORUM_LOST};
+
+/// A node is not removed while it runs.
+const RUNNING: ProblemClass = ProblemClass { status: 409, code: "node_running" };
+
+const NODE: &str = "/v1/operator/nodes/{node}";
+const DRAIN: &str = "/v1/operator/nodes/{node}/drain";
+const WEIGHT: &str = "/v1/operator/nodes/{node}/weight";
+const SHARD: &str = "/v1/operator/shards/{shard}/placement";
+
+/// A node's share of shards and blobs.
+#[data]
+struct Weight {
+    /// 0 to 1000; 100 is usual.
+    weight: u32,
+}
+
+/// The node for a shard.
+#[data]
+struct Destination {
+    /// Its name.
+    node: String,
+}
+
+pub(crate) fn add(node: &mut Mount<'_>) {
+    let client = &Arc::new(node.gateway.client.clone());
+    let problems = &[MoveError::PROBLEMS, &[DISK_FULL, QUORUM_LOST, RUNNING]].concat();
+    let action = |name, method, path, summary| Action { name, method, path, summary, problems };
+
+    let summary = "Shows what a node holds, and how far its drain and other moves have come.";
+    node.action(
+        &action("ReadNode", Get, NODE, summary),
+        client,
+        |client, name, Nothing {}| async move {
+            let node = find(&client, &name)?;
+            Ok(Placement::take(&client).await.of_node(node))
+        },
+    );
+    let summary = "Removes a node that is drained and stopped.";
+    node.action(&action("RemoveNode", Delete, NODE, summary), client, remove);
+    let summary = "Begins to move all shards, blobs, jobs and sockets off a node.";
+    node.action(&action("DrainNode", Put, DRAIN, summary), client, drain);
+    let summary = "Ends a drain: the node takes its share again.";
+    node.action(&action("UndrainNode", Delete, DRAIN, summary), client, undrain);
+    let summary = "Changes a node's share of shards and blobs.";
+    node.action(&action("WeighNode", Put, WEIGHT, summary), client, weigh);
+
+    let summary = "Explains why a shard is where it is, and what it waits for.";
+    node.action(
+        &action("ExplainShard", Get, SHARD, summary),
+        client,
+        |client, shard, Nothing {}| async move {
+            let shard = find_shard(&client, &shard)?;
+            Ok(Placement::take(&client).await.explain(shard))
+        },
+    );
+    let summary = "Has a node hold and lead a shard, whatever its rank.";
+    node.action(
+        &action("PinShard", Put, SHARD, summary),
+        client,
+        |client, shard, Destination { node }| async move {
+            pin(&client, find_shard(&client, &shard)?, Some(find(&client, &node)?)).await
+        },
+    );
+    let summary = "Leaves a shard to the ranking of the nodes again.";
+    node.action(
+        &action("UnpinShard", Delete, SHARD, summary),
+        client,
+        |client, shard, Nothing {}| async move {
+            pin(&client, find_shard(&client, &shard)?, None).await
+        },
+    );
+}
+
+/// The node of a name. One that has lost its disk may still be listed before it.
+fn find(client: &Client, name: &str) -> Result<NodeId, Problem> {
+    let roster = client.router().roster();
+    roster
+        .nodes
+        .iter()
+        .rfind(|it| it.1.name == name)
+        .map(|it| *it.0)
+        .ok_or_else(|| MoveError::Node.problem())
+}
+
+fn find_shard(client: &Client, text: &str) -> Result<ShardId, Problem> {
+    let shard = if text == "meta" { Some(META) } else { text.parse().ok().map(ShardId) };
+    shard
+        .filter(|it| client.router().roster().assignment(*it).is_some())
+        .ok_or_else(|| MoveError::Shard.problem())
+}
+
+async fn set_drain(client: &Client, node: NodeId, drain: Option<Drain>) -> Result<(), Problem> {
+    change_meta(client, &SetDrain { node, drain }, |it| it.drains.get(&node) == drain.as_ref())
+        .await
+}
+
+/// Begins a drain. A repeat records that it is complete, once it is: the node need not answer for its removal then.
+async fn drain(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
+    let (node, now) = (find(&client, &name)?, Placement::take(&client).await);
+    now.check(|it| it.drains.extend([(node, Drain::default())]))?;
+    set_drain(&client, node, Some(Drain { is_complete: now.of_node(node).is_empty })).await?;
+    Ok(Placement::take(&client).await.of_node(node))
+}
+
+async fn undrain(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
+    let node = find(&client, &name)?;
+    Placement::take(&client).await.check(|it| it.drains.retain(|it, _| *it != node))?;
+    set_drain(&client, node, None).await?;
+    Ok(Placement::take(&client).await.of_node(node))
+}
+
+async fn remove(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
+    let (node, now) = (find(&client, &name)?, Placement::take(&client).await);
+    let last = now.of_node(node);
+    if !last.is_empty {
+        return Err(MoveError::NotEmpty.problem());
+    }
+    if now.report(node).is_some() {
+        return Err(
+            RUNNING.because(format!("The node {name} is empty, and still runs. Stop it first."))
+        );
+    }
+    set_drain(&client, node, Some(Drain { is_complete: true })).await?;
+    change_meta(&client, &RemoveNode { node }, |it| !it.nodes.contains_key(&node)).await?;
+    Ok(last)
+}
+
+async fn weigh(
+    client: Arc<Client>,
+    name: String,
+    Weight { weight }: Weight,
+) -> Result<NodePlacement, Problem> {
+    let node = find(&client, &name)?;
+    let change = |it: &mut Roster| {
+        it.nodes.get_mut(&node).into_iter().for_each(|it| it.weight = weight.min(WEIGHT_MAX));
+    };
+    Placement::take(&client).await.check(change)?;
+    let is_done = |it: &Roster| it.nodes.get(&node).is_none_or(|it| it.weight == weight);
+    change_meta(&client, &SetWeight { node, weight }, is_done).await?;
+    Ok(Placement::take(&client).await.of_node(node))
+}
+
+async fn pin(
+    client: &Client,
+    shard: ShardId,
+    node: Option<NodeId>,
+) -> Result<ShardPlacement, Problem> {
+    Placement::take(client).await.check(|roster| {
+        roster.pins.remove(&shard);
+        roster.pins.extend(node.map(|it| (shard, it)));
+    })?;
+    change_meta(client, &PinShard { shard: shard.0, node }, |it| {
+        it.pins.get(&shard) == node.as_ref()
+    })
+    .await?;
+    Ok(Placement::take(client).await.explain(shard))
+}

@@ -1,0 +1,251 @@
+//! Placement status: where shards are and should be, what moves wait for, and which moves are unsafe.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use client::placement::{NodePlacement, ShardCandidate, ShardPlacement, ShardRole};
+use cluster::meta::Roster;
+use cluster::placement::{Candidate, rank};
+use cluster::slots::{META, ShardId};
+use cluster::transport::NodeId;
+use entity::{Problem, ProblemClass};
+use futures::future::{join_all, join3};
+use runtime::client::Client;
+use runtime::report::{BlobReport, NodeReport};
+use runtime::wire::Members;
+
+/// A shard would be left without a majority of nodes that are up.
+pub(crate) const QUORUM_LOST: ProblemClass =
+    ProblemClass { status: 409, code: "move_loses_quorum" };
+
+/// A replica would go to a node whose disk is nearly full.
+pub(crate) const DISK_FULL: ProblemClass = ProblemClass { status: 409, code: "move_to_full_disk" };
+
+/// What the nodes and the groups say at a moment.
+pub(crate) struct Placement {
+    pub(crate) roster: Arc<Roster>,
+    gone: BTreeSet<NodeId>,
+    wanted: BTreeMap<ShardId, Vec<NodeId>>,
+    reports: BTreeMap<NodeId, Option<NodeReport>>,
+    blobs: BTreeMap<NodeId, Option<BlobReport>>,
+    /// None of a group without a leader and a quorum.
+    members: BTreeMap<ShardId, Option<Members>>,
+}
+
+impl Placement {
+    pub(crate) async fn take(client: &Client) -> Self {
+        let (node, roster) = (client.node(), client.router().roster());
+        let members =
+            roster.assignments.keys().map(async |it| (*it, client.router().members(*it).await));
+        let (reports, blobs, members) =
+            join3(node.reports(), node.rpc().gather(BlobReport::SERVICE), join_all(members)).await;
+        let (gone, members) = (node.gone(), members.into_iter().collect());
+        Self { wanted: roster.placement(&gone), roster, gone, reports, blobs, members }
+    }
+
+    fn name(&self, node: NodeId) -> String {
+        self.roster
+            .nodes
+            .get(&node)
+            .map_or_else(|| format!("node {}", node.0), |it| it.name.clone())
+    }
+
+    pub(crate) fn report(&self, node: NodeId) -> Option<&NodeReport> {
+        self.reports.get(&node)?.as_ref()
+    }
+
+    fn assigned(&self, shard: ShardId) -> Vec<NodeId> {
+        self.roster.members(shard).iter().map(|it| NodeId(it.node)).collect()
+    }
+
+    /// Refuses a change of the roster after which some shard could not work.
+    pub(crate) fn check(&self, change: impl FnOnce(&mut Roster)) -> Result<(), Problem> {
+        let mut roster = Roster::clone(&self.roster);
+        change(&mut roster);
+        for (shard, nodes) in roster.placement(&self.gone) {
+            // The meta group refuses what leaves no node at all.
+            if roster.copies() == 0 || nodes == self.wanted[&shard] {
+                continue;
+            }
+            let (up, held) = (
+                nodes.iter().filter(|it| self.report(**it).is_some()).count(),
+                self.assigned(shard),
+            );
+            if 2 * up <= nodes.len().max(roster.copies()) {
+                let down = roster
+                    .nodes
+                    .keys()
+                    .filter(|it| self.report(**it).is_none() && roster.weight(**it) > 0);
+                let down = down.map(|it| self.name(*it)).collect::<Vec<_>>().join(", ");
+                return Err(QUORUM_LOST.because(format!(
+                    "{} would have no quorum without {down}. Start that first, or add a node.",
+                    title(shard)
+                )));
+            }
+            let is_full = |it: &&NodeId| {
+                !held.contains(it) && self.report(**it).is_some_and(|it| it.is_storage_full)
+            };
+            if let Some(full) = nodes.iter().find(is_full) {
+                return Err(DISK_FULL.because(format!(
+                    "{} would move to {}, whose disk is nearly full.",
+                    title(shard),
+                    self.name(*full)
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    fn role(&self, shard: ShardId, node: NodeId) -> ShardRole {
+        let mut copies = self.report(node).into_iter().flat_map(|it| &it.copies);
+        let is_assigned = self.assigned(shard).contains(&node);
+        let votes = self.members[&shard]
+            .as_ref()
+            .map_or(is_assigned, |it| it.voters.iter().any(|it| it.node == node.0));
+        match (copies.any(|it| it.shard == shard.0 && it.led.is_some()), votes, is_assigned) {
+            (true, _, _) => ShardRole::Leader,
+            (false, true, _) => ShardRole::Voter,
+            (false, false, true) => ShardRole::Learner,
+            (false, false, false) => ShardRole::None,
+        }
+    }
+
+    /// What has to happen before the replicas of a shard are where they should be.
+    fn move_waits_for(&self, shard: ShardId) -> Option<String> {
+        let Some(members) = &self.members[&shard] else {
+            return Some("a leader with a quorum".to_owned());
+        };
+        let (assigned, wanted) = (self.assigned(shard), &self.wanted[&shard]);
+        let votes = |node: &&NodeId| members.voters.iter().any(|it| it.node == node.0);
+        if let Some(down) =
+            assigned.iter().chain(wanted).find(|it| !votes(it) && self.report(**it).is_none())
+        {
+            return Some(format!("{}, which does not answer", self.name(*down)));
+        }
+        if !members.are(&self.roster.members(shard).into_iter().collect()) {
+            let learner = assigned.iter().find(|it| !votes(it));
+            return Some(learner.map_or_else(
+                || "the change of its members".to_owned(),
+                |it| format!("the new replica on {}", self.name(*it)),
+            ));
+        }
+        if wanted.len() < assigned.len().min(self.roster.copies()) {
+            return Some("the nodes that are gone, or new ones".to_owned());
+        }
+        (*wanted != assigned).then(|| "its turn: one shard moves at a time".to_owned())
+    }
+
+    pub(crate) fn explain(&self, shard: ShardId) -> ShardPlacement {
+        let wanted = &self.wanted[&shard];
+        let ranked = rank(shard, &self.roster.candidates(&self.gone))
+            .iter()
+            .map(Candidate::node)
+            .collect::<Vec<_>>();
+        let others = self.roster.nodes.keys().filter(|it| !ranked.contains(it));
+        let candidate = |node: &NodeId| {
+            let (at, rank) =
+                (wanted.iter().position(|it| it == node), ranked.iter().position(|it| it == node));
+            ShardCandidate {
+                name: self.name(*node),
+                zone: self.roster.nodes[node].zone.clone(),
+                role: self.role(shard, *node),
+                wanted: at.map_or(ShardRole::None, |it| {
+                    if it == 0 { ShardRole::Leader } else { ShardRole::Voter }
+                }),
+                reason: self.reason(shard, *node, at, rank),
+            }
+        };
+        let leader = wanted.first().filter(|it| self.role(shard, **it) != ShardRole::Leader);
+        let transfer = leader.map(|node| match self.report(*node) {
+            None => format!("{}, which does not answer", self.name(*node)),
+            Some(it) if it.is_storage_full || it.is_clock_wrong => {
+                format!("{}, whose disk is full or whose clock is wrong", self.name(*node))
+            }
+            Some(_) => format!("the transfer of leadership to {}", self.name(*node)),
+        });
+        let nodes = ranked.iter().chain(others).map(candidate).collect();
+        ShardPlacement { shard: shard.0, waits_for: self.move_waits_for(shard).or(transfer), nodes }
+    }
+
+    /// Why a node should be `at` a place among those of a shard, or at none.
+    fn reason(
+        &self,
+        shard: ShardId,
+        node: NodeId,
+        at: Option<usize>,
+        rank: Option<usize>,
+    ) -> String {
+        let Some(rank) = rank else {
+            let why = match (self.roster.drains.contains_key(&node), self.gone.contains(&node)) {
+                (true, _) => "drained",
+                (false, true) => "silent for too long",
+                (false, false) => "weight 0",
+            };
+            return why.to_owned();
+        };
+        let (pinned, is_high) = (self.roster.pins.get(&shard), rank < self.roster.copies());
+        let remark = match at {
+            _ if pinned == Some(&node) => ", chosen by `roost move`",
+            Some(0) if rank > 0 => ", leads so that all nodes lead their share",
+            Some(_) if !is_high => ", taken for its zone",
+            None if is_high => ", passed over for another zone, or for a chosen node",
+            Some(_) | None => "",
+        };
+        format!("rank {} by weight and hash{remark}", rank + 1)
+    }
+
+    /// What the blobs of a drained node wait for.
+    fn blobs_wait_for(&self, node: NodeId) -> Option<String> {
+        let copies = |node: &NodeId| Some(&self.blobs.get(node)?.as_ref()?.copies);
+        if let Some(own) = copies(&node) {
+            let is_empty = !own.takes_copies && own.is_checked && own.count == 0;
+            return (!is_empty).then(|| "its blobs to be handed over".to_owned());
+        }
+        if self.roster.drains.get(&node).is_some_and(|it| it.is_complete) {
+            return None;
+        }
+        if self.roster.cluster.copies == 1 || self.report(node).is_some() {
+            return Some("the node to answer: it may have the only copies of blobs".to_owned());
+        }
+        let is_short = |it: &&NodeId| {
+            self.roster.weight(**it) > 0
+                && !copies(it).is_some_and(|it| it.is_checked && it.under_replicated == 0)
+        };
+        self.roster
+            .nodes
+            .keys()
+            .find(is_short)
+            .map(|it| format!("the repair of blobs on {}", self.name(*it)))
+    }
+
+    pub(crate) fn of_node(&self, node: NodeId) -> NodePlacement {
+        let shards = || self.roster.assignments.keys().copied();
+        let replicas = shards().filter(|it| self.role(*it, node) != ShardRole::None).count();
+        let mut moves =
+            shards().filter_map(|it| Some((it, self.move_waits_for(it)?))).collect::<Vec<_>>();
+        // Those that only wait for their turn come last.
+        moves.sort_by_key(|(_, what)| what.starts_with("its turn"));
+        let is_draining = self.roster.drains.contains_key(&node);
+        let blobs_wait_for = self.blobs_wait_for(node).filter(|_| is_draining);
+        let is_confirmed =
+            self.members.values().all(|it| it.as_ref().is_some_and(|it| !it.is_changing));
+        NodePlacement {
+            name: self.name(node),
+            weight: self.roster.nodes.get(&node).map_or(0, |it| it.weight),
+            is_draining,
+            replicas,
+            blobs: self.blobs.get(&node).and_then(|it| Some(it.as_ref()?.copies.count)),
+            is_empty: is_draining && replicas == 0 && is_confirmed && blobs_wait_for.is_none(),
+            shards_to_move: moves.len(),
+            waits_for: moves
+                .first()
+                .map(|(shard, what)| format!("{}: {what}", title(*shard).to_lowercase()))
+                .or(blobs_wait_for),
+            copies: self.roster.copies(),
+        }
+    }
+}
+
+fn title(shard: ShardId) -> String {
+    if shard == META { "The meta group".to_owned() } else { format!("Shard {}", shard.0) }
+}

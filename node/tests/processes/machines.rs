@@ -1,0 +1,226 @@
+//! Nodes that share nothing, started as the manual says: each has an address and a folder of its own.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::path::PathBuf;
+use std::process::{self, Child, Command, Output, Stdio};
+
+use serde_json::{Value, json};
+use testkit::wait_until;
+
+use crate::cluster::SMALL;
+
+/// Machines with names of one letter. The first three found the cluster. All end with the test.
+pub(crate) struct Machines {
+    pub(crate) folder: PathBuf,
+    running: BTreeMap<char, Child>,
+    /// The section `[blobs]` of nodes that start from now on.
+    pub(crate) blobs: String,
+    /// Of the account that stores objects.
+    token: String,
+}
+
+impl Machines {
+    /// Starts `a`, `b` and `c`, and gives an account a bucket.
+    pub(crate) fn new(name: &str) -> Self {
+        let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
+        // What an earlier run left is of no use.
+        fs::remove_dir_all(&folder).ok();
+        fs::create_dir_all(&folder).expect("it is ours");
+        fs::write(folder.join("secret"), "a secret that is long enough").expect("it is ours");
+        let (running, blobs, token) = Default::default();
+        let mut machines = Self { folder, running, blobs, token };
+        machines.start("abc");
+        let account = json!({ "handle": "ann", "password": "correct horse battery" }).to_string();
+        wait_until("an account is created", || {
+            let created = curl(&[
+                "--json",
+                &account,
+                "-H",
+                "Idempotency-Key: ann",
+                &(url('a') + "/v1/accounts"),
+            ]);
+            let created: Value = serde_json::from_slice(&created.stdout).unwrap_or_default();
+            created["token"].as_str().unwrap_or_default().clone_into(&mut machines.token);
+            !machines.token.is_empty()
+        });
+        wait_until("a bucket is created", || machines.s3('a', "", &["-X", "PUT"]).status.success());
+        machines
+    }
+
+    pub(crate) fn spawn(&self, name: char) -> Child {
+        let peers =
+            "abc".chars().map(|it| format!("{}:17400", host(it))).collect::<Vec<_>>().join(",");
+        let (place, listen) = (format!("{}:17400", host(name)), format!("{}:18080", host(name)));
+        let log =
+            File::options().create(true).append(true).open(self.folder.join(format!("{name}.log")));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
+        command.args([
+            "node",
+            "--leashed",
+            "--secret-file",
+            "secret",
+            "--shards",
+            "2",
+            "--peers",
+            &peers,
+        ]);
+        command.args(["--name", &name.to_string(), "--data", &name.to_string()]);
+        command.args(["--bind", &place, "--advertise", &place, "--listen", &listen]);
+        command
+            .envs(SMALL)
+            .env("ROOST_BLOBS", format!("{{{}}}", self.blobs))
+            .current_dir(&self.folder);
+        command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log.expect("it is ours"));
+        command.spawn().expect("it starts")
+    }
+
+    /// Starts nodes, and waits until they are ready.
+    pub(crate) fn start(&mut self, names: &str) {
+        for name in names.chars() {
+            self.running.insert(name, self.spawn(name));
+        }
+        for name in names.chars() {
+            wait_until(&format!("{name} is ready"), || is_ready(name));
+        }
+    }
+
+    pub(crate) fn kill(&mut self, name: char) {
+        let mut child = self.running.remove(&name).expect("it runs");
+        child.kill().expect("it is ours");
+        child.wait().expect("it ends");
+    }
+
+    /// Has a node end by itself.
+    pub(crate) fn stop(&mut self, name: char) {
+        // Waiting closes its standard input.
+        assert!(self.running.remove(&name).expect("it runs").wait().expect("it ends").success());
+    }
+
+    pub(crate) fn log(&self, name: char) -> String {
+        fs::read_to_string(self.folder.join(format!("{name}.log"))).expect("it logs")
+    }
+
+    /// Runs a command of operators at the first node that runs. Returns what it prints, or its error.
+    pub(crate) fn roost(&self, line: &str) -> Result<String, String> {
+        let to = url(*self.running.keys().next().expect("one runs"));
+        let mut command = Command::new("timeout");
+        command.args(["180", env!("CARGO_BIN_EXE_roost")]).args(line.split(' '));
+        let output = command
+            .args(["--to", &to, "--secret-file", "secret"])
+            .current_dir(&self.folder)
+            .output();
+        let Output { status, stdout, stderr } = output.expect("it starts");
+        let text = |it| String::from_utf8(it).expect("it is UTF-8");
+        if status.success() { Ok(text(stdout)) } else { Err(text(stderr)) }
+    }
+
+    /// What a command prints as JSON. It is repeated while a node has not noticed that another one is back.
+    pub(crate) fn json(&self, line: &str) -> Value {
+        let mut answer = Err(String::new());
+        wait_until(&format!("`roost {line}` succeeds"), || {
+            answer =
+                self.roost(&format!("{line} --json")).inspect_err(|error| eprintln!("{error}"));
+            answer.is_ok()
+        });
+        serde_json::from_str(&answer.expect("it has succeeded")).expect("it is JSON")
+    }
+
+    /// Waits until a command is refused with a code. It must not succeed.
+    pub(crate) fn refuses(&self, line: &str, code: &str) {
+        wait_until(&format!("`roost {line}` is refused with {code}"), || {
+            let error = self.roost(line).expect_err(line);
+            eprintln!("{error}");
+            error.contains(code)
+        });
+    }
+
+    /// Waits until the nodes that run have so many copies of blobs together, and so many blobs have too few.
+    pub(crate) fn wait_for_copies(&self, count: u64, under_replicated: u64) {
+        wait_until(&format!("{count} copies, {under_replicated} blobs with too few"), || {
+            let blobs = self.json("blobs");
+            let nodes = blobs["nodes"].as_array().expect("a list").iter();
+            let copies: Vec<_> =
+                nodes.map(|it| &it["report"]["copies"]).filter(|it| it.is_object()).collect();
+            let sum = |name: &str| copies.iter().filter_map(|it| it[name].as_u64()).sum::<u64>();
+            copies.len() == self.running.len()
+                && copies.iter().all(|it| it["is_checked"] == true)
+                && (sum("count"), sum("under_replicated")) == (count, under_replicated)
+        });
+    }
+
+    fn s3(&self, node: char, key: &str, more: &[&str]) -> Output {
+        let (user, url) = (format!("{0}:{0}", self.token), format!("{}/bucket{key}", url(node)));
+        let signed = [
+            "--aws-sigv4",
+            "aws:amz:us-east-1:s3",
+            "-u",
+            &user,
+            "-H",
+            "x-amz-content-sha256: UNSIGNED-PAYLOAD",
+        ];
+        curl(&[&signed[..], more, &[&url]].concat())
+    }
+
+    /// Stores the object that has so many bytes.
+    pub(crate) fn put(&self, node: char, bytes: usize) {
+        let file = self.folder.join("object");
+        fs::write(&file, content(bytes)).expect("it is ours");
+        wait_until("an object is stored", || {
+            let stored =
+                self.s3(node, &format!("/{bytes}"), &["-T", file.to_str().expect("plain")]);
+            eprint!("{}", String::from_utf8_lossy(&stored.stdout));
+            stored.status.success()
+        });
+    }
+
+    /// Reads objects through every node.
+    pub(crate) fn check(&self, sizes: &[usize]) {
+        for (node, bytes) in
+            self.running.keys().flat_map(|node| sizes.iter().map(move |it| (*node, *it)))
+        {
+            wait_until(&format!("{node} has the object {bytes}"), || {
+                let read = self.s3(node, &format!("/{bytes}"), &[]);
+                assert!(!read.status.success() || read.stdout == content(bytes), "{node}: {bytes}");
+                read.status.success()
+            });
+        }
+    }
+}
+
+impl Drop for Machines {
+    fn drop(&mut self) {
+        for name in self.running.keys().copied().collect::<Vec<_>>() {
+            self.kill(name);
+        }
+    }
+}
+
+/// An address on the loopback interface that no other test process has.
+fn host(name: char) -> String {
+    let [low, middle, high, _] = process::id().to_le_bytes();
+    format!(
+        "127.{middle}.{low}.{}",
+        u32::from(high % 32) * 7 + u32::from(name) - u32::from('a') + 2
+    )
+}
+
+pub(crate) fn url(name: char) -> String {
+    format!("http://{}:18080", host(name))
+}
+
+pub(crate) fn is_ready(name: char) -> bool {
+    curl(&[&(url(name) + "/readyz")]).status.success()
+}
+
+fn curl(arguments: &[&str]) -> Output {
+    let mut curl = Command::new("curl");
+    curl.args(["-s", "--noproxy", "*", "--fail-with-body", "--max-time", "50"]).args(arguments);
+    curl.output().expect("curl is there")
+}
+
+/// Bytes that do not compress.
+fn content(bytes: usize) -> Vec<u8> {
+    let words = (bytes as u64..).map(|it| it.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_le_bytes());
+    words.take(bytes / 8).collect::<Vec<_>>().concat()
+}

@@ -1,0 +1,119 @@
+//! Nodes keep files on their own disks, through kills, lost disks and the moves of operators.
+//!
+//! Covers: `replicas`, `storage`.
+
+use std::fs;
+
+use testkit::wait_until;
+
+use crate::load::Load;
+use crate::machines::{Machines, is_ready, url};
+
+/// Sizes of objects: one message between nodes, several, and several parts.
+const SIZES: [usize; 3] = [20_000, 1_500_000, 9_000_000];
+
+#[test]
+fn files_outlive_a_kill_and_a_lost_disk() {
+    let mut machines = Machines::new("own-disks");
+    machines.put('a', SIZES[0]);
+    machines.put('b', SIZES[2]);
+    machines.kill('a');
+    machines.put('c', SIZES[1]);
+    machines.check(&SIZES);
+    machines.wait_for_copies(6, 3);
+    machines.refuses("drain b", "move_loses_quorum");
+
+    fs::remove_dir_all(machines.folder.join("a")).unwrap();
+    machines.start("a");
+    machines.wait_for_copies(9, 0);
+    // Only the copies that the repair has made are left.
+    for node in ["b/blobs/node-2", "c/blobs/node-3"] {
+        fs::remove_dir_all(machines.folder.join(node)).unwrap();
+    }
+    machines.check(&SIZES);
+}
+
+#[test]
+fn a_node_joins_and_another_is_drained_and_removed_under_load() {
+    let mut machines = Machines::new("drained");
+    let sizes: Vec<_> = (1..=8).map(|it| it * 16_000).collect();
+    for bytes in &sizes {
+        machines.put('a', *bytes);
+    }
+    let load = Load::new(vec![url('a'), url('c')]);
+    machines.start("d");
+    machines.refuses("remove b", "node_not_empty");
+    machines.refuses("drain x", "node_unknown");
+    assert_eq!(machines.json("drain b")["is_empty"], true);
+    load.check();
+    assert!(!is_ready('b'));
+    machines.refuses("move 0 b", "node_takes_nothing");
+    machines.refuses("remove b", "node_running");
+
+    machines.stop('b');
+    machines.json("remove b");
+    machines.wait_for_copies(3 * 8, 0);
+    machines.check(&sizes);
+    let mut removed = machines.spawn('b');
+    wait_until("b is refused", || machines.log('b').contains("node_removed"));
+    assert!(!removed.wait().unwrap().success());
+}
+
+#[test]
+fn shards_follow_commands_and_a_drain_outlives_its_node() {
+    let mut machines = Machines::new("moved");
+    machines.put('a', SIZES[0]);
+    let follower = machines.json("explain 1")["nodes"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|it| it["wanted"] == "voter")
+        .unwrap()["name"]
+        .clone();
+    let moved = machines.roost(&format!("move 1 {}", follower.as_str().unwrap())).unwrap();
+    assert!(
+        moved.lines().any(|it| it.contains("leader  leader") && it.contains("roost move")),
+        "{moved}"
+    );
+    machines.refuses("weight a 1001", "node_weight");
+    assert_eq!(machines.json("weight a 300 --no-wait")["weight"], 300);
+
+    machines.json("drain c --no-wait");
+    machines.kill('c');
+    let drained = machines.json("drain c");
+    assert_eq!((&drained["is_empty"], &drained["copies"]), (&true.into(), &2.into()));
+    machines.json("undrain c --no-wait");
+    machines.start("c");
+    assert_eq!(machines.json("undrain c")["replicas"], 3);
+    machines.wait_for_copies(3, 0);
+}
+
+#[test]
+fn blobs_move_to_a_shared_folder_and_back() {
+    let mut machines = Machines::new("blobs-moved");
+    machines.put('a', SIZES[0]);
+    machines.put('b', SIZES[2]);
+    machines.refuses("blobs move place", "has no `place`");
+    machines.blobs = "place = 'shared'".to_owned();
+    for name in ["a", "b", "c"] {
+        machines.stop(name.parse().unwrap());
+        machines.start(name);
+    }
+    let files = || {
+        let owners = fs::read_dir(machines.folder.join("shared/blobs")).into_iter().flatten();
+        owners.map(|it| fs::read_dir(it.unwrap().path()).unwrap().count()).sum::<usize>()
+    };
+    assert_eq!(files(), 0);
+
+    machines.json("blobs move place --no-wait");
+    machines.put('c', SIZES[1]);
+    machines.check(&SIZES);
+    assert_eq!(machines.json("blobs move place")["is_moving"], false);
+    machines.wait_for_copies(0, 0);
+    assert_eq!(files(), 3);
+
+    assert_eq!(machines.json("blobs move nodes")["location"], "nodes");
+    machines.wait_for_copies(9, 0);
+    assert_eq!(files(), 0);
+    machines.check(&SIZES);
+}

@@ -1,0 +1,39 @@
+// Moves a shard, weighs and drains a node in the console of three nodes, and says what it finds: one object of JSON.
+//
+// node moves.mjs MODULES BROWSER URL TOKEN
+
+import { launch } from './browser.mjs';
+
+const [, , url, token] = process.argv.slice(2);
+
+const browser = await launch();
+const page = await browser.newPage({ locale: 'en-US' });
+const errors = [];
+page.on('pageerror', (error) => errors.push(error.message));
+
+const press = (name) => page.getByRole('button', { name, exact: true }).click();
+const shows = async (selector, text) => (await page.waitForSelector(`${selector}:has-text("${text}")`)).textContent();
+
+await page.goto(url);
+await page.fill('#token', token);
+await page.press('#token', 'Enter');
+const blobs = await shows('#blob-copies', 'disks of the nodes');
+
+await press('Placement: Shard 0');
+await press('Move here: n2');
+const pinned = await shows('dialog li', 'roost move');
+await press('Close');
+
+await press('Manage: n3');
+await page.fill('dialog input', '50');
+await press('Set weight');
+await shows('.node .facts dd', '50');
+await press('Drain');
+await shows('dialog [role=status]', 'is empty');
+await press('Remove');
+const refused = await shows('dialog [role=alert]', 'Stop it');
+await press('Close');
+await shows('.node header', 'drained');
+
+await browser.close();
+process.stdout.write(`${JSON.stringify({ blobs, pinned: pinned.slice(0, 2), refused, errors })}\n`);
