@@ -156,9 +156,13 @@ fn nodes_are_drained_one_at_a_time_and_never_the_last() {
     for (shard, nodes) in meta.roster().placement(&BTreeSet::new()) {
         meta.call(&Assign { shard: shard.0, after: 1, nodes, voters: Vec::new() }).unwrap();
     }
-    assert_eq!(meta.call(&SetWeight { node: NodeId(2), weight: 0 }), Ok(()));
+    assert_eq!(meta.call(&SetWeight { node: NodeId(2), weight: 0 }), Err(MoveError::Copies));
+    assert_eq!(meta.call(&drain(2, false)), Ok(()));
+    for shard in meta.roster().assignments.into_keys() {
+        let nodes = vec![NodeId(3)];
+        meta.call(&Assign { shard: shard.0, after: 2, nodes, voters: Vec::new() }).unwrap();
+    }
     assert_eq!(meta.call(&drain(3, false)), Err(MoveError::Last));
-    assert_eq!(meta.call(&SetWeight { node: NodeId(3), weight: 0 }), Err(MoveError::Last));
     assert_eq!(meta.call(&RemoveNode { node: NodeId(1) }), Ok(()));
     let starts = Starts { count: 1, heard: 0, marks: vec![7] };
     assert_eq!(meta.call(&Resume { node: NodeId(1), starts }), Err(ResumeError::Removed));

@@ -35,7 +35,9 @@ pub(crate) async fn drive(shards: &Router, health: &NodeHealth, replace_after: D
         if assign.is_none() && replaced.is_none() {
             continue;
         }
-        let assign = match under_way(shards, &roster, &gone).await {
+        // A drained node may never finish its new replica: its disk may be full.
+        let given_up = gone.iter().chain(roster.drains.keys()).copied().collect();
+        let assign = match under_way(shards, &roster, &given_up).await {
             MoveState::Clear => assign,
             MoveState::Lost(shard, voters) => {
                 let again = next_move(&roster, &gone, is_reachable, Some(shard));
@@ -85,7 +87,10 @@ fn next_move(
     is_reachable: impl Fn(NodeId) -> bool,
     only: Option<ShardId>,
 ) -> Option<Assign> {
-    let (mut placement, copies) = (roster.placement(gone), roster.copies());
+    let mut placement = roster.placement(gone);
+    // Only a drain takes a replica away that no other node can have.
+    let copies =
+        if roster.drains.is_empty() { roster.cluster.copies.into() } else { roster.copies() };
     let mut shards = roster.assignments.iter().filter(|it| only.is_none_or(|only| *it.0 == only));
     shards.find_map(|(shard, assignment)| {
         let wanted = placement.remove(shard)?;
@@ -103,7 +108,7 @@ fn next_move(
 enum MoveState {
     /// Every shard has the members that it should have.
     Clear,
-    /// A shard moves to a node that is gone. These vote for it until then.
+    /// A shard moves to a node that is gone or drained. These vote for it until then.
     Lost(ShardId, Vec<Member>),
     /// A move is in progress: one shard moves at a time.
     Busy,
@@ -202,6 +207,8 @@ mod tests {
         let mut cluster = roster(3, |_| 100);
         cluster.assignments.insert(ShardId(0), Assignment { version: 0, members: vec![] });
         settle(&mut cluster, &BTreeSet::new());
+        cluster.nodes = roster(3, |node| if node == 2 { 0 } else { 100 }).nodes;
+        assert_eq!(settle(&mut cluster, &BTreeSet::new()), 0);
         cluster.drains.insert(NodeId(2), Drain::default());
         assert_eq!(settle(&mut cluster, &BTreeSet::from([NodeId(3)])), 0);
         settle(&mut cluster, &BTreeSet::new());

@@ -102,7 +102,7 @@ pub struct BlobReport {
     pub place: Option<Id>,
     /// Whether `place` is set.
     pub is_place_set: bool,
-    /// Blobs that it has moved from one store to the other since it started.
+    /// Blobs that it has moved from one store to the other, in the last move.
     pub moved: u64,
     /// Why it could not move a blob, in its last attempt at all of them.
     pub move_failure: Option<String>,
@@ -129,6 +129,8 @@ pub struct BlobCopies {
     pub examples: Vec<String>,
     /// Copies here that are damaged, and were not repaired.
     pub damaged: u64,
+    /// What the last repair could not do.
+    pub failure: Option<String>,
     /// Whether the node takes new copies: it has a weight, and is not drained.
     pub takes_copies: bool,
     /// Whether the repair has looked at all of them since the nodes last changed or a write fell short.

@@ -67,8 +67,11 @@ impl Handle<SetWeight> for Meta {
         if weight > WEIGHT_MAX {
             return Err(MoveError::Weight);
         }
-        if weight == 0 {
-            check_other(node, cx)?;
+        if weight == 0
+            && takes_shards(node, &record, cx)
+            && others(node, cx) < self.cluster.copies.into()
+        {
+            return Err(MoveError::Copies);
         }
 
         cx.put::<Nodes>(&node, &NodeRecord { weight, ..record });
@@ -89,7 +92,9 @@ impl Handle<SetDrain> for Meta {
             if cx.scan_all::<Drains>(NODES_MAX).iter().any(|it| holds_shards(it.0, cx)) {
                 return Err(MoveError::Draining);
             }
-            check_other(node, cx)?;
+            if others(node, cx) == 0 {
+                return Err(MoveError::Last);
+            }
         }
 
         cx.put::<Drains>(&node, &drain);
@@ -147,11 +152,12 @@ fn takes_shards(node: u32, record: &NodeRecord, cx: &Cx<'_>) -> bool {
     record.weight > 0 && cx.get::<Drains>(&node).is_none()
 }
 
-/// Refuses unless another node takes shards.
-fn check_other(node: u32, cx: &Cx<'_>) -> Result<(), MoveError> {
+/// How many other nodes take shards.
+fn others(node: u32, cx: &Cx<'_>) -> usize {
     let nodes = cx.scan_all::<Nodes>(NODES_MAX);
-    let is_other = |(other, it): &(u32, NodeRecord)| *other != node && takes_shards(*other, it, cx);
-    if nodes.iter().any(is_other) { Ok(()) } else { Err(MoveError::Last) }
+    let is_other =
+        |(other, it): &&(u32, NodeRecord)| *other != node && takes_shards(*other, it, cx);
+    nodes.iter().filter(is_other).count()
 }
 
 pub(super) fn holds_shards(node: u32, cx: &Cx<'_>) -> bool {

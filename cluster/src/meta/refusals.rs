@@ -61,6 +61,7 @@ refusals! {
         Shard => 404 "shard_unknown" "There is no such shard; `roost shards` lists them.",
         Weight => 422 "node_weight" "A weight is 0 to {WEIGHT_MAX}.",
         Last => 409 "node_last" "No other node could take the last copies of the data. Add a node first.",
+        Copies => 409 "weight_loses_copies" "Too few other nodes could take its copies. Add a node, or drain this one to keep fewer copies.",
         Draining => 409 "drain_running" "Another node is being drained. Wait until it is empty, or undrain it.",
         NotEmpty => 409 "node_not_empty" "The node is not empty. Drain it first.",
         Unavailable => 409 "node_takes_nothing" "The node is drained or has the weight 0, so it takes no shards.",
