@@ -19,7 +19,7 @@ use tokio::time::timeout;
 
 use crate::store::BlobStore;
 
-/// How long a request waits on a node that has just started and does not know its route yet.
+/// How long a write waits on a node that has just started and does not know its route yet.
 const ROUTE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// One of the two stores.
@@ -133,7 +133,8 @@ impl ObjectStore for Switch {
     /// A blob is in its new store before it leaves the old one, so that one is asked first. The other store is asked
     /// also without a move: this node may be the last to hear of one.
     async fn get_opts(&self, path: &Path, options: GetOptions) -> Result<GetResult> {
-        let Route { to, is_moving } = self.with_route(|it| it).await?;
+        let unknown = Route { to: Side::Nodes, is_moving: true };
+        let Route { to, is_moving } = self.route.borrow().unwrap_or(unknown);
         let first = if is_moving { to.other() } else { to };
         let error = match self.store(first).store.get_opts(path, options.clone()).await {
             Ok(found) => return Ok(found),

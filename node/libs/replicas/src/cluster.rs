@@ -66,12 +66,7 @@ impl View {
         self.placed(partition, &self.gone)
     }
 
-    /// The nodes that a new blob is written to. The next in rank stands in for a home that is down.
-    pub(crate) fn targets(&self, partition: u16) -> Vec<NodeId> {
-        self.placed(partition, &self.down)
-    }
-
-    fn placed(&self, partition: u16, without: &BTreeSet<NodeId>) -> Vec<NodeId> {
+    pub(crate) fn placed(&self, partition: u16, without: &BTreeSet<NodeId>) -> Vec<NodeId> {
         place(ShardId(partition.into()), &self.roster.candidates(without), self.roster.copies())
     }
 

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use cluster::transport::NodeId;
 use futures::stream::{self, BoxStream, StreamExt};
 
+use crate::files::BLOCK_BYTES;
 use crate::name::Name;
 use crate::node::Replicas;
 use crate::wire::{CHUNK_BYTES, Facts, Request, Response, encode};
@@ -83,11 +84,25 @@ impl Download {
             let (blob, range) = (Arc::clone(&blob), from..end.min(from + CHUNK_BYTES as u64));
             let context = blob.replicas.0.context.clone();
             // A task of its own: while a slow client does not poll the stream, it must not take up room for other chunks.
-            let read = context.spawn(async move {
-                blob.replicas.read_any(&blob.name, range, Some(blob.holder)).await
-            });
-            async move { Ok(read.await.map_err(io::Error::other)??.2) }
+            let read = context.spawn(async move { blob.chunk(range).await });
+            async move { read.await.map_err(io::Error::other)? }
         };
         stream::iter(range.step_by(CHUNK_BYTES)).map(read).buffered(CHUNKS_AHEAD).boxed()
+    }
+
+    async fn chunk(&self, range: Range<u64>) -> io::Result<Bytes> {
+        let read = |range| self.replicas.read_any(&self.name, range, Some(self.holder));
+        match read(range.clone()).await {
+            Err(error) if error.kind() != ErrorKind::NotFound => {}
+            whole => return Ok(whole?.2),
+        }
+        // Each copy may be damaged in another block.
+        let (mut bytes, mut from) = (Vec::new(), range.start);
+        while from < range.end {
+            let to = range.end.min((from + 1).next_multiple_of(BLOCK_BYTES as u64));
+            bytes.extend_from_slice(&read(from..to).await?.2);
+            from = to;
+        }
+        Ok(bytes.into())
     }
 }

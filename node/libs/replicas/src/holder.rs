@@ -15,6 +15,7 @@ impl Replicas {
     pub async fn answer(self, request: Bytes) -> Vec<u8> {
         match self.handle(request).await {
             Ok(response) => response,
+            Err(error) if error.kind() == ErrorKind::StorageFull => encode(&Response::Full, &[]),
             Err(error) => encode(&Response::Failed(error.to_string()), &[]),
         }
     }
@@ -65,7 +66,7 @@ impl Replicas {
         facts: Option<Facts>,
     ) -> io::Result<()> {
         if self.0.cluster.is_full() {
-            return Err(io::Error::new(ErrorKind::StorageFull, "the disk is nearly full"));
+            return Err(ErrorKind::StorageFull.into());
         }
         if !bytes.is_empty() {
             if !from.is_multiple_of(BLOCK_BYTES as u64) {

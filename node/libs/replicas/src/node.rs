@@ -27,6 +27,9 @@ const DISK_BYTES_PER_SECOND_MIN: u64 = 10 << 20;
 /// Most chunks on their way to or from one node. The queue of a connection has room for four times as many.
 const CHUNKS_IN_FLIGHT_MAX: usize = 16;
 
+/// For how long a node whose disk was full is passed over.
+const FULL_TTL: Duration = Duration::from_mins(1);
+
 /// What the store of a node is made of.
 pub struct Setup {
     /// The folder for its copies. It is created if need be.
@@ -68,6 +71,10 @@ pub(crate) struct State {
     pub(crate) tallies: BTreeMap<u16, Tally>,
     /// The view in which the repair has last looked at every copy. None while it has to look again.
     pub(crate) checked: Option<View>,
+    /// What it could not do then.
+    pub(crate) failure: Option<String>,
+    /// When nodes have last said that their disks are full.
+    pub(crate) full: BTreeMap<NodeId, Moment>,
     /// Whether it has to look again, at a copy that it may have passed.
     pub(crate) is_due: bool,
     /// Whether the repair of all nodes has to.
@@ -101,11 +108,28 @@ impl Replicas {
                 under_replicated: sum(|it| it.under_replicated),
                 examples: examples.map(|it| it.path().to_string()).collect(),
                 damaged: state.damaged.len() as u64,
+                failure: state.failure.clone(),
                 takes_copies: view.takes_copies(),
                 is_checked: !state.is_due
                     && state.checked.as_ref().is_some_and(|it| it.is_like(&view)),
             }
         })
+    }
+
+    /// The nodes that a new blob is written to. The next in rank stands in for a home that is down or full.
+    pub(crate) fn targets(&self, view: &View, name: &Name) -> Vec<NodeId> {
+        let (now, mut without) = (self.0.context.now(), view.down.clone());
+        self.0.state.with(|state| {
+            state.full.retain(|_, at| now - *at < FULL_TTL);
+            without.extend(state.full.keys());
+        });
+        let targets = view.placed(name.partition(), &without);
+        // They may have room again.
+        if targets.len() < view.quorum() {
+            view.placed(name.partition(), &view.down)
+        } else {
+            targets
+        }
     }
 
     /// Has all nodes look for missing and damaged copies soon.
@@ -152,6 +176,10 @@ impl Replicas {
             None => Err(io::Error::other(format!("node {} does not answer", node.0))),
             Some((Response::Failed(why), _)) => {
                 Err(io::Error::other(format!("node {}: {why}", node.0)))
+            }
+            Some((Response::Full, _)) => {
+                self.0.state.with(|it| it.full.insert(node, self.0.context.now()));
+                Err(io::Error::other(format!("the disk of node {} is nearly full", node.0)))
             }
             Some(answer) => Ok(answer),
         }

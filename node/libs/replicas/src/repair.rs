@@ -54,6 +54,13 @@ impl Tally {
     }
 }
 
+/// The nodes that have a blob.
+#[derive(Default)]
+struct Holders {
+    sound: BTreeSet<NodeId>,
+    damaged: BTreeSet<NodeId>,
+}
+
 /// One look at all copies of this node.
 struct Pass<'a> {
     replicas: &'a Replicas,
@@ -93,6 +100,7 @@ impl Replicas {
                 Pass { replicas: &self, view: &view, scrub_hour, failure: None }.run().await;
             backoff = if is_changed || failure.is_none() { PERIOD } else { HOUR.min(2 * backoff) };
             retry_at = failure.as_ref().map(|_| context.now() + backoff);
+            state.with(|it| it.failure = failure.as_ref().map(ToString::to_string));
             match failure {
                 Some(error) if backoff > REST_MAX => {
                     tracing::warn!(%error, "blob repair incomplete");
@@ -183,19 +191,20 @@ impl Pass<'_> {
             Request::List { partition },
         );
         let lists = join_all(nodes.iter().map(|it| replicas.ask(*it, &list))).await;
-        let mut holders: BTreeMap<Name, BTreeSet<NodeId>> = BTreeMap::new();
+        let mut holders: BTreeMap<Name, Holders> = BTreeMap::new();
         let mut answered = BTreeSet::new();
         for (node, list) in nodes.into_iter().zip(lists) {
             let Some(Response::Copies(copies)) = self.note(list) else { continue };
             answered.insert(node);
-            for copy in copies.into_iter().filter(|it| !it.is_damaged) {
-                holders.entry(copy.name).or_default().insert(node);
+            for copy in copies {
+                let Holders { sound, damaged } = holders.entry(copy.name).or_default();
+                if copy.is_damaged { damaged } else { sound }.insert(node);
             }
         }
         let homes = view.homes(partition);
         for copy in mine {
-            let sound = holders.remove(&copy.name).unwrap_or_default();
-            if self.check_copy(&copy, sound, &homes, &answered).await {
+            let holders = holders.remove(&copy.name).unwrap_or_default();
+            if self.check_copy(&copy, holders, &homes, &answered).await {
                 tally.under_replicated += 1;
                 tally.examples.extend((tally.examples.len() < EXAMPLES_MAX).then_some(copy.name));
             }
@@ -207,11 +216,11 @@ impl Pass<'_> {
         Ok(())
     }
 
-    /// Does this node's part for a blob that is `sound` on some nodes. Returns whether it counts as under-replicated.
+    /// Does this node's part for a blob. Returns whether it counts as under-replicated.
     async fn check_copy(
         &mut self,
         copy: &Listed,
-        mut sound: BTreeSet<NodeId>,
+        Holders { mut sound, damaged }: Holders,
         homes: &[NodeId],
         answered: &BTreeSet<NodeId>,
     ) -> bool {
@@ -229,19 +238,27 @@ impl Pass<'_> {
         // One node sends: the one whose copy has to go, or else any that has a sound one.
         let is_home = homes.contains(&me);
         let chosen = || sound.iter().nth(usize::from(name.partition()) % sound.len().max(1));
-        let sender = *sound.iter().find(|it| !homes.contains(it)).or_else(chosen).unwrap_or(&me);
+        let leaving = sound.iter().find(|it| !homes.contains(it));
+        let sender = *leaving.or_else(chosen).or(damaged.first()).unwrap_or(&me);
         let lacking: Vec<_> =
             homes.iter().filter(|it| answered.contains(it) && !sound.contains(it)).collect();
         for home in lacking {
             if sender != me {
                 // It has no other reason to look if the copy was lost without a change of the nodes.
                 let asked = replicas.ask(sender, &Request::Repair).await;
-                let waiting =
-                    || io::Error::other(format!("node {} has yet to send a copy", sender.0));
+                let waiting = || {
+                    io::Error::other(format!(
+                        "{}: node {} has yet to send a copy",
+                        name.path(),
+                        sender.0
+                    ))
+                };
                 self.failure = Some(asked.err().unwrap_or_else(waiting));
                 break;
             }
-            sound.extend(self.note(replicas.copy(name, *home).await).map(|()| *home));
+            let named = |error| io::Error::other(format!("{}: {error}", name.path()));
+            sound
+                .extend(self.note(replicas.copy(name, *home).await.map_err(named)).map(|()| *home));
         }
         let copies = self.view.roster.copies();
         if !is_home && homes.len() >= copies.max(1) && homes.iter().all(|it| sound.contains(it)) {

@@ -34,11 +34,18 @@ struct Parts {
 impl Replicas {
     fn upload(&self, path: &Path) -> Result<Arc<Upload>> {
         let (name, view) = (name(path)?, self.0.cluster.view());
-        let targets = view.targets(name.partition());
+        let targets = self.targets(&view, &name);
         if targets.len() < view.roster.copies() {
             self.call_for_repair();
         }
         Ok(Upload::new(self.clone(), name, targets, view.quorum()))
+    }
+
+    async fn put_once(&self, path: &Path, mut bytes: Bytes) -> Result<PutResult> {
+        let (upload, size) = (self.upload(path)?, bytes.len() as u64);
+        let last = bytes.split_off(bytes.len().saturating_sub(1) / CHUNK_BYTES * CHUNK_BYTES);
+        upload.write(0, bytes).await.map_err(failed)?;
+        self.finish(upload, &last, size).await
     }
 
     async fn finish(&self, upload: Arc<Upload>, last: &[u8], size: u64) -> Result<PutResult> {
@@ -89,11 +96,14 @@ impl Replicas {
 impl ObjectStore for Replicas {
     /// A name that is in use is written again, whatever the mode.
     async fn put_opts(&self, path: &Path, payload: PutPayload, _: PutOptions) -> Result<PutResult> {
-        let (upload, mut bytes) = (self.upload(path)?, Bytes::from(payload));
-        let size = bytes.len() as u64;
-        let last = bytes.split_off(bytes.len().saturating_sub(1) / CHUNK_BYTES * CHUNK_BYTES);
-        upload.write(0, bytes).await.map_err(failed)?;
-        self.finish(upload, &last, size).await
+        let (bytes, name) = (Bytes::from(payload), name(path)?);
+        let targets = || self.targets(&self.0.cluster.view(), &name);
+        let before = targets();
+        match self.put_once(path, bytes.clone()).await {
+            // A node has turned out to be down or full.
+            Err(_) if targets() != before => self.put_once(path, bytes).await,
+            put => put,
+        }
     }
 
     async fn put_multipart_opts(

@@ -114,7 +114,8 @@ impl Upload {
     }
 
     fn too_few(&self, failure: Option<io::Error>) -> io::Error {
-        let why = failure.map_or_else(|| "the others are down".to_owned(), |it| it.to_string());
+        let why =
+            failure.map_or_else(|| "the others are down or full".to_owned(), |it| it.to_string());
         io::Error::other(format!("fewer than {} nodes take a copy ({why})", self.quorum))
     }
 }

@@ -34,6 +34,8 @@ pub(crate) enum Response {
     /// The bytes that were asked for follow.
     Found(Facts),
     Missing,
+    /// The disk takes no more.
+    Full,
     Partitions(Vec<u16>),
     Copies(Vec<Listed>),
     Failed(String),

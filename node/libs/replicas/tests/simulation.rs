@@ -154,6 +154,15 @@ impl World {
         self.store(node).get(&path(blob)).await?.bytes().await
     }
 
+    /// Gives node 2 the copy of node 1.
+    fn duplicate(&self, blob: u64) {
+        let original = self.copies(blob)[&1].clone();
+        let twin =
+            self.folder.join("2").join(original.strip_prefix(self.folder.join("1")).unwrap());
+        fs::create_dir_all(twin.parent().unwrap()).unwrap();
+        fs::copy(original, twin).unwrap();
+    }
+
     fn flip(&self, node: u32, blob: u64, at: usize) {
         let file = &self.copies(blob)[&node];
         let mut bytes = fs::read(file).unwrap();
@@ -225,7 +234,7 @@ async fn damage_on_one_node_then_on_two_then_on_all_is_repaired() {
     world.put(1, 1, bytes).await.unwrap();
     sleep(5 * SECOND).await;
     let sound = fs::read(&world.copies(1)[&3]).unwrap();
-    let places: [&[usize]; 4] = [&[7], &[9, 9], &[sound.len() - 1], &[7, 3 << 19, 5 << 19]];
+    let places: [&[usize]; 4] = [&[7], &[9, 9], &[sound.len() - 1], &[7, 70_000, 140_000]];
     for places in places {
         (1..).zip(places).for_each(|(node, at)| world.flip(node, 1, *at));
         for node in 1..=3 {
@@ -238,21 +247,51 @@ async fn damage_on_one_node_then_on_two_then_on_all_is_repaired() {
     assert!(world.get(1, 1).await.is_err());
     sleep(30 * SECOND).await;
     assert_eq!((world.copies(1).len(), world.store(1).report().damaged), (3, 1));
+    let reports = [1, 2, 3].map(|it| world.store(it).report());
+    assert_eq!(reports.iter().map(|it| it.under_replicated).sum::<u64>(), 1);
+    assert!(reports.iter().all(|it| it.failure.as_ref().unwrap().starts_with("blobs/1: ")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn another_node_stands_in_for_a_full_one_until_it_has_room() {
+    let world = World::new("full", 1, 1, &[100; 2]);
+    world.state.with(|it| it.full.insert(2));
+    for blob in 0..9 {
+        world.put(1, blob, 9).await.unwrap();
+    }
+    world.state.with(|it| it.full.clear());
+    sleep(60 * SECOND).await;
+    let counts = [1, 2].map(|it| world.store(it).report().count);
+    assert!(counts[1] > 0 && counts[0] + counts[1] == 9, "{counts:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn no_copy_goes_before_its_successor_is_sound() {
     let world = World::new("successor", 1, 1, &[100, 0]);
     world.put(1, 1, 9).await.unwrap();
-    let original = world.copies(1)[&1].clone();
-    let twin = world.folder.join("2").join(original.strip_prefix(world.folder.join("1")).unwrap());
-    fs::create_dir_all(twin.parent().unwrap()).unwrap();
-    fs::copy(original, twin).unwrap();
+    world.duplicate(1);
     world.flip(2, 1, 3);
     (1..=2).for_each(|node| world.tell(node, 1, &[0, 100]));
     sleep(60 * SECOND).await;
     assert_eq!(world.copies(1).into_keys().collect::<Vec<_>>(), [2]);
     assert_eq!(world.get(2, 1).await.unwrap(), content(1, 9));
+}
+
+#[tokio::test(start_paused = true)]
+async fn two_nodes_that_hand_a_blob_to_each_other_keep_a_copy() {
+    for seed in 0..100 {
+        let world = World::new("crossing", seed, 1, &[100, 0]);
+        world.put(1, 1, 9).await.unwrap();
+        world.duplicate(1);
+        // Each believes that it belongs to the other, and then, with its question on the way, to itself.
+        for weights in [[0, 100], [100, 0]] {
+            world.tell(1, 1, &weights);
+            world.tell(2, 1, &[weights[1], weights[0]]);
+            sleep(Duration::from_millis(700 + 4 * seed)).await;
+        }
+        assert!(!world.copies(1).is_empty(), "seed {seed}");
+        (1..=2).for_each(|it| world.kill(it));
+    }
 }
 
 /// Runs faults for some minutes. Then all nodes learn the same weights, and every blob has to be where it belongs.
