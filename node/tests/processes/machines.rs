@@ -14,8 +14,8 @@ use crate::cluster::SMALL;
 pub(crate) struct Machines {
     pub(crate) folder: PathBuf,
     running: BTreeMap<char, Child>,
-    /// The section `[blobs]` of nodes that start from now on.
-    pub(crate) blobs: String,
+    /// Settings of nodes that start from now on, as variables.
+    pub(crate) settings: Vec<(&'static str, &'static str)>,
     /// Of the account that stores objects.
     token: String,
 }
@@ -28,8 +28,8 @@ impl Machines {
         fs::remove_dir_all(&folder).ok();
         fs::create_dir_all(&folder).expect("it is ours");
         fs::write(folder.join("secret"), "a secret that is long enough").expect("it is ours");
-        let (running, blobs, token) = Default::default();
-        let mut machines = Self { folder, running, blobs, token };
+        let (running, settings, token) = Default::default();
+        let mut machines = Self { folder, running, settings, token };
         machines.start("abc");
         let account = json!({ "handle": "ann", "password": "correct horse battery" }).to_string();
         wait_until("an account is created", || {
@@ -48,7 +48,8 @@ impl Machines {
         machines
     }
 
-    pub(crate) fn spawn(&self, name: char) -> Child {
+    /// Starts a node, and does not wait for it.
+    pub(crate) fn spawn(&mut self, name: char) {
         let peers =
             "abc".chars().map(|it| format!("{}:17400", host(it))).collect::<Vec<_>>().join(",");
         let (place, listen) = (format!("{}:17400", host(name)), format!("{}:18080", host(name)));
@@ -67,18 +68,15 @@ impl Machines {
         ]);
         command.args(["--name", &name.to_string(), "--data", &name.to_string()]);
         command.args(["--bind", &place, "--advertise", &place, "--listen", &listen]);
-        command
-            .envs(SMALL)
-            .env("ROOST_BLOBS", format!("{{{}}}", self.blobs))
-            .current_dir(&self.folder);
+        command.envs(SMALL).envs(self.settings.clone()).current_dir(&self.folder);
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log.expect("it is ours"));
-        command.spawn().expect("it starts")
+        self.running.insert(name, command.spawn().expect("it starts"));
     }
 
     /// Starts nodes, and waits until they are ready.
     pub(crate) fn start(&mut self, names: &str) {
         for name in names.chars() {
-            self.running.insert(name, self.spawn(name));
+            self.spawn(name);
         }
         for name in names.chars() {
             wait_until(&format!("{name} is ready"), || is_ready(name));

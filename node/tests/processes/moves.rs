@@ -4,7 +4,8 @@
 
 use std::fs;
 
-use testkit::wait_until;
+use rustix::fs::statvfs;
+use testkit::{skip, wait_until};
 
 use crate::load::Load;
 use crate::machines::{Machines, is_ready, url};
@@ -54,9 +55,8 @@ fn a_node_joins_and_another_is_drained_and_removed_under_load() {
     machines.json("remove b");
     machines.wait_for_copies(3 * 8, 0);
     machines.check(&sizes);
-    let mut removed = machines.spawn('b');
+    machines.spawn('b');
     wait_until("b is refused", || machines.log('b').contains("node_removed"));
-    assert!(!removed.wait().unwrap().success());
 }
 
 #[test]
@@ -89,12 +89,46 @@ fn shards_follow_commands_and_a_drain_outlives_its_node() {
 }
 
 #[test]
+fn a_node_that_joins_with_a_full_disk_can_be_drained() {
+    let disk = statvfs(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    if disk.f_bavail * disk.f_frsize >= 1 << 40 {
+        return skip("no setting makes a disk with a free tebibyte full");
+    }
+    let mut machines = Machines::new("joined-full");
+    machines.settings = vec![("ROOST_DISK_FREE_MIN_MIB", "1048576")];
+    machines.spawn('d');
+    wait_until("a move waits for d", || {
+        let waits = |shard| machines.json(&format!("explain {shard}"))["waits_for"].to_string();
+        ["0", "1", "meta"].into_iter().any(|it| waits(it).contains("d, whose disk is nearly full"))
+    });
+    assert_eq!(machines.json("drain d")["is_empty"], true);
+}
+
+#[test]
+fn a_new_cluster_leaves_the_blobs_of_another_one_alone() {
+    let mut machines = Machines::new("place-in-use");
+    let blob =
+        machines.folder.join("shared/blobs").join(["0000000000000g000000000001"; 2].join("/"));
+    fs::create_dir_all(blob.parent().unwrap()).unwrap();
+    fs::write(blob, "bytes").unwrap();
+    machines.settings = vec![("ROOST_BLOBS", "{place = 'shared'}")];
+    for name in ['a', 'b', 'c'] {
+        machines.kill(name);
+        fs::remove_dir_all(machines.folder.join(name.to_string())).unwrap();
+    }
+    "abc".chars().for_each(|it| machines.spawn(it));
+    wait_until("a node refuses", || {
+        "abc".chars().any(|it| machines.log(it).contains("blob_store_in_use"))
+    });
+}
+
+#[test]
 fn blobs_move_to_a_shared_folder_and_back() {
     let mut machines = Machines::new("blobs-moved");
     machines.put('a', SIZES[0]);
     machines.put('b', SIZES[2]);
     machines.refuses("blobs move place", "has no `place`");
-    machines.blobs = "place = 'shared'".to_owned();
+    machines.settings = vec![("ROOST_BLOBS", "{place = 'shared'}")];
     for name in ["a", "b", "c"] {
         machines.stop(name.parse().unwrap());
         machines.start(name);

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use super::files::{PRIVATE, PUBLIC, addresses, becomes, does, get, picture, publish, send};
 use super::files::{three, video};
-use crate::files::processed;
+use crate::files::{address, fetch, processed};
 use crate::rig::{Rig, User, ask, quick};
 use crate::videos::{until, with_worker};
 
@@ -217,4 +217,25 @@ async fn backfill_resumes_at_the_noted_slot() {
         assert_eq!(uses == FileUses::Untracked, slot < noted, "{slot} {noted}");
     }
     rig.stop().await;
+}
+
+#[tokio::test]
+async fn blobs_of_release_2_become_copies_on_the_nodes() {
+    let rig = Rig::of_release_2(&quick()).await;
+    let (ann, content) = (rig.register("ann").await, vec![b'a'; 20_000]);
+    let file = processed(&rig, &ann, "a.txt", &content).await;
+    let blobs = async || {
+        rig.send(ask("GET /v1/operator/blob-store/location").token(&rig.operator)).await.json()
+    };
+    assert_eq!(blobs().await["location"], "place");
+
+    finalize(&rig).await;
+    until("the blob has moved", async || {
+        let blobs = blobs().await;
+        blobs["is_moving"] == false && blobs["nodes"][0]["report"]["copies"]["count"] == 1
+    })
+    .await;
+    let token = format!("Authorization: Bearer {}", ann.token);
+    let served = fetch(&rig, &format!("GET {}", address(&file, "original")), &[&token]).await;
+    assert!(served.body == content, "{}", served.head);
 }

@@ -1,13 +1,11 @@
 //! Routes and metrics for operators: where blobs are, and their move to another store.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use blobs::client::STORE_FAILED;
 use blobs::switch::Side;
 use cluster::meta::api::{BlobStores, MoveError, SetBlobStores};
 use entity::{Method, Problem, ProblemClass, Refusal, data};
-use futures::TryStreamExt;
 use gateway::action::{Action, Nothing, change_meta};
 use gateway::metrics::{add as register, as_float};
 use gateway::part::Mount;
@@ -191,9 +189,9 @@ impl Stores {
     /// Refuses a place with blobs: they are those of another cluster, and the daily check would remove them.
     async fn check_empty(&self) -> Result<(), Problem> {
         let place = self.switch.store(Side::Place);
-        match place.list(Duration::ZERO).try_next().await {
-            Ok(None) => Ok(()),
-            Ok(Some(_)) => {
+        match self.has_blobs().await {
+            Ok(false) => Ok(()),
+            Ok(true) => {
                 Err(MOVE_REFUSED
                     .because(format!("{place} has blobs already. Name an empty `place`.")))
             }

@@ -2,6 +2,7 @@
 //!
 //! A cluster uses the store that its first node has registered, until the meta group records a move.
 
+use std::io;
 use std::time::Duration;
 
 use blobs::cold::ColdAgreement;
@@ -11,20 +12,24 @@ use boot::assembly::die;
 use cluster::meta::api::{BlobStores, SetBlobStores};
 use cluster::meta::moves::is_finalized;
 use entity::Id;
-use files::objects::api::{BlobStoreId, RegisterStore};
+use files::objects::api::{BlobStoreId, ReadStore, RegisterStore};
+use futures::TryStreamExt;
 use replicas::Replicas;
-use runtime::calls::call;
+use runtime::calls::{ask, call};
 use runtime::client::Client;
 use runtime::meta;
 use runtime::report::BlobReport;
 use tasks::Shared;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 /// The id of the store on the disks of the nodes. Those of places are drawn.
 pub(crate) const NODES: Id = Id(1);
 
 /// Pause before the store is registered again, while it or the cluster does not answer.
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
+
+/// Interval between warnings meanwhile.
+const WARNING_PERIOD: Duration = Duration::from_secs(30);
 
 /// Longest pause between two looks at the cluster's choice.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -75,9 +80,14 @@ impl Stores {
     /// The route changes only between two rounds of moving. So when all nodes report the same store, none moves blobs in
     /// the other direction.
     pub(crate) async fn follow(&self) {
+        let mut warn_at = Instant::now() + WARNING_PERIOD;
         let place = loop {
             match self.register().await {
                 Ok(place) => break place,
+                Err(why) if Instant::now() >= warn_at => {
+                    warn_at = Instant::now() + WARNING_PERIOD;
+                    tracing::warn!(why, "blob store not usable yet; this node stores no blobs");
+                }
                 Err(why) => tracing::debug!(why, "the blob store is not registered yet"),
             }
             sleep(RETRY_PAUSE).await;
@@ -93,7 +103,11 @@ impl Stores {
             self.objects.set_shared(is_known && cold.is_none_or(|it| it == ColdAgreement::Same));
             self.switch.set(Route { to, is_moving });
             if last.replace(stores.current) != Some(stores.current) {
-                self.tell(to, is_known);
+                // The place that blobs are moving from is needed as well.
+                let lacks_source =
+                    stores.previous.is_some() && !is_moving && self.settings.place.is_set();
+                self.tell(to, is_known && !lacks_source);
+                self.known.with(|it| (it.report.moved, it.report.move_failure) = (0, None));
             }
             let store = (is_known && !self.switch.is_writing(to.other())).then_some(stores.current);
             self.known.with(|it| it.report.store = store);
@@ -116,6 +130,9 @@ impl Stores {
         roster.nodes.get(&me).ok_or("this node has not heard that it has joined")?;
         let place = self.switch.store(Side::Place).identify(self.objects.id()).await;
         let place = place.map_err(|it| it.to_string())?;
+        if self.settings.place.is_set() {
+            self.check_unused().await?;
+        }
         let is_replicated = !self.settings.place.is_set() && is_finalized(&roster.cluster);
         let register = RegisterStore { store: if is_replicated { NODES } else { place } };
         let first = call(self.client(), &BlobStoreId::ONLY, &register).await;
@@ -123,6 +140,29 @@ impl Stores {
             first.map_err(|it| it.to_string())?.unwrap_or_else(|never| match never {}).store;
         self.known.with(|it| (it.first, it.report.place) = (Some(first), Some(place)));
         Ok(place)
+    }
+
+    /// Ends the node of a new cluster whose place has blobs: the daily check would remove them.
+    async fn check_unused(&self) -> Result<(), String> {
+        let place = self.switch.store(Side::Place);
+        let is_new = async || {
+            let view = ask(self.client(), &BlobStoreId::ONLY, &ReadStore {}).await;
+            view.map(|it| it.is_ok_and(|it| it.store.is_none())).map_err(|it| it.to_string())
+        };
+        // It asks again, because another node may have registered the place and stored a blob meanwhile.
+        if is_new().await?
+            && self.has_blobs().await.map_err(|it| it.to_string())?
+            && is_new().await?
+        {
+            die(&format!(
+                "blob_store_in_use: {place} has the blobs of another cluster. Name an empty `place`, or start with the data folders of that cluster."
+            ));
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn has_blobs(&self) -> io::Result<bool> {
+        Ok(self.switch.store(Side::Place).list(Duration::ZERO).try_next().await?.is_some())
     }
 
     /// Says so if the settings name another store than the cluster uses. A node whose `place` is of no use does not run.
