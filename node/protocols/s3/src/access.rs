@@ -60,9 +60,13 @@ impl Gate {
     }
 
     /// The account of a session's token, which can be used as an access key id, and as its secret.
-    pub(crate) async fn account(&self, token: &str) -> Option<UserId> {
-        let caller = self.gateway.authenticator.identify(token, Trace::default()).await.ok()?;
-        if let Caller::Account(account) = caller { Some(UserId(account)) } else { None }
+    pub(crate) async fn account(&self, token: &str) -> S3Result<UserId> {
+        match self.gateway.authenticator.identify(token, Trace::default()).await {
+            Ok(Caller::Account(account)) => Ok(UserId(account)),
+            // Clients repeat a request that could not be decided, and give up on a wrong key.
+            Err(problem) if problem.class.status >= 500 => Err(failed(problem)),
+            Ok(_) | Err(_) => Err(s3_error!(InvalidAccessKeyId)),
+        }
     }
 
     async fn find(&self, id: AccessKeyId) -> Result<AccessKey, Problem> {
@@ -116,7 +120,7 @@ impl S3Auth for Gate {
         if let Ok(id) = access_key.parse() {
             return Ok(self.find(id).await.map_err(failed)?.secret.into());
         }
-        self.account(access_key).await.ok_or_else(|| s3_error!(InvalidAccessKeyId))?;
+        self.account(access_key).await?;
         Ok(access_key.into())
     }
 }

@@ -115,7 +115,7 @@ impl Service {
             (Some(Anonymous(owner)), _) => Some(owner.0),
             (None, Some(key)) => match key.parse::<AccessKeyId>() {
                 Ok(id) => Some(id.owner),
-                Err(_) => self.gate.account(&key).await,
+                Err(_) => self.gate.account(&key).await.ok(),
             },
             (None, None) => None,
         };
