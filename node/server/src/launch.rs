@@ -267,7 +267,12 @@ fn presence(
         // It is the only one, and finds itself on this machine.
         let place = socket.local_addr();
         let place = place.map_err(|error| LaunchError::Io("a socket".to_owned(), error))?;
-        peers.push(format!("127.0.0.1:{}", place.port()));
+        let is_anywhere = place.ip().is_unspecified();
+        peers.push(if is_anywhere {
+            format!("127.0.0.1:{}", place.port())
+        } else {
+            place.to_string()
+        });
     }
     let (zone, weight) = (config.zone.clone(), config.weight);
     let (shards, copies, disk) = (config.shards, config.copies, stamp.disk.clone());
