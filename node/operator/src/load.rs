@@ -92,7 +92,7 @@ pub(crate) async fn metrics(client: &Client) -> Registry {
 
 fn recommended(loads: &[Load], copies: u64) -> u64 {
     let needed = |of: fn(&Load) -> u64| loads.iter().map(of).sum::<u64>().div_ceil(of(&TARGET));
-    needed(|it| it.cpu).max(needed(|it| it.disk)).max(copies)
+    needed(|it| it.cpu).max(needed(|it| it.disk)).max(copies).max(1)
 }
 
 #[cfg(test)]

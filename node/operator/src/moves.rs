@@ -114,7 +114,9 @@ async fn set_drain(client: &Client, node: NodeId, drain: Option<Drain>) -> Resul
 async fn drain(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
     let (node, now) = (find(&client, &name)?, Placement::take(&client).await);
     now.check(|it| it.drains.extend([(node, Drain::default())]))?;
-    set_drain(&client, node, Some(Drain { is_complete: now.of_node(node).is_empty })).await?;
+    let was_complete = now.roster.drains.get(&node).is_some_and(|it| it.is_complete);
+    let is_complete = was_complete || now.of_node(node).is_empty;
+    set_drain(&client, node, Some(Drain { is_complete })).await?;
     Ok(Placement::take(&client).await.of_node(node))
 }
 

@@ -54,6 +54,10 @@ impl Placement {
         self.reports.get(&node)?.as_ref()
     }
 
+    fn is_full(&self, node: NodeId) -> bool {
+        self.report(node).is_some_and(|it| it.is_storage_full)
+    }
+
     fn assigned(&self, shard: ShardId) -> Vec<NodeId> {
         self.roster.members(shard).iter().map(|it| NodeId(it.node)).collect()
     }
@@ -67,10 +71,7 @@ impl Placement {
             if roster.copies() == 0 || nodes == self.wanted[&shard] {
                 continue;
             }
-            let (up, held) = (
-                nodes.iter().filter(|it| self.report(**it).is_some()).count(),
-                self.assigned(shard),
-            );
+            let up = nodes.iter().filter(|it| self.report(**it).is_some()).count();
             if 2 * up <= nodes.len().max(roster.copies()) {
                 let down = roster
                     .nodes
@@ -82,9 +83,8 @@ impl Placement {
                     title(shard)
                 )));
             }
-            let is_full = |it: &&NodeId| {
-                !held.contains(it) && self.report(**it).is_some_and(|it| it.is_storage_full)
-            };
+            let is_new = |it| matches!(self.role(shard, it), ShardRole::Learner | ShardRole::None);
+            let is_full = |it: &&NodeId| is_new(**it) && self.is_full(**it);
             if let Some(full) = nodes.iter().find(is_full) {
                 return Err(DISK_FULL.because(format!(
                     "{} would move to {}, whose disk is nearly full.",
@@ -121,6 +121,12 @@ impl Placement {
             assigned.iter().chain(wanted).find(|it| !votes(it) && self.report(**it).is_none())
         {
             return Some(format!("{}, which does not answer", self.name(*down)));
+        }
+        if let Some(full) = assigned.iter().find(|it| !votes(it) && self.is_full(**it)) {
+            return Some(format!(
+                "{}, whose disk is nearly full: make room, or drain it",
+                self.name(*full)
+            ));
         }
         if !members.are(&self.roster.members(shard).into_iter().collect()) {
             let learner = assigned.iter().find(|it| !votes(it));
@@ -199,7 +205,8 @@ impl Placement {
         let copies = |node: &NodeId| Some(&self.blobs.get(node)?.as_ref()?.copies);
         if let Some(own) = copies(&node) {
             let is_empty = !own.takes_copies && own.is_checked && own.count == 0;
-            return (!is_empty).then(|| "its blobs to be handed over".to_owned());
+            let why = own.failure.as_ref().map(|it| format!(" ({it})")).unwrap_or_default();
+            return (!is_empty).then(|| format!("its blobs to be handed over{why}"));
         }
         if self.roster.drains.get(&node).is_some_and(|it| it.is_complete) {
             return None;

@@ -34,9 +34,9 @@ pub enum OperateError {
     /// The answer has a format that this release does not know.
     #[error("the node runs another release: {0}")]
     Answer(serde_json::Error),
-    /// What was waited for will not happen.
+    /// The cluster does not do it: a code, and why.
     #[error("{0}")]
-    Cancelled(String),
+    Refused(String),
 }
 
 impl Asking {
@@ -70,6 +70,18 @@ impl Asking {
             key: world::id().to_string(),
             body,
         };
-        Ok(Api::new(&self.to)?.once().send(&call).await?)
+        Api::new(&self.to)?.once().send(&call).await.map_err(plain)
     }
+}
+
+/// Shows a refusal as its code and its sentence. `not_found` is what a wrong token gets, so there the request stays.
+fn plain(error: ApiError) -> OperateError {
+    if let ApiError::Refused { answer, .. } = &error
+        && let Ok(problem) = serde_json::from_str::<Value>(answer)
+        && let (Some(code), Some(detail)) = (problem["code"].as_str(), problem["detail"].as_str())
+        && code != "not_found"
+    {
+        return OperateError::Refused(format!("{code}: {detail}"));
+    }
+    error.into()
 }

@@ -70,7 +70,7 @@ impl Blobs {
                 let begun = waiting.asking.put(PATH, json!({ "location": location })).await?;
                 let progress = |it: &View| {
                     let cancelled = || {
-                        OperateError::Cancelled(
+                        OperateError::Refused(
                             "blob_move_cancelled: the blobs move back.".to_owned(),
                         )
                     };
@@ -121,6 +121,11 @@ impl View {
                 .flat_map(|it| &it.copies.examples)
                 .map(|it| format!("too few copies: {it}")),
         );
+        let failures = self
+            .nodes
+            .iter()
+            .filter_map(|it| Some((&it.name, it.report.as_ref()?.copies.failure.as_ref()?)));
+        lines.extend(failures.map(|(node, why)| format!("repair on {node} is incomplete: {why}")));
         lines.join("\n")
     }
 }

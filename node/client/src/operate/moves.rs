@@ -126,7 +126,7 @@ impl OfNode {
         let (path, drain) = (format!("nodes/{name}"), format!("nodes/{name}/drain"));
         let begun = waiting.asking.send(Method::PUT, &drain, None).await?;
         let progress = |it: &NodePlacement| match (it.is_draining, it.is_empty) {
-            (false, _) => Err(OperateError::Cancelled(format!(
+            (false, _) => Err(OperateError::Refused(format!(
                 "drain_cancelled: {name} was undrained meanwhile."
             ))),
             (true, is_empty) => Ok((!is_empty).then(|| progress(it))),
@@ -137,7 +137,7 @@ impl OfNode {
             // The cluster notes that it is empty, so that it can be removed when it has stopped.
             answer = waiting.asking.send(Method::PUT, &drain, None).await?;
             text = format!(
-                "{name} is empty. Stop it and `roost remove {name}`, or `roost undrain {name}`."
+                "{name} is empty. `roost remove {name}` removes it once it is stopped; `roost undrain {name}` keeps it."
             );
         }
         match read::<NodePlacement>(&answer)?.copies {

@@ -4488,6 +4488,8 @@ export interface components {
             damaged: number;
             /** @description The names of some of these. */
             examples: string[];
+            /** @description What the last repair could not do. */
+            failure?: string | null;
             /** @description Whether the repair has looked at all of them since the nodes last changed or a write fell short. */
             is_checked: boolean;
             /** @description Whether the node takes new copies: it has a weight, and is not drained. */
@@ -4510,7 +4512,7 @@ export interface components {
             move_failure?: string | null;
             /**
              * Format: uint64
-             * @description Blobs that it has moved from one store to the other since it started.
+             * @description Blobs that it has moved from one store to the other, in the last move.
              */
             moved: number;
             /**
@@ -32716,7 +32718,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `blob_move_refused`, `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `node_last`, `node_not_empty`, `node_takes_nothing`, `request_expired` */
+            /** @description `blob_move_refused`, `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `node_last`, `node_not_empty`, `node_takes_nothing`, `request_expired`, `weight_loses_copies` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -33991,7 +33993,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing` */
+            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `weight_loses_copies` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -34130,7 +34132,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `request_expired` */
+            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `request_expired`, `weight_loses_copies` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -34278,7 +34280,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `request_expired` */
+            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `request_expired`, `weight_loses_copies` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -34426,7 +34428,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `request_expired` */
+            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `request_expired`, `weight_loses_copies` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -34584,7 +34586,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `request_expired` */
+            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `request_expired`, `weight_loses_copies` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -40351,7 +40353,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing` */
+            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `weight_loses_copies` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -40497,7 +40499,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `request_expired` */
+            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `request_expired`, `weight_loses_copies` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -40645,7 +40647,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `request_expired` */
+            /** @description `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `move_loses_quorum`, `move_to_full_disk`, `node_last`, `node_not_empty`, `node_running`, `node_takes_nothing`, `request_expired`, `weight_loses_copies` */
             409: {
                 headers: {
                     [name: string]: unknown;
