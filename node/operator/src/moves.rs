@@ -133,7 +133,7 @@ async fn remove(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePla
     if !last.is_empty {
         return Err(MoveError::NotEmpty.problem());
     }
-    if now.report(node).is_some() {
+    if now.report(node).is_some() || client.node().silence(node).is_none() {
         return Err(
             RUNNING.because(format!("The node {name} is empty, and still runs. Stop it first."))
         );

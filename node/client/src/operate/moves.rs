@@ -131,11 +131,11 @@ impl OfNode {
             ))),
             (true, is_empty) => Ok((!is_empty).then(|| progress(it))),
         };
-        let (mut answer, is_empty) = waiting.follow(&path, begun, progress).await?;
+        let (answer, is_empty) = waiting.follow(&path, begun, progress).await?;
         let mut text = BEGUN.to_owned();
         if is_empty {
             // The cluster notes that it is empty, so that it can be removed when it has stopped.
-            answer = waiting.asking.send(Method::PUT, &drain, None).await?;
+            waiting.asking.send(Method::PUT, &drain, None).await?;
             text = format!(
                 "{name} is empty. `roost remove {name}` removes it once it is stopped; `roost undrain {name}` keeps it."
             );

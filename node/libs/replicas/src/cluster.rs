@@ -56,9 +56,8 @@ impl View {
         self.nodes().filter(|it| !self.down.contains(it))
     }
 
-    /// How many copies of a blob are synced before it counts as written.
     pub(crate) fn quorum(&self) -> usize {
-        self.roster.copies() / 2 + 1
+        quorum(self.roster.copies())
     }
 
     /// The nodes that should hold the blobs of a partition.
@@ -91,6 +90,11 @@ impl View {
             && self.roster.copies() == other.roster.copies()
             && self.up().eq(other.up())
     }
+}
+
+/// How many of the copies of a blob are synced before it counts as written.
+pub(crate) fn quorum(copies: usize) -> usize {
+    copies / 2 + 1
 }
 
 impl Cluster for Client {

@@ -97,7 +97,7 @@ impl Replicas {
             return Err(io::Error::other(format!("{staged} of {} bytes have come", facts.size)));
         }
         self.check_weight()?;
-        let copy = name.clone();
+        let (copy, _locked) = (name.clone(), self.lock(name.partition()).await);
         let replaced = self.disk(move |files| files.commit(upload, &copy, facts)).await?;
         let view = self.0.cluster.view();
         let is_home = view.homes(name.partition()).contains(&view.me);
@@ -163,7 +163,7 @@ impl Replicas {
     }
 
     pub(crate) async fn remove(&self, name: Name) -> io::Result<()> {
-        let copy = name.clone();
+        let (copy, _locked) = (name.clone(), self.lock(name.partition()).await);
         let removed = self.disk(move |files| files.remove(&copy)).await?;
         self.0.state.with(|state| {
             state.damaged.remove(&name);

@@ -10,11 +10,11 @@ use bytes::Bytes;
 use cluster::transport::NodeId;
 use runtime::report::BlobCopies;
 use tasks::{Moment, NodeContext, Offload, Shared};
-use tokio::sync::Semaphore;
+use tokio::sync::{Mutex, MutexGuard, Semaphore};
 
 use crate::cluster::{Cluster, View};
 use crate::files::Files;
-use crate::name::Name;
+use crate::name::{Name, PARTITIONS};
 use crate::repair::{EXAMPLES_MAX, Tally};
 use crate::wire::{Request, Response, decode, encode};
 
@@ -56,6 +56,7 @@ pub(crate) struct Inner {
     files: Arc<Files>,
     offload: Offload,
     windows: Shared<BTreeMap<NodeId, Arc<Semaphore>>>,
+    partitions: Vec<Mutex<()>>,
 }
 
 /// What a restart may forget.
@@ -91,8 +92,17 @@ impl Replicas {
         let Setup { folder, cluster, context, offload, repair_bytes_per_second } = setup;
         let (files, state, windows) =
             (Arc::new(Files::new(&folder)?), Shared::default(), Shared::default());
-        let inner =
-            Inner { cluster, context, repair_bytes_per_second, state, files, offload, windows };
+        let partitions = (0..PARTITIONS).map(|_| Mutex::new(())).collect();
+        let inner = Inner {
+            cluster,
+            context,
+            repair_bytes_per_second,
+            state,
+            files,
+            offload,
+            windows,
+            partitions,
+        };
         Ok(Self(Arc::new(inner)))
     }
 
@@ -135,6 +145,11 @@ impl Replicas {
     /// Has all nodes look for missing and damaged copies soon.
     pub(crate) fn call_for_repair(&self) {
         self.0.state.with(|it| (it.is_due, it.is_due_everywhere) = (true, true));
+    }
+
+    /// Keeps others from changing the files of a partition, so that its tally agrees with them.
+    pub(crate) async fn lock(&self, partition: u16) -> MutexGuard<'_, ()> {
+        self.0.partitions[usize::from(partition)].lock().await
     }
 
     /// Does something with the disk.

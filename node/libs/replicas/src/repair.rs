@@ -11,7 +11,7 @@ use futures::future::{join_all, try_join_all};
 
 use crate::cluster::View;
 use crate::files::Files;
-use crate::name::Name;
+use crate::name::{Name, PARTITIONS};
 use crate::node::Replicas;
 use crate::upload::Upload;
 use crate::wire::{Facts, Listed, Request, Response, encode};
@@ -177,6 +177,7 @@ impl Pass<'_> {
 
     async fn check_partition(&mut self, partition: u16) -> io::Result<()> {
         let (replicas, view) = (self.replicas, self.view);
+        let locked = replicas.lock(partition).await;
         let mine = replicas.list_here(partition).await?;
         let mut tally = Tally::default();
         for copy in &mine {
@@ -186,10 +187,9 @@ impl Pass<'_> {
             let known = state.tallies.entry(partition).or_default();
             (known.count, known.bytes) = (tally.count, tally.bytes);
         });
-        let (nodes, list) = (
-            view.up().filter(|_| !mine.is_empty()).collect::<Vec<_>>(),
-            Request::List { partition },
-        );
+        drop(locked);
+        let nodes: Vec<_> = view.up().filter(|_| !mine.is_empty()).collect();
+        let list = Request::List { partition };
         let lists = join_all(nodes.iter().map(|it| replicas.ask(*it, &list))).await;
         let mut holders: BTreeMap<Name, Holders> = BTreeMap::new();
         let mut answered = BTreeSet::new();
@@ -225,10 +225,8 @@ impl Pass<'_> {
         answered: &BTreeSet<NodeId>,
     ) -> bool {
         let (replicas, me, name) = (self.replicas, self.view.me, &copy.name);
-        if self
-            .scrub_hour
-            .is_some_and(|it| (u64::from(name.hash() >> 10) + it).is_multiple_of(SCRUB_HOURS))
-        {
+        let turn = u64::from(name.hash() / u32::from(PARTITIONS));
+        if self.scrub_hour.is_some_and(|it| (turn + it).is_multiple_of(SCRUB_HOURS)) {
             self.note(tokio::join!(replicas.verify(name), replicas.pace(copy.facts.size)).0);
         }
         if !copy.is_damaged && !sound.contains(&me) {
@@ -246,19 +244,13 @@ impl Pass<'_> {
             if sender != me {
                 // It has no other reason to look if the copy was lost without a change of the nodes.
                 let asked = replicas.ask(sender, &Request::Repair).await;
-                let waiting = || {
-                    io::Error::other(format!(
-                        "{}: node {} has yet to send a copy",
-                        name.path(),
-                        sender.0
-                    ))
-                };
-                self.failure = Some(asked.err().unwrap_or_else(waiting));
+                let waiting = format!("{}: node {} has yet to send a copy", name.path(), sender.0);
+                self.failure = Some(asked.err().unwrap_or_else(|| io::Error::other(waiting)));
                 break;
             }
             let named = |error| io::Error::other(format!("{}: {error}", name.path()));
-            sound
-                .extend(self.note(replicas.copy(name, *home).await.map_err(named)).map(|()| *home));
+            let copied = replicas.copy(name, *home).await.map_err(named);
+            sound.extend(self.note(copied).map(|()| *home));
         }
         let copies = self.view.roster.copies();
         if !is_home && homes.len() >= copies.max(1) && homes.iter().all(|it| sound.contains(it)) {

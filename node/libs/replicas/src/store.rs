@@ -35,10 +35,7 @@ impl Replicas {
     fn upload(&self, path: &Path) -> Result<Arc<Upload>> {
         let (name, view) = (name(path)?, self.0.cluster.view());
         let targets = self.targets(&view, &name);
-        if targets.len() < view.roster.copies() {
-            self.call_for_repair();
-        }
-        Ok(Upload::new(self.clone(), name, targets, view.quorum()))
+        Ok(Upload::new(self.clone(), name, targets, view.roster.copies()))
     }
 
     async fn put_once(&self, path: &Path, mut bytes: Bytes) -> Result<PutResult> {

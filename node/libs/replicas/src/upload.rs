@@ -1,5 +1,6 @@
 //! Quorum writes: a blob streams to several nodes at once, and is written when a majority of them has synced it.
 
+use std::future::ready;
 use std::io;
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use tasks::Shared;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
+use crate::cluster::quorum;
 use crate::name::Name;
 use crate::node::Replicas;
 use crate::wire::{CHUNK_BYTES, Facts, Request, encode};
@@ -24,7 +26,8 @@ pub(crate) struct Upload {
     replicas: Replicas,
     id: u64,
     name: Name,
-    quorum: usize,
+    /// How many copies it is to make. A majority of them is its quorum.
+    copies: usize,
     /// The nodes that have taken all of it so far, and have not synced it.
     targets: Shared<Vec<NodeId>>,
     /// The nodes that have failed.
@@ -36,11 +39,11 @@ impl Upload {
         replicas: Replicas,
         name: Name,
         targets: Vec<NodeId>,
-        quorum: usize,
+        copies: usize,
     ) -> Arc<Self> {
         let (id, targets, failed) =
             (replicas.0.context.seed(), Shared::new(targets), Shared::default());
-        Arc::new(Self { replicas, id, name, quorum, targets, failed })
+        Arc::new(Self { replicas, id, name, copies, targets, failed })
     }
 
     /// Sends bytes that begin at a block. A node that fails gets no more.
@@ -73,17 +76,18 @@ impl Upload {
             };
             let mut commits: FuturesUnordered<_> = targets.map(commit).collect();
             let (mut synced, mut failure) = (0, None);
-            while synced < self.quorum
+            while synced < quorum(self.copies)
                 && let Some(commit) = commits.next().await
             {
                 synced += usize::from(commit.is_ok());
                 failure = commit.err().or(failure);
             }
-            let outcome = if synced < self.quorum { Err(self.too_few(failure)) } else { Ok(()) };
+            let outcome =
+                if synced < quorum(self.copies) { Err(self.too_few(failure)) } else { Ok(()) };
             // The caller may have gone.
             acknowledge.send(outcome).ok();
-            commits.count().await;
-            if self.failed.with(|it| !it.is_empty()) {
+            synced += commits.filter(|it| ready(it.is_ok())).count().await;
+            if (1..self.copies).contains(&synced) {
                 self.replicas.call_for_repair();
             }
         });
@@ -106,7 +110,7 @@ impl Upload {
     }
 
     fn check(&self, failure: Option<io::Error>) -> io::Result<()> {
-        if self.targets.with(|it| it.len()) < self.quorum {
+        if self.targets.with(|it| it.len()) < quorum(self.copies) {
             Err(self.too_few(failure))
         } else {
             Ok(())
@@ -116,7 +120,7 @@ impl Upload {
     fn too_few(&self, failure: Option<io::Error>) -> io::Error {
         let why =
             failure.map_or_else(|| "the others are down or full".to_owned(), |it| it.to_string());
-        io::Error::other(format!("fewer than {} nodes take a copy ({why})", self.quorum))
+        io::Error::other(format!("fewer than {} nodes take a copy ({why})", quorum(self.copies)))
     }
 }
 

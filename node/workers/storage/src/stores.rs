@@ -31,7 +31,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// Interval between warnings meanwhile.
 const WARNING_PERIOD: Duration = Duration::from_secs(30);
 
-/// Longest pause between two looks at the cluster's choice.
+/// Poll interval for the store that the cluster uses, and for the progress of a move.
 const PERIOD: Duration = Duration::from_secs(1);
 
 pub(crate) struct Stores {
