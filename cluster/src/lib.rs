@@ -20,9 +20,11 @@
 //! | [`slots`]       | mapping of keys to slots, and of slots to shards                            |
 //! | [`storage`]     | keys of all stored rows                                                     |
 //! | [`envelope`]    | messages between shards                                                     |
+//! | [`backup`]      | consistent cut of all shards                                                |
 //! | [`transport`]   | port to the other nodes                                                     |
 //! | [`limits`]      | every limit of a shard, with unit and reason                                |
 
+pub mod backup;
 pub mod conformance;
 pub mod envelope;
 pub mod events;

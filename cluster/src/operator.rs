@@ -20,7 +20,7 @@ impl Kind for Shards {
     const NAME: &'static str = "cluster.shard";
     const TAG: u16 = 0;
     type Key = ShardId;
-    type Commands = (Redrive, Discard, Release, StorePosition, ForgetConsumer);
+    type Commands = (Redrive, Discard, Release, StorePosition, ForgetConsumer, Tick);
     type Queries =
         (ListDeadLetters, ListQuarantined, Positions, ReadStream, ReadEvents, ListConsumers);
 }
@@ -141,6 +141,20 @@ refusals! {
     pub ReleaseError {
         Unknown => 404 "not_quarantined" "There is no such entity in this shard that is quarantined.",
     }
+}
+
+/// Commits a record that is later than a time, and replies with its own. No record up to that time can follow.
+#[data]
+pub struct Tick {
+    /// The time.
+    pub after: Time,
+}
+
+impl Command for Tick {
+    type Kind = Shards;
+    const TAG: u16 = 6;
+    type Reply = Time;
+    type Error = Never;
 }
 
 /// Lists entities that panicked too often and handle nothing until they are released.

@@ -99,6 +99,18 @@ named! {
         RosterBelieved,
         /// A copy stays where a shard has left.
         CopyLeftBehind,
+        /// A drain takes a replica away only if another node can have it.
+        DrainKeepsCopies,
+        /// A drain begins while another node is still being emptied.
+        DrainsOverlap,
+        /// A shard stays on a drained node if it is pinned to it.
+        PinOutlastsDrain,
+        /// A node is removed while shards are assigned to it.
+        RemovalUnchecked,
+        /// A restore drops envelopes that were acknowledged before the cut, though they were handled after it.
+        CutTrustsAcknowledgements,
+        /// A backup is cut at a time before its snapshots were taken.
+        CutBeforeSnapshots,
         /// A report about a job counts, whatever lease it comes under.
         LeaseUnchecked,
         /// An attempt at a job does not count if its worker vanishes.
@@ -159,5 +171,17 @@ named! {
         ChatBlockUnchecked,
         /// The presence of an account is shown to those from whom it is hidden.
         PresenceUnchecked,
+        /// A blob is acknowledged before a majority of its nodes has synced it.
+        BlobAckEarly,
+        /// A copy of a blob is removed before its successors have confirmed theirs.
+        BlobRemovedEarly,
+        /// A block of a blob is served although its checksum is wrong.
+        BlobUnverified,
     }
+}
+
+impl Mutant {
+    /// Those that the simulation of the blob store hunts, in the tests of the crate `replicas`.
+    pub const OF_BLOBS: [Self; 3] =
+        [Self::BlobAckEarly, Self::BlobRemovedEarly, Self::BlobUnverified];
 }

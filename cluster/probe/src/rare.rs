@@ -167,5 +167,13 @@ named! {
         MoveInterrupted,
         /// Others took the place of a node that had been silent for long.
         NodeReplaced,
+        /// A drained node was found empty.
+        NodeDrained,
+        /// A drain was refused because another one was under way.
+        SecondDrainRefused,
+        /// A node lost power while it was drained and still held shards.
+        DrainingNodeKilled,
+        /// A node that had been removed was started again.
+        RemovedNodeReturned,
     }
 }

@@ -9,6 +9,7 @@
 //! | [`ledger`]       | `Ledger` port on top of a group                                    |
 //! | [`machine`]      | state machine: checks the fence, applies rows to the engine        |
 //! | [`storage`]      | log storage: one group's part of the node's log                    |
+//! | `export`         | rows and records of a group, for backups                           |
 //! | `status`         | status of a member: term, leader, log positions, lag               |
 //! | `reads`          | read index: proof by a quorum that a member led when a read began  |
 //! | `acks`           | what the members have acknowledged to their leader                 |
@@ -27,6 +28,7 @@
 mod acks;
 mod codec;
 mod commits;
+mod export;
 pub mod group;
 mod leadership;
 pub mod ledger;

@@ -110,12 +110,12 @@ impl Head {
         Ok(head)
     }
 
-    fn index(&self) -> u64 {
+    pub(crate) fn index(&self) -> u64 {
         self.applied.map_or(0, |it| it.index())
     }
 
     /// Takes an entry in: what it comes to, and the record that takes effect, if one does.
-    fn take(&mut self, entry: Entry) -> io::Result<(Verdict, Option<Record>)> {
+    pub(crate) fn take(&mut self, entry: Entry) -> io::Result<(Verdict, Option<Record>)> {
         self.applied = Some(entry.log_id);
         match entry.payload {
             EntryPayload::Blank => Ok((Verdict::Nothing, None)),

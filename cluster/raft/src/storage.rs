@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 use std::io;
-use std::ops::{Bound, RangeBounds};
+use std::ops::{Bound, Range, RangeBounds};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -88,6 +88,13 @@ impl Storage {
         Ok(self.log.committed().map(|bytes| whole(bytes, get_log_id)).transpose()?)
     }
 
+    /// The first entries of a range: what fits into one message.
+    pub(crate) fn entries(&self, range: Range<u64>) -> io::Result<Vec<Entry>> {
+        let bytes_max = if probe::buggify!(ReadShort) { 1 } else { READ_BYTES };
+        let read = self.log.read(range, probe::knob!(ReadBytes, bytes_max))?;
+        read.into_iter().map(|(index, bytes)| Ok(entry(index, bytes)?)).collect()
+    }
+
     fn purged(&self) -> io::Result<Option<LogId>> {
         Ok(self.log.purged().map(|(_, mark)| whole(mark, get_log_id)).transpose()?)
     }
@@ -143,9 +150,7 @@ impl RaftLogReader<Types> for Storage {
 
     /// What fits into one message, so that a follower far behind is sent no more than that at once.
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        let bytes_max = if probe::buggify!(ReadShort) { 1 } else { READ_BYTES };
-        let read = self.log.read(start..end, probe::knob!(ReadBytes, bytes_max))?;
-        read.into_iter().map(|(index, bytes)| Ok(entry(index, bytes)?)).collect()
+        self.entries(start..end)
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use cluster::slots::ShardId;
 use raft::group::Group;
 
 use crate::host::Host;
@@ -11,7 +12,8 @@ const PERIOD: Duration = Duration::from_secs(5);
 
 /// Trims the log of each group, as long as the node lives, and acts when the log of the node is too long
 /// all the same. Groups that hardly anything is written to forget then as well: one of them could keep
-/// old segments for ever. A member that is behind by more than what is left gets a snapshot.
+/// old segments for ever. A member that is behind by more than what is left gets a snapshot, and so does
+/// a backup.
 pub(crate) async fn keep_short(host: &Host) {
     let context = host.router().peers().context();
     loop {
@@ -24,7 +26,11 @@ pub(crate) async fn keep_short(host: &Host) {
                 group.compact().await;
             }
         }
-        let upto = |group: &Group| if is_long { group.can_forget() } else { group.can_trim() };
+        let trim = |group: &Group| {
+            let read = host.0.log_holds.purgeable(ShardId(group.id()), context.now());
+            Some(group.can_trim()?.min(read)).filter(|it| *it > group.status().purged)
+        };
+        let upto = |group: &Group| if is_long { group.can_forget() } else { trim(group) };
         let purged = groups.iter().filter_map(|group| Some((group, upto(group)?)));
         let purged: Vec<_> = purged.collect();
         if purged.is_empty() || probe::buggify!(FlushSkipped) {

@@ -15,6 +15,7 @@ use raft::timing::Timing;
 use tasks::{Moment, Offload, Shared};
 use wal::Appender;
 
+use crate::backup::holds::LogHolds;
 use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::follow::follower::Follower;
@@ -62,6 +63,8 @@ pub struct Parts {
     pub disk: Arc<Disk>,
     /// Bytes of the log above which the node flushes its rows and forgets what they hold.
     pub log_bytes_max: u64,
+    /// Entries that backups have not read yet.
+    pub(crate) log_holds: LogHolds,
     /// Called on every change of rows.
     pub watch: Watch,
     /// The members that begin the meta group, on the nodes that found a cluster.

@@ -5,6 +5,7 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 
 use cluster::executor::{Input, Output, Setup};
+use cluster::meta::backups::RestoreStage;
 use cluster::slots::{Directory, META, ShardId};
 use entity::Release;
 use raft::group::Group;
@@ -24,13 +25,21 @@ pub(crate) struct Leadership<'a> {
 }
 
 impl Leadership<'_> {
-    /// Runs the shard until this node loses it.
+    /// Runs the shard until this node loses it; one that is being restored, once its rows are there.
     ///
     /// # Errors
     ///
     /// Why this replica should not go on as it is.
     pub(crate) async fn run(&self) -> Result<(), String> {
         let (router, shard) = (&self.parts.router, self.shard);
+        if shard != META && router.roster().restore == RestoreStage::Rows {
+            let mut rosters = router.rosters();
+            tokio::select! {
+                biased;
+                () = self.group.leadership_ended(self.term) => return Ok(()),
+                _ = rosters.wait_for(|it| it.restore != RestoreStage::Rows) => {}
+            }
+        }
         let (inbox, mut items) = Inbox::new();
         let release = router.roster().release();
         router.host(shard, |it| (it.inbox, it.release) = (Some(inbox.clone()), Some(release)));

@@ -29,12 +29,14 @@
 //! | [`follow`]              | followed streams and the read cache                                              |
 //! | [`mailboxes`]           | mailboxes: what other nodes take for clients of this one                         |
 //! | [`rpc`]                 | calls between the parts of nodes                                                 |
+//! | [`backup`]              | export and import of shards, for backups                                         |
 //! | `compactor`             | log compaction                                                                   |
 //! | [`supervisor`]          | restarts failed tasks                                                            |
 //! | [`report`], [`traffic`] | status reports and counters, for operators                                       |
 //! | [`clock`], [`disk`]     | time of day; free space                                                          |
 
 pub mod asker;
+pub mod backup;
 pub mod calls;
 pub mod client;
 pub mod clock;

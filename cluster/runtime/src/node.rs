@@ -24,6 +24,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use wal::Appender;
 
+use crate::backup::holds::LogHolds;
 use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::follow::follower::Follower;
@@ -135,6 +136,7 @@ impl Node {
             replace_after: setup.replace_after,
             disk: setup.disk,
             log_bytes_max: setup.log_bytes_max,
+            log_holds: LogHolds::default(),
             watch: Arc::new(watch),
             founders: setup.founders,
             meta: Shared::new(setup.meta),
@@ -188,6 +190,10 @@ impl Node {
     /// Calls between the parts of nodes.
     pub fn rpc(&self) -> &Rpc {
         &self.rpc
+    }
+
+    pub(crate) fn log_holds(&self) -> &LogHolds {
+        &self.host.0.log_holds
     }
 
     /// The usage of its disk.

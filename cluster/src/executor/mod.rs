@@ -49,3 +49,4 @@ mod waiting;
 
 pub use knobs::Knobs;
 pub use shard::{Admission, Executor, Input, Output, Setup, Status};
+pub(crate) use stored::LinkIn;

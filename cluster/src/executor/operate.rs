@@ -21,7 +21,7 @@ use crate::ledger::Ledger;
 use crate::operator::{
     DEAD_LETTERS_PAGE, DeadLetterError, DeadLetterPage, DeadLetterView, Discard, ListDeadLetters,
     ListQuarantined, QUARANTINED_PAGE, QuarantinedPage, QuarantinedView, Redrive, Release,
-    ReleaseError, Shards,
+    ReleaseError, Shards, Tick,
 };
 use crate::request::{Failure, Request, Verb};
 use crate::storage;
@@ -38,9 +38,14 @@ pub(super) fn is_for_shard(address: &Address) -> bool {
 /// Whether a shard understands a request.
 pub(super) fn is_understood(request: &Request) -> bool {
     let known: &[u16] = match request.verb {
-        Verb::Command(_) => {
-            &[Redrive::TAG, Discard::TAG, Release::TAG, StorePosition::TAG, ForgetConsumer::TAG]
-        }
+        Verb::Command(_) => &[
+            Redrive::TAG,
+            Discard::TAG,
+            Release::TAG,
+            StorePosition::TAG,
+            ForgetConsumer::TAG,
+            Tick::TAG,
+        ],
         Verb::Query => &[
             ListDeadLetters::TAG,
             ListQuarantined::TAG,
@@ -84,6 +89,10 @@ impl Executor {
             }
             Release::TAG => Ok(outcome(&self.release(&read(&request.body)?))),
             StorePosition::TAG => Ok(outcome(&self.store_position(read(&request.body)?))),
+            Tick::TAG => {
+                let Tick { after } = read(&request.body)?;
+                Ok(outcome::<_, entity::Never>(&Ok(self.next_time(after))))
+            }
             ForgetConsumer::TAG => {
                 self.forget_consumer(&read(&request.body)?);
                 Ok(outcome::<_, entity::Never>(&Ok(())))

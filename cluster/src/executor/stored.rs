@@ -18,11 +18,11 @@ pub(super) struct WakeUp {
 /// How far a link has been handled.
 #[data]
 #[derive(Copy, Default)]
-pub(super) struct LinkIn {
+pub(crate) struct LinkIn {
     /// Number of the last envelope that was handled to its end.
-    pub(super) handled: u64,
+    pub(crate) handled: u64,
     /// How many messages of the next one were handled.
-    pub(super) messages: u64,
+    pub(crate) messages: u64,
 }
 
 /// Counters for operators.

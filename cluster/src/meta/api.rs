@@ -6,9 +6,10 @@ use std::str::FromStr;
 use entity::route::{Method, Of, Route};
 use entity::{Id, Key, contract, data};
 
+use super::backups::{EndBackup, LeaseBackup, RestoreStage, SetRestore};
 pub use super::refusals::{
-    AssignError, FinalizeError, FoundError, JoinError, LifeError, MetaError, MoveError,
-    ResumeError, RetireError,
+    AssignError, BackupError, FinalizeError, FoundError, JoinError, LifeError, MetaError,
+    MoveError, ResumeError, RetireError,
 };
 use super::starts::Starts;
 use crate::transport::NodeId;
@@ -41,6 +42,11 @@ contract! {
             12: PinShard -> () | MoveError,
             #[frees_space]
             13: SetBlobStores -> () | MoveError,
+            #[frees_space]
+            14: LeaseBackup -> Id | BackupError,
+            #[frees_space]
+            15: EndBackup -> () | MetaError,
+            16: SetRestore -> RestoreStage | MetaError,
         }
         queries {
             1: Describe -> Description,

@@ -10,6 +10,7 @@ use super::api::{
     FOUNDERS_MAX, Finalize, Found, INCARNATIONS_MAX, Join, Member, Metas, NAME_BYTES_MAX,
     NODES_MAX, NodeRecord, Resume, Retire, SHARDS_MAX, TakeIncarnations, WEIGHT_MAX,
 };
+use super::backups::{Backups, Restores};
 use super::moves::{Drains, Pins, Stores, forget, holds_shards, is_finalized};
 use super::refusals::{
     AssignError, FinalizeError, FoundError, JoinError, LifeError, MetaError, ResumeError,
@@ -41,6 +42,8 @@ impl Entity for Meta {
         Rows<Drains>,
         Rows<Pins>,
         Rows<Stores>,
+        Rows<Backups>,
+        Rows<Restores>,
     );
 }
 
@@ -108,7 +111,8 @@ impl Handle<Found> for Meta {
         }
         let Found { name, shards, copies, nodes } = found;
         let release = nodes.iter().map(|it| it.release).min().unwrap_or(0);
-        let cluster = Cluster { name, incarnation: 1, shards, copies, release };
+        let incarnation = cx.get::<Restores>(&0).map_or(1, |it| it.incarnation);
+        let cluster = Cluster { name, incarnation, shards, copies, release };
         if self.cluster.incarnation > 0 {
             let release = self.cluster.release;
             let is_same = self.cluster == Cluster { release, ..cluster } && {

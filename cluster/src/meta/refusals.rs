@@ -68,6 +68,13 @@ refusals! {
         Changed => 409 "blob_store_changed" "Another move of the blobs has begun or ended meanwhile. Look again.",
     }
 
+    /// Why no backup begins.
+    pub BackupError {
+        Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
+        NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; run `roost finalize` first.",
+        Running => 409 "backup_running" "Another backup is being made. Wait until it has ended.",
+    }
+
     /// Why the version of the cluster stays as it is.
     pub FinalizeError {
         Forbidden => 403 "forbidden" "Only nodes of the cluster and operators may do this.",

@@ -11,6 +11,7 @@ use super::api::{
     Assignment, BlobStores, Cluster, Drain, Member, MetaKey, Metas, NODES_MAX, NodeRecord,
     SHARDS_MAX,
 };
+use super::backups::{BackupState, Backups, RestoreStage, Restores, SetRestore};
 use super::entity::{Assignments, FIRST_LIFE, Followers, LastStarts, Meta, Nodes};
 use super::moves::{Drains, Pins, Stores};
 use super::starts::Start;
@@ -39,6 +40,10 @@ pub struct Roster {
     pub pins: BTreeMap<ShardId, NodeId>,
     /// The blob stores, if blobs were ever moved.
     pub blob_stores: Option<BlobStores>,
+    /// The state of backups, if one was ever begun.
+    pub backups: Option<BackupState>,
+    /// How far the restore is that has founded the cluster; done if none has.
+    pub restore: RestoreStage,
     followers: BTreeMap<NodeId, Member>,
     directory: Option<Arc<Directory>>,
 }
@@ -52,7 +57,7 @@ impl Roster {
         let prefix = prefix();
         let mut end = prefix.clone();
         // Head and tables; not the replies behind them.
-        end.extend([Part::Row as u8, Stores::TAG + 1]);
+        end.extend([Part::Row as u8, Restores::TAG + 1]);
         (prefix, end)
     }
 
@@ -105,6 +110,10 @@ impl Roster {
                     self.pins.extend(NodeId::decode(row).map(|it| (ShardId(number), it)));
                 } else if *table == Stores::TAG {
                     self.blob_stores = BlobStores::decode(row).ok();
+                } else if *table == Backups::TAG {
+                    self.backups = BackupState::decode(row).ok();
+                } else if *table == Restores::TAG {
+                    self.restore = SetRestore::decode(row).map(|it| it.stage).unwrap_or_default();
                 }
             }
             _ => {}
@@ -152,6 +161,9 @@ impl Roster {
         for (shard, nodes) in &mut placement {
             if let Some(node) = self.pins.get(shard) {
                 pin(nodes, *node, &candidates);
+                if probe::mutant!(PinOutlastsDrain) && self.drains.contains_key(node) {
+                    nodes.splice(..nodes.len().min(1), [*node]);
+                }
             }
         }
         placement

@@ -1,0 +1,250 @@
+//! Export of shards: any replica yields a snapshot of its rows, and the records behind a position.
+
+use std::convert::Infallible;
+use std::io;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::backup::Position;
+use cluster::record::{Record, Write};
+use cluster::slots::ShardId;
+use cluster::transport::NodeId;
+use entity::{Data, Release, Time, data};
+use futures::future::{join, join_all};
+use raft::group::Group;
+use tasks::{Moment, Shared};
+
+use crate::node::Node;
+
+const SERVICE: &str = "backup.export";
+
+/// Rows of a snapshot in one response, in bytes.
+const ROWS_BYTES: usize = 256 * 1024;
+
+/// Timeout of a call.
+const CALL_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A snapshot that is not read for so long is dropped: it keeps replaced rows on the disk.
+const VIEW_TTL: Duration = Duration::from_mins(5);
+
+#[data]
+enum Request {
+    Open { shard: ShardId, target: String, hold: u32 },
+    Rows { shard: ShardId, index: u64, part: u64 },
+    Records { shard: ShardId, after: Position },
+    Hold { read: Vec<(ShardId, u64)>, target: String, hold: u32 },
+}
+
+#[data]
+enum Response {
+    Read { records: Vec<Vec<u8>>, end: Position },
+    Purged,
+    Failed(String),
+}
+
+/// Why a shard cannot be read.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum ExportError {
+    /// No replica that answers has the log behind the position.
+    Purged,
+    /// No replica answers now.
+    Unavailable(String),
+}
+
+/// The reading side, for one backup target.
+pub struct Export {
+    /// The node that reads.
+    pub node: Node,
+    /// Names the target. Each has its own holds on the log.
+    pub target: String,
+    /// For how many seconds replicas keep the entries that were not read.
+    pub hold_seconds: u32,
+}
+
+/// A snapshot on some replica. A node has one at a time.
+pub struct RemoteSnapshot {
+    /// The position that it shows.
+    pub position: Position,
+    replica: NodeId,
+    shard: ShardId,
+    part: u64,
+}
+
+impl Export {
+    /// Takes a snapshot of a shard.
+    ///
+    /// # Errors
+    ///
+    /// [`ExportError::Unavailable`]
+    pub async fn snapshot(&self, shard: ShardId) -> Result<RemoteSnapshot, ExportError> {
+        let open = Request::Open { shard, target: self.target.clone(), hold: self.hold_seconds };
+        let mut failure = no_replica(shard);
+        for replica in self.replicas(shard) {
+            match self.call(replica, &open).await {
+                Ok((_, position)) => {
+                    return Ok(RemoteSnapshot { position, replica, shard, part: 0 });
+                }
+                Err(error) => failure = error,
+            }
+        }
+        Err(failure)
+    }
+
+    /// The next rows of a snapshot, in the order of their keys; none at its end.
+    ///
+    /// # Errors
+    ///
+    /// [`ExportError::Unavailable`]; the snapshot is lost then.
+    pub async fn rows(&self, of: &mut RemoteSnapshot) -> Result<Option<Vec<Write>>, ExportError> {
+        let rows = Request::Rows { shard: of.shard, index: of.position.index, part: of.part };
+        of.part += 1;
+        let read = self.call(of.replica, &rows).await?.0.pop();
+        let read = read.map(|it| Record::decode(&it).map(|it| it.writes)).transpose();
+        read.map_err(|error| ExportError::Unavailable(format!("{error:?}")))
+    }
+
+    /// The next sealed records of a shard, and the position behind them. It is the same one if no replica has more yet.
+    ///
+    /// # Errors
+    ///
+    /// [`ExportError`]
+    pub async fn records(
+        &self,
+        shard: ShardId,
+        after: Position,
+    ) -> Result<(Vec<Bytes>, Position), ExportError> {
+        let mut best = Err(no_replica(shard));
+        for replica in self.replicas(shard) {
+            match (self.call(replica, &Request::Records { shard, after }).await, &best) {
+                (Ok(read), _) if read.1 != after => return Ok(read),
+                // One that is cut off has nothing more, and must not hide that the others have purged it.
+                (Err(ExportError::Unavailable(_)), Ok(_)) | (_, Err(ExportError::Purged)) => {}
+                (answer, _) => best = answer,
+            }
+        }
+        best
+    }
+
+    /// Has all replicas that answer keep their logs behind these entries.
+    pub async fn hold(&self, read: Vec<(ShardId, u64)>) {
+        let hold = Request::Hold { read, target: self.target.clone(), hold: self.hold_seconds };
+        let nodes: Vec<_> = self.node.router().roster().nodes.keys().copied().collect();
+        // One replica with the entries is enough; if there is none, reading says so.
+        join_all(nodes.into_iter().map(|node| self.call(node, &hold))).await;
+    }
+
+    /// This node first, then followers: the leader has most to do.
+    fn replicas(&self, shard: ShardId) -> Vec<NodeId> {
+        let (router, me) = (self.node.router(), self.node.router().peers().me());
+        let members = router.roster().members(shard);
+        let mut nodes: Vec<_> = members.iter().rev().map(|it| NodeId(it.node)).collect();
+        nodes.sort_by_key(|it| *it != me);
+        nodes
+    }
+
+    async fn call(
+        &self,
+        node: NodeId,
+        request: &Request,
+    ) -> Result<(Vec<Bytes>, Position), ExportError> {
+        let body = request.encoded(Release::NEWEST);
+        let response = self.node.rpc().call(node, SERVICE, body, CALL_TIMEOUT).await;
+        let why = match response.ok().and_then(|it| Response::decode(&it).ok()) {
+            Some(Response::Read { records, end }) => {
+                return Ok((records.into_iter().map(Bytes::from).collect(), end));
+            }
+            Some(Response::Purged) => return Err(ExportError::Purged),
+            Some(Response::Failed(why)) => why,
+            None => "no answer".to_owned(),
+        };
+        Err(ExportError::Unavailable(format!("node {}: {why}", node.0)))
+    }
+}
+
+fn no_replica(shard: ShardId) -> ExportError {
+    ExportError::Unavailable(format!("shard {} has no replica", shard.0))
+}
+
+/// The snapshot that this node has open.
+struct View {
+    rows: Box<dyn engine::Snapshot>,
+    /// The request for its next rows.
+    next: (ShardId, u64, u64),
+    until: Moment,
+}
+
+/// Answers the calls of [`Export`], for as long as the node runs.
+pub async fn serve(node: &Node) {
+    let (open, context) = (Shared::<Option<View>>::default(), node.router().peers().context());
+    let answer = async |body: Bytes| {
+        let request = Request::decode(&body).map_err(io::Error::other);
+        let response = async { respond(node, &open, request?).await }.await;
+        let response = response.unwrap_or_else(|error| Response::Failed(error.to_string()));
+        response.encoded(Release::NEWEST).to_vec()
+    };
+    let expire = async {
+        loop {
+            context.sleep(VIEW_TTL).await;
+            open.with(|it| it.take_if(|view| view.until < context.now()));
+        }
+    };
+    let _: ((), Infallible) = join(node.rpc().serve(SERVICE, answer), expire).await;
+}
+
+async fn respond(
+    node: &Node,
+    open: &Shared<Option<View>>,
+    request: Request,
+) -> io::Result<Response> {
+    let now = node.router().peers().context().now();
+    let keep = |shard, target: &str, read, seconds: u32| {
+        node.log_holds().set(shard, target, read, now + Duration::from_secs(seconds.into()));
+    };
+    let (until, mut records, mut end) = (now + VIEW_TTL, Vec::new(), Position::default());
+    match request {
+        Request::Open { shard, target, hold } => {
+            let rows;
+            (rows, end) = on_disk(node, shard, Group::view).await?;
+            keep(shard, &target, end.index, hold);
+            open.with(|it| it.replace(View { rows, next: (shard, end.index, 0), until }));
+        }
+        Request::Rows { shard, index, part } => {
+            let view = open.with(|it| it.take_if(|view| view.next == (shard, index, part)));
+            let mut rows = view.ok_or_else(|| io::Error::other("the snapshot is gone"))?.rows;
+            let read =
+                move |_: &Group| Ok((rows.next_chunk(ROWS_BYTES).map_err(io::Error::other)?, rows));
+            if let (Some(chunk), rows) = on_disk(node, shard, read).await? {
+                open.with(|it| it.replace(View { rows, next: (shard, index, part + 1), until }));
+                let writes =
+                    chunk.into_iter().map(|(key, value)| Write { key, value: Some(value) });
+                records.push(
+                    Record { fence: end.fence, time: Time(0), writes: writes.collect() }.encode(),
+                );
+            }
+        }
+        Request::Records { shard, after } => {
+            let Some(read) = on_disk(node, shard, move |it| it.records(after)).await? else {
+                return Ok(Response::Purged);
+            };
+            (records, end) = (read.0.into_iter().map(Vec::from).collect(), read.1);
+        }
+        Request::Hold { read, target, hold } => {
+            for (shard, read) in read {
+                keep(shard, &target, read, hold);
+            }
+        }
+    }
+    Ok(Response::Read { records, end })
+}
+
+/// Reads this node's replica of a shard, on a thread that may wait for the disk.
+async fn on_disk<T: Send + 'static>(
+    node: &Node,
+    shard: ShardId,
+    read: impl FnOnce(&Group) -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    let group = node.router().hosted(shard).and_then(|it| it.group);
+    let group =
+        group.ok_or_else(|| io::Error::other(format!("no replica of shard {}", shard.0)))?;
+    group.offload().clone().run(move || read(&group)).await?
+}

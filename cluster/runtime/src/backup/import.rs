@@ -1,0 +1,126 @@
+//! Import of rows into a shard that has no executor yet. They are committed as records, so any replica may fail.
+//!
+//! The importer claims the shard like an executor, and its fence stops calls that arrive late.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::meta::backups::RestoreStage;
+use cluster::record::{Fence, Record, Write};
+use cluster::slots::ShardId;
+use cluster::transport::NodeId;
+use entity::limits::RECORD_BYTES_MAX;
+use entity::{Data, Release, Time, data};
+use raft::group::Outcome;
+use tokio::sync::oneshot;
+
+use crate::node::Node;
+
+const SERVICE: &str = "backup.import";
+
+/// Timeout of a call.
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Pause before a record is tried again.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// Bytes of writes that are gathered for one record.
+const BATCH_BYTES: usize = RECORD_BYTES_MAX / 2;
+
+/// Commits a sealed record, or else claims the shard.
+#[data]
+struct Request {
+    shard: ShardId,
+    record: Option<Vec<u8>>,
+}
+
+/// The fence and the time of the shard after a request that has succeeded.
+#[data]
+struct Response(Option<(Fence, Time)>);
+
+/// The writing side, for one shard.
+pub struct Import<'a> {
+    node: &'a Node,
+    shard: ShardId,
+    /// The records are later than this, and so is all that the shard does afterwards.
+    after: Time,
+    /// The leader, and the fence and time of the last record.
+    claim: Option<(NodeId, Fence, Time)>,
+    batch: Vec<Write>,
+    batch_bytes: usize,
+}
+
+impl<'a> Import<'a> {
+    /// Begins to import the rows that a shard had at a time.
+    pub fn new(node: &'a Node, shard: ShardId, after: Time) -> Self {
+        Self { node, shard, after, claim: None, batch: Vec::new(), batch_bytes: 0 }
+    }
+
+    /// Adds the next write.
+    pub async fn write(&mut self, write: Write) {
+        if self.batch_bytes + write.bytes() > BATCH_BYTES {
+            self.flush().await;
+        }
+        self.batch_bytes += write.bytes();
+        self.batch.push(write);
+    }
+
+    /// Commits what was added. Waits for as long as the shard has no quorum. Writes that are committed twice do no harm.
+    pub async fn flush(&mut self) {
+        while self.attempt().await.is_none() {
+            self.node.router().peers().context().sleep(RETRY_PAUSE).await;
+        }
+        self.batch.clear();
+        self.batch_bytes = 0;
+    }
+
+    async fn attempt(&mut self) -> Option<()> {
+        let (leader, fence, time) = match self.claim.take() {
+            Some(claim) => claim,
+            None => self.claim().await?,
+        };
+        let fence = Fence { sequence: fence.sequence + 1, ..fence };
+        let time = Time(time.max(self.after).0 + 1);
+        self.call(leader, Some(Record { fence, time, writes: self.batch.clone() }.encode()))
+            .await?;
+        self.claim = Some((leader, fence, time));
+        Some(())
+    }
+
+    async fn claim(&self) -> Option<(NodeId, Fence, Time)> {
+        for node in self.node.router().roster().members(self.shard).iter().map(|it| NodeId(it.node))
+        {
+            if let Some((fence, time)) = self.call(node, None).await {
+                return Some((node, fence, time));
+            }
+        }
+        None
+    }
+
+    async fn call(&self, node: NodeId, record: Option<Vec<u8>>) -> Option<(Fence, Time)> {
+        let body = Request { shard: self.shard, record }.encoded(Release::NEWEST);
+        let response = self.node.rpc().call(node, SERVICE, body, CALL_TIMEOUT).await.ok()?;
+        Response::decode(&response).ok()?.0
+    }
+}
+
+/// Answers the calls of [`Import`].
+pub async fn serve(node: &Node) {
+    let answer = async |body| Response(respond(node, body).await).encoded(Release::NEWEST).to_vec();
+    node.rpc().serve(SERVICE, answer).await;
+}
+
+async fn respond(node: &Node, body: Bytes) -> Option<(Fence, Time)> {
+    let Request { shard, record } = Request::decode(&body).ok()?;
+    let is_open = node.router().roster().restore == RestoreStage::Rows;
+    let group = node.router().hosted(shard)?.group.filter(|_| is_open)?;
+    let Some(record) = record else {
+        let (activation, time) = group.claim(|| true).await?;
+        return Some((Fence { activation, sequence: 0 }, time));
+    };
+    let (sender, outcome) = oneshot::channel();
+    // The caller may have given up.
+    group.propose(record.into(), move |it| sender.send(it).unwrap_or_default()).await;
+    let head = matches!(outcome.await, Ok(Outcome::Accepted { .. })).then(|| group.head())?;
+    Some((head.fence, head.time))
+}

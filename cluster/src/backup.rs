@@ -1,0 +1,200 @@
+//! Consistent cut: the rows of all shards at one moment, made from a snapshot of each and the records after it.
+//!
+//! A record that handles an envelope is later than the one that sent it. So the records up to any time handle nothing
+//! that was not sent. Acknowledgements carry no time, though: a sender may have removed an envelope by then that its
+//! receiver, by its own clock, handles only afterwards. The outboxes are therefore rebuilt from what the receivers have
+//! handled.
+
+use std::collections::BTreeMap;
+
+use entity::{Data, Key, Time, data};
+
+use crate::envelope::Envelope;
+use crate::executor::LinkIn;
+use crate::record::{Fence, Record, Write};
+use crate::slots::ShardId;
+use crate::storage::{self, Class};
+
+/// A place in the log of a shard, with what it takes to judge the fences of the entries behind it.
+#[data]
+#[derive(Copy, Default)]
+pub struct Position {
+    /// Index of the last entry.
+    pub index: u64,
+    /// The activation there, and its last record.
+    pub fence: Fence,
+    /// Time of the last record.
+    pub time: Time,
+}
+
+/// The earliest time at which snapshots can be cut, from the time of each shard *after all* were taken: every envelope that
+/// a snapshot lacks was handled by then.
+pub fn earliest_cut(times: impl IntoIterator<Item = Time>) -> Time {
+    let times = times.into_iter();
+    if probe::mutant!(CutBeforeSnapshots) { times.min() } else { times.max() }.unwrap_or_default()
+}
+
+/// A cut at one time. It reads the records of all shards twice: [`Cut::note`], then [`Cut::writes`]. The rows of a snapshot
+/// are records without a time.
+#[derive(Debug)]
+pub struct Cut {
+    at: Time,
+    /// By sender and receiver.
+    links: BTreeMap<(ShardId, ShardId), Link>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Link {
+    /// Number of the first envelope that is there.
+    first: Option<u64>,
+    sent: u64,
+    handled: LinkIn,
+}
+
+/// A link on which a message would be lost or doubled: the records are not those of one history.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct BrokenLink {
+    /// Its sender.
+    pub from: ShardId,
+    /// Its receiver.
+    pub to: ShardId,
+}
+
+impl Cut {
+    /// A cut that has the records up to `at`.
+    pub fn new(at: Time) -> Self {
+        Self { at, links: BTreeMap::new() }
+    }
+
+    /// Whether a record belongs to it.
+    pub fn has(&self, record: &Record) -> bool {
+        record.time <= self.at
+    }
+
+    /// Notes what the next record of a shard sends and handles.
+    pub fn note(&mut self, shard: ShardId, record: &Record) {
+        if !self.has(record) {
+            return;
+        }
+        for Write { key, value } in &record.writes {
+            let Some(value) = value else { continue };
+            if is(key, Class::Outbox)
+                && let Some((to, number)) = storage::outbox_of(key)
+            {
+                self.links.entry((shard, to)).or_default().first.get_or_insert(number);
+            } else if is(key, Class::LinkOut)
+                && let (Some(to), Some(sent)) = (storage::link_of(key), u64::from_bytes(value))
+            {
+                self.links.entry((shard, to)).or_default().sent = sent;
+            } else if is(key, Class::LinkIn)
+                && let (Some(from), Ok(handled)) = (storage::link_of(key), LinkIn::decode(value))
+            {
+                self.links.entry((from, shard)).or_default().handled = handled;
+            }
+        }
+    }
+
+    /// Checks that every envelope that was sent is handled or there, and none is handled that was not sent.
+    ///
+    /// # Errors
+    ///
+    /// The first link of which that is not true.
+    pub fn check(&self) -> Result<(), BrokenLink> {
+        let is_whole = |Link { first, sent, handled: LinkIn { handled, messages } }: Link| {
+            let is_next_there = handled < sent && first.is_some_and(|it| it <= handled + 1);
+            is_next_there || (handled, messages) == (sent, 0)
+        };
+        let broken = self.links.iter().find(|(_, link)| !is_whole(**link));
+        broken.map_or(Ok(()), |(&(from, to), _)| Err(BrokenLink { from, to }))
+    }
+
+    /// What the next record of a shard writes in a cluster of another `incarnation`.
+    pub fn writes(&self, shard: ShardId, record: Record, incarnation: u64) -> Vec<Write> {
+        if !self.has(&record) {
+            return Vec::new();
+        }
+        let restore = |write: Write| {
+            let key = &write.key;
+            // The new cluster numbers its senders from 1 again.
+            if is(key, Class::Acknowledged) || is(key, Class::RepliesInside) {
+                return None;
+            }
+            if !is(key, Class::Outbox)
+                || write.value.is_none() && probe::mutant!(CutTrustsAcknowledgements)
+            {
+                return Some(write);
+            }
+            let (to, number) = storage::outbox_of(key)?;
+            let sealed =
+                write.value.filter(|_| number > self.links[&(shard, to)].handled.handled)?;
+            let envelope =
+                Envelope::open(&sealed).expect("sealed by an executor, and verified since");
+            Some(Write { key: write.key, value: Some(Envelope { incarnation, ..envelope }.seal()) })
+        };
+        record.writes.into_iter().filter_map(restore).collect()
+    }
+}
+
+fn is(key: &[u8], class: Class) -> bool {
+    storage::class_of(key) == Some(class as u8)
+}
+
+#[cfg(test)]
+mod tests {
+    use entity::Release;
+
+    use super::*;
+
+    const SENDER: ShardId = ShardId(0);
+    const RECEIVER: ShardId = ShardId(1);
+
+    fn record(time: u64, writes: Vec<Write>) -> Record {
+        Record { fence: Fence::default(), time: Time(time), writes }
+    }
+
+    fn envelope(incarnation: u64) -> Write {
+        let envelope = Envelope { incarnation, from: 0, number: 1, time: Time(1), parcels: vec![] };
+        Write { key: storage::outbox(RECEIVER, 1), value: Some(envelope.seal()) }
+    }
+
+    fn sent() -> Write {
+        Write { key: storage::link_out(RECEIVER), value: Some(1_u64.to_bytes().into()) }
+    }
+
+    /// The receiver's clock is ahead: it handles at 9 what the sender removes at 2.
+    fn history() -> [(ShardId, Record); 3] {
+        let handled = LinkIn { handled: 1, messages: 0 }.encoded(Release::NEWEST);
+        [
+            (SENDER, record(1, vec![envelope(1), sent()])),
+            (SENDER, record(2, vec![Write { value: None, ..envelope(1) }])),
+            (
+                RECEIVER,
+                record(9, vec![Write { key: storage::link_in(SENDER), value: Some(handled) }]),
+            ),
+        ]
+    }
+
+    fn cut(at: u64, history: &[(ShardId, Record)]) -> Result<Vec<Write>, BrokenLink> {
+        let mut cut = Cut::new(Time(at));
+        for (shard, record) in history {
+            cut.note(*shard, record);
+        }
+        cut.check()?;
+        let of_sender = history.iter().filter(|it| it.0 == SENDER);
+        Ok(of_sender.flat_map(|it| cut.writes(SENDER, it.1.clone(), 7)).collect())
+    }
+
+    #[test]
+    fn an_envelope_stays_in_the_outbox_until_it_is_handled() {
+        assert_eq!(cut(0, &history()), Ok(vec![]));
+        assert_eq!(cut(5, &history()), Ok(vec![envelope(7), sent()]));
+        assert_eq!(cut(9, &history()), Ok(vec![sent()]));
+    }
+
+    #[test]
+    fn records_of_different_moments_are_refused() {
+        let broken = Err(BrokenLink { from: SENDER, to: RECEIVER });
+        assert_eq!(cut(9, &history()[2..]), broken, "handled, and never sent");
+        assert_eq!(cut(9, &[(SENDER, record(0, vec![sent()]))]), broken, "sent, and nowhere");
+    }
+}

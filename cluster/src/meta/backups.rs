@@ -1,0 +1,136 @@
+//! Backups and restores, as far as all nodes have to know of them.
+
+use std::time::Duration;
+
+use entity::{Context, Handle, Id, Table, Time, data};
+
+use super::entity::{Meta, is_node};
+use super::moves::is_finalized;
+use super::refusals::{BackupError, MetaError};
+use crate::transport::NodeId;
+
+type Cx<'a> = Context<'a, Meta>;
+
+/// For how long a node has the right to make a backup, unless it asks again.
+pub const BACKUP_LEASE: Duration = Duration::from_secs(30);
+
+/// The state of backups, in the row 0.
+pub enum Backups {}
+
+impl Table for Backups {
+    const NAME: &'static str = "backups";
+    const TAG: u8 = 8;
+    type Key = u32;
+    type Row = BackupState;
+}
+
+/// The restore that has founded the cluster, in the row 0.
+pub enum Restores {}
+
+impl Table for Restores {
+    const NAME: &'static str = "restores";
+    const TAG: u8 = 9;
+    type Key = u32;
+    type Row = SetRestore;
+}
+
+/// The state of backups.
+#[data]
+#[derive(Copy)]
+pub struct BackupState {
+    /// Tells this cluster from all others, also from one that is restored from its backups.
+    pub cluster: Id,
+    /// The node that makes a backup, and until when it may.
+    pub lease: Option<(NodeId, Time)>,
+    /// The moment of the newest complete backup.
+    pub newest: Option<Time>,
+}
+
+/// Takes or renews the right to make a backup, which one node has at a time: removing old backups must not overlap
+/// with writing new ones. Replies with [`BackupState::cluster`].
+#[data]
+pub struct LeaseBackup {
+    /// The node.
+    pub node: NodeId,
+}
+
+/// Gives that right back.
+#[data]
+pub struct EndBackup {
+    /// The node.
+    pub node: NodeId,
+    /// The moment of the backup, if it is complete.
+    pub reached: Option<Time>,
+}
+
+/// Begins a restore, before the cluster is founded, or takes it to a later stage. Anything else has no effect.
+/// Replies with the stage that it is in.
+#[data]
+#[derive(Copy)]
+pub struct SetRestore {
+    /// The incarnation of the new cluster.
+    pub incarnation: u64,
+    /// What comes next.
+    pub stage: RestoreStage,
+}
+
+/// How far a restore is.
+#[data]
+#[derive(Copy, Default, Ord, PartialOrd)]
+pub enum RestoreStage {
+    /// Rows are imported. No shard has an executor.
+    Rows,
+    /// Blobs are imported. No client is served, and no job runs.
+    Blobs,
+    /// The cluster serves.
+    #[default]
+    Done,
+}
+
+impl Handle<LeaseBackup> for Meta {
+    fn handle(&mut self, lease: LeaseBackup, cx: &mut Cx<'_>) -> Result<Id, BackupError> {
+        if !is_node(cx) {
+            return Err(BackupError::Forbidden);
+        }
+        if !is_finalized(&self.cluster) {
+            return Err(BackupError::NotFinalized);
+        }
+        let state = cx.get::<Backups>(&0);
+        let held = state.and_then(|it| it.lease);
+        if held.is_some_and(|(node, until)| node != lease.node && until > cx.now()) {
+            return Err(BackupError::Running);
+        }
+
+        let state = state.unwrap_or(BackupState { cluster: cx.id(), lease: None, newest: None });
+        let lease = Some((lease.node, cx.now() + BACKUP_LEASE));
+        cx.put::<Backups>(&0, &BackupState { lease, ..state });
+        Ok(state.cluster)
+    }
+}
+
+impl Handle<EndBackup> for Meta {
+    fn handle(&mut self, end: EndBackup, cx: &mut Cx<'_>) -> Result<(), MetaError> {
+        if !is_node(cx) {
+            return Err(MetaError::Forbidden);
+        }
+        if let Some(state) = cx.get::<Backups>(&0) {
+            let lease = state.lease.filter(|(node, _)| *node != end.node);
+            let newest = state.newest.max(end.reached);
+            cx.put::<Backups>(&0, &BackupState { lease, newest, ..state });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<SetRestore> for Meta {
+    fn handle(&mut self, set: SetRestore, cx: &mut Cx<'_>) -> Result<RestoreStage, MetaError> {
+        if !is_node(cx) {
+            return Err(MetaError::Forbidden);
+        }
+        let before = cx.get::<Restores>(&0);
+        if before.map_or(self.cluster.incarnation == 0, |it| it.stage < set.stage) {
+            cx.put::<Restores>(&0, &set);
+        }
+        Ok(cx.get::<Restores>(&0).map(|it| it.stage).unwrap_or_default())
+    }
+}
