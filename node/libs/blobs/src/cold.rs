@@ -4,18 +4,10 @@ use std::io;
 use std::time::Duration;
 
 use entity::Id;
-use futures::TryStreamExt;
 use object_store::path::Path;
-use object_store::{GetOptions, GetResult, ObjectStoreExt, PutPayload, WriteMultipart};
+use object_store::{GetOptions, GetResult, ObjectStoreExt};
 
-use crate::reader;
 use crate::store::{BlobName, BlobStore};
-
-/// Bytes of one part on its way to cold storage. What is shorter is stored at once.
-const PART_BYTES: usize = 8 << 20;
-
-/// Parts on their way at once.
-const PARTS_AHEAD: usize = 2;
 
 /// File in the blob store that names its cold storage, and since when it has one.
 const COLD_ID: &str = "cold-store-id";
@@ -118,40 +110,13 @@ impl BlobStore {
             Err(object_store::Error::NotFound { .. }) => return Ok(()),
             Err(error) => return Err(error.into()),
         };
-        self.copy(name, size, to).await?;
+        to.write_stored(name, size, self.read_stored(name, size).await?).await?;
         let copied = to.store.head(&path).await?.size;
         if copied != size {
             let why = format!("{name:?} has {size} bytes, and {copied} of them in {to}");
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, why));
         }
         Ok(self.store.delete(&path).await?)
-    }
-
-    async fn copy(&self, name: BlobName, size: u64, to: &Self) -> io::Result<()> {
-        if size == 0 {
-            return Ok(to.store.put(&name.path(), PutPayload::new()).await.map(drop)?);
-        }
-        let mut bytes = reader::stored(self, name, 0..size).await?;
-        if size <= PART_BYTES as u64 {
-            let pieces: Vec<_> = bytes.try_collect().await?;
-            to.store.put(&name.path(), PutPayload::from_iter(pieces)).await?;
-            return Ok(());
-        }
-        let upload = to.store.put_multipart(&name.path()).await?;
-        let mut upload = WriteMultipart::new_with_chunk_size(upload, PART_BYTES);
-        let writing = async {
-            while let Some(piece) = bytes.try_next().await? {
-                upload.wait_for_capacity(PARTS_AHEAD).await?;
-                upload.put(piece);
-            }
-            io::Result::Ok(())
-        };
-        if let Err(error) = writing.await {
-            upload.abort().await?;
-            return Err(error);
-        }
-        upload.finish().await?;
-        Ok(())
     }
 }
 
@@ -165,8 +130,11 @@ mod tests {
 
     use bytes::Bytes;
     use files::objects::api::StoredBlob;
+    use futures::TryStreamExt;
 
     use super::*;
+    use crate::copy::PART_BYTES;
+    use crate::reader;
     use crate::writer::BlobWriter;
 
     /// Steps after which every move has ended.

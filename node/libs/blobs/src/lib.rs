@@ -9,6 +9,7 @@
 //! | [`store`]     | blob store: bytes under the ids of an account and a blob                            |
 //! | [`switch`]    | the nodes' disks or the shared place, whichever the cluster uses                    |
 //! | [`cold`]      | cold storage: a second, cheaper store for blobs that were not read for long         |
+//! | `copy`        | copies of blobs between stores                                                      |
 //! | `frames`      | compression in frames, so that ranges can be read                                   |
 //! | [`writer`]    | streaming write of a blob, with its hash                                            |
 //! | [`reader`]    | streaming read of a blob or a range of it                                           |
@@ -20,6 +21,7 @@
 pub mod client;
 pub mod cold;
 mod content;
+mod copy;
 pub mod file_storage;
 mod frames;
 pub mod reader;

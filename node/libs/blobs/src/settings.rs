@@ -119,8 +119,10 @@ impl Settings {
     ///
     /// They cannot be used as they are set.
     pub fn open(&self, folder: &Path) -> Result<(BlobStore, Option<Cold>), SettingError> {
-        let cold = self.cold.is_set().then(|| self.cold.open(Path::new(""))).transpose()?;
-        Ok((self.place.open(folder)?, cold.map(|store| Cold { store, after: self.cold_after })))
+        let open =
+            |it: &Place| it.open(folder).map_err(|why| SECTION.refuse(format!("place: {why}")));
+        let cold = self.cold.is_set().then(|| open(&self.cold)).transpose()?;
+        Ok((open(&self.place)?, cold.map(|store| Cold { store, after: self.cold_after })))
     }
 }
 
@@ -131,7 +133,11 @@ impl Place {
     }
 
     /// Opens a store at this place, or in `folder` if none is set.
-    fn open(&self, folder: &Path) -> Result<BlobStore, SettingError> {
+    ///
+    /// # Errors
+    ///
+    /// Why it cannot be used.
+    pub fn open(&self, folder: &Path) -> Result<BlobStore, String> {
         if let Some(place) = self.place.strip_prefix(S3) {
             return self.open_s3(place, &AmazonS3Builder::from_env());
         }
@@ -140,14 +146,14 @@ impl Place {
             fs::create_dir_all(folder)?;
             BlobStore::in_folder(folder)
         };
-        open().map_err(|error| SECTION.refuse(format!("place: {}: {error}", folder.display())))
+        open().map_err(|error| format!("{}: {error}", folder.display()))
     }
 
     pub(crate) fn open_s3(
         &self,
         place: &str,
         environment: &AmazonS3Builder,
-    ) -> Result<BlobStore, SettingError> {
+    ) -> Result<BlobStore, String> {
         let (bucket, prefix) = place.split_once('/').unwrap_or((place, ""));
         let mut builder = s3_client().with_bucket_name(bucket).with_region("us-east-1");
         if self.access_key_id.is_empty() && self.secret_access_key_file.is_empty() {
@@ -155,9 +161,8 @@ impl Place {
         } else {
             let file = &self.secret_access_key_file;
             let secret = fs::read_to_string(file);
-            let secret = secret.map_err(|error| {
-                SECTION.refuse(format!("secret_access_key_file: {file}: {error}"))
-            })?;
+            let secret =
+                secret.map_err(|error| format!("secret_access_key_file: {file}: {error}"))?;
             builder = builder
                 .with_access_key_id(&self.access_key_id)
                 .with_secret_access_key(secret.trim());
@@ -168,7 +173,7 @@ impl Place {
         if !self.endpoint.is_empty() {
             builder = builder.with_endpoint(&self.endpoint).with_allow_http(true);
         }
-        let store = builder.build().map_err(|error| SECTION.refuse(format!("place: {error}")))?;
+        let store = builder.build().map_err(|error| error.to_string())?;
         Ok(BlobStore::on_s3(store, prefix))
     }
 }

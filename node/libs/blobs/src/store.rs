@@ -55,7 +55,8 @@ pub struct FoundBlob {
 }
 
 impl BlobName {
-    pub(crate) fn path(self) -> Path {
+    /// Its path in a store.
+    pub fn path(self) -> Path {
         Path::from_iter([ROOT, &self.owner.to_string(), &self.blob.to_string()])
     }
 
@@ -100,6 +101,11 @@ impl BlobStore {
         Self { cold: Some(Arc::new(cold)), ..self }
     }
 
+    /// All of the store, for what is kept beside the blobs.
+    pub fn objects(&self) -> &dyn ObjectStore {
+        &*self.store
+    }
+
     /// Its cold storage.
     pub fn cold(&self) -> Option<&Cold> {
         self.cold.as_deref()
@@ -120,7 +126,11 @@ impl BlobStore {
     }
 
     /// Notes an id in a file, and yields the one that was noted first.
-    pub(crate) async fn note_once(&self, path: &Path, id: Id) -> io::Result<Id> {
+    ///
+    /// # Errors
+    ///
+    /// The store does not work.
+    pub async fn note_once(&self, path: &Path, id: Id) -> io::Result<Id> {
         // Read first: some S3 services ignore the condition of a write, and would replace what is there.
         let found = match self.store.get(path).await {
             Err(object_store::Error::NotFound { .. }) => {
