@@ -9,26 +9,23 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread::{Builder, JoinHandle};
 
 use bytes::Bytes;
-use engine::keyspace::keyspace_of;
 use engine::limits::KEY_BYTES_MAX;
 use engine::{
     Applied, Engine, EngineError, GroupId, Install, Pressure, Row, Snapshot, State, check,
 };
 use entity::transaction::Range;
-use fjall::Readable;
 
 use crate::background::in_background;
 use crate::buffer::applied_bytes;
 use crate::compactor;
-use crate::fault::guarded;
 use crate::install::FjallInstall;
 use crate::keeper::{self, Job};
 use crate::open::open;
 use crate::options::Options;
 use crate::shared::Shared;
 use crate::snapshot::snapshot;
-use crate::store::{key_of, mark_of_group};
-use crate::visible::{Live, Seen};
+use crate::store::mark_of_group;
+use crate::visible::Live;
 use crate::writeback;
 
 /// The applied state of all groups of a node, in a folder. Dropped, it flushes, ends its threads and
@@ -130,15 +127,7 @@ impl Engine for FjallEngine {
         if key.is_empty() || key.len() > KEY_BYTES_MAX {
             return Ok(None);
         }
-        let seen = self.shared.view(group, |sound| sound.recent.get(key))?;
-        let Some(Seen { mark, newer, older }) = seen else { return Ok(None) };
-        if let Some((_, row)) = newer {
-            return Ok(row);
-        }
-        let keyspace = self.shared.store.keyspace(keyspace_of(key));
-        let found = guarded(|| older.get(keyspace, key_of(mark.generation, key)));
-        let found = found.map_err(|error| self.shared.damage(group, mark.generation, &error))?;
-        Ok(found.map(|value| Bytes::copy_from_slice(&value)))
+        self.shared.get(group, key)
     }
 
     fn scan(&self, group: GroupId, range: &Range) -> Result<Vec<Row>, EngineError> {

@@ -107,7 +107,7 @@ fn let_go(groups: &mut BTreeMap<GroupId, Live>, written: &[Unwritten]) -> BTreeM
         if let Some(Live::Sound(sound)) = groups.get_mut(&mark.group) {
             sound.durable = mark.mark.applied;
             sound.recent.written(buffers.len());
-            sound.table_gaps = Arc::default();
+            (sound.table_gaps, sound.absent) = Default::default();
         }
     }
     let sound = groups.iter().filter_map(|(group, live)| match live {

@@ -71,6 +71,10 @@ impl Gaps {
         self.0.insert(gap.from, gap.to);
     }
 
+    pub(crate) fn contains(&self, key: &[u8]) -> bool {
+        self.last_from(key).is_some_and(|(_, to)| *key < to[..])
+    }
+
     /// Removes the gap that has this key, and returns its parts below and above the key.
     pub(crate) fn split(&mut self, key: &[u8]) -> Option<[Interval; 2]> {
         let from = self.last_from(key).filter(|(_, to)| *key < to[..])?.0.clone();

@@ -13,12 +13,14 @@
 //! - `apply`, `recent`, `buffer`: memtables; `flush`: flush to tables.
 //! - `passing`: short-lived rows, most of which are never written to a table.
 //! - `visible`: read views; `merge`: merge iterator; `scan`, `gaps`: range scans that skip runs of tombstones.
+//! - `absent`: reads of single rows, which skip keys that no table has.
 //! - `store`: the three keyspaces.
 //! - `mark`: encoding of a mark on disk.
 //! - `snapshot`, `install`: group snapshots, read and installed.
 //! - `keeper`: background jobs; `compactor`: compaction; `background`, `pace`, `writeback`: throttling of both.
 //! - [`options`]: limits, and the division of memory.
 
+mod absent;
 mod apply;
 mod background;
 mod buffer;

@@ -132,6 +132,7 @@ fn share(
         keeper,
         is_flushing: AtomicBool::new(false),
         flushed_at: AtomicU64::new(options.first_bytes()),
+        misses: AtomicU64::new(0),
     });
     for generation in marks.leftovers(&found) {
         shared.send_job(Job::Sweep(generation));

@@ -42,6 +42,8 @@ pub(crate) struct Shared {
     pub(crate) is_flushing: AtomicBool,
     /// At how many bytes in memory the keeper flushes next.
     pub(crate) flushed_at: AtomicU64,
+    /// How often the tables of the state were asked for a row that they did not have.
+    pub(crate) misses: AtomicU64,
 }
 
 /// How full the disk is.

@@ -38,6 +38,8 @@ pub(crate) struct Sound {
     pub(crate) gaps: Gaps,
     /// Intervals without a row in tables.
     pub(crate) table_gaps: Arc<Gaps>,
+    /// Intervals without a key in the tables of the state. Apart, so that many small ones evict no gap of a scan.
+    pub(crate) absent: Gaps,
 }
 
 /// What a reader sees of a group.
@@ -73,8 +75,8 @@ impl Visible {
 
 impl Live {
     pub(crate) fn sound(mark: Mark, durable: u64) -> Self {
-        let (recent, gaps, table_gaps) = Default::default();
-        Self::Sound(Sound { mark, durable, recent, gaps, table_gaps })
+        let (recent, gaps, table_gaps, absent) = Default::default();
+        Self::Sound(Sound { mark, durable, recent, gaps, table_gaps, absent })
     }
 
     pub(crate) fn state(&self) -> State {
