@@ -18,6 +18,7 @@ use s3s::{S3Request, S3Result, s3_error};
 
 use crate::backend::Backend;
 use crate::errors::failed;
+use crate::expires::FirstPass;
 use crate::fields::judge_names;
 use crate::public::{Anonymous, Policy};
 use crate::text::read_query;
@@ -133,11 +134,12 @@ impl S3Access for Gate {
         if let Some(&Anonymous(owner)) = cx.extensions_mut().get() {
             return self.check_anonymous(owner, &query, cx).await;
         }
-        let Some(credentials) = cx.credentials() else {
+        let verified = cx.extensions_mut().get().map(|it: &FirstPass| it.access_key().to_owned());
+        let Some(access_key) = verified.or_else(|| Some(cx.credentials()?.access_key.clone()))
+        else {
             return Err(s3_error!(AccessDenied, "Sign the request with an access key."));
         };
         judge_names(cx.s3_op().name(), cx.method(), &query, cx.headers())?;
-        let access_key = credentials.access_key.clone();
         let credentials = if let Ok(id) = access_key.parse::<AccessKeyId>() {
             check(&self.find(id).await.map_err(failed)?, cx)?;
             Credentials::Key(&access_key, Caller::Account(id.owner.0))

@@ -25,6 +25,23 @@ pub(crate) struct Backend {
 /// Gives each request to the [`Backend`] that the gate has made for it.
 pub(crate) struct Dispatcher;
 
+/// What an operation returns: its output, or a response with more headers than that has fields for.
+trait Respond<T> {
+    fn respond(self) -> S3Response<T>;
+}
+
+impl<T> Respond<T> for T {
+    fn respond(self) -> S3Response<T> {
+        S3Response::new(self)
+    }
+}
+
+impl<T> Respond<T> for S3Response<T> {
+    fn respond(self) -> Self {
+        self
+    }
+}
+
 /// Each operation is the method of the same name. It `reads` some fields; the others are refused unless they are harmless.
 macro_rules! operations {
     ($($name:ident: $input:ident => $output:ty { reads $($read:ident)*; judges $($judged:ident)*; })+) => {
@@ -34,7 +51,7 @@ macro_rules! operations {
                 let $input { $($read: _,)* $($judged,)* } = &request.input;
                 let owner = owner(&request)?;
                 $(judge(stringify!($judged), $judged.as_ref(), owner)?;)*
-                Arc::clone(admitted(&request)?).backend.$name(request).await.map(S3Response::new)
+                Arc::clone(admitted(&request)?).backend.$name(request).await.map(Respond::respond)
             })+
         }
     };

@@ -10,6 +10,8 @@ use s3s::checksum::ChecksumHasher;
 use s3s::crypto::{Checksum as _, Crc32, Crc32c, Crc64Nvme, Sha1, Sha256};
 use s3s::{S3Request, S3Result, dto, s3_error};
 
+use crate::expires::FirstPass;
+
 /// The header of each kind of checksum.
 const HEADERS: [(&str, ChecksumKind); 5] = [
     ("x-amz-checksum-crc32", ChecksumKind::Crc32),
@@ -117,7 +119,9 @@ impl Digests {
         let checksum = read(&self.sums.finalize());
         let Some(kind) = self.kind else { return Ok(Verified { md5, checksum }) };
         let (name, _) = HEADERS.iter().find(|it| it.1 == kind).expect("it has a header");
-        let trailer = || request.trailing_headers.as_ref()?.read(|it| text(it, name)).flatten();
+        let earlier = || request.extensions.get::<FirstPass>()?.trailers.as_ref();
+        let trailers = request.trailing_headers.as_ref().or_else(earlier);
+        let trailer = || trailers?.read(|it| text(it, name)).flatten();
         let stated = self.claimed.checksum.map(|it| it.text).or_else(trailer);
         if stated.as_ref() != checksum.as_ref().map(|it| &it.text) {
             return Err(s3_error!(BadDigest, "The {name} is not that of the content."));

@@ -11,6 +11,7 @@
 //! | `service`    | the service, which serves only what a signature or a bucket policy allows   |
 //! | `signed`     | what a signature covers: headers, and links of versions 2 and 4             |
 //! | `form`       | uploads by forms of browsers                                                |
+//! | `expires`    | uploads with an `Expires` that is no date                                   |
 //! | `access`     | access keys: whose request it is, and what it may do                        |
 //! | `public`     | bucket policies, and requests without a signature                           |
 //! | `cors`       | cross-origin requests of pages                                              |
@@ -43,6 +44,7 @@ mod conditions;
 mod cors;
 mod deleting;
 mod errors;
+mod expires;
 mod fields;
 mod form;
 mod lifecycle;

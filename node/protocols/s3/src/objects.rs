@@ -38,7 +38,7 @@ const EXTRACT: &str = "snowball-auto-extract";
 
 /// Notes of the requests that store something.
 macro_rules! notes {
-    ($input:expr) => {
+    ($input:expr, $extensions:expr) => {
         $crate::objects::read_notes(
             files::objects::api::ObjectHeaders {
                 content_type: $input.content_type.take(),
@@ -46,7 +46,9 @@ macro_rules! notes {
                 content_encoding: $input.content_encoding.take(),
                 content_language: $input.content_language.take(),
                 cache_control: $input.cache_control.take(),
-                expires: $input.expires.take().and_then(|it| $crate::text::http_date(&it)),
+                expires: $input.expires.take().and_then(|it| $crate::text::http_date(&it)).or_else(
+                    || Some($extensions.get::<$crate::expires::FirstPass>()?.expires.clone()),
+                ),
             },
             $input.metadata.take(),
         )?
@@ -163,7 +165,7 @@ impl Backend {
             Some(xml) => read_form_tags(xml)?,
             None => read_tags(request.input.tagging.as_deref())?,
         };
-        let ObjectNotes { headers, metadata } = notes!(request.input);
+        let ObjectNotes { headers, metadata } = notes!(request.input, request.extensions);
         let condition =
             condition(request.input.if_match.take(), request.input.if_none_match.take())?;
         let (received, verified) = self.receive(owner, &mut request).await?;
@@ -212,7 +214,8 @@ impl Backend {
             ));
         }
         let tags = are_tags_replaced.then(|| read_tags(input.tagging.as_deref())).transpose()?;
-        let replaced = if are_notes_replaced { Some(notes!(input)) } else { None };
+        let replaced =
+            if are_notes_replaced { Some(notes!(input, request.extensions)) } else { None };
         let copy = CopyObject { from, version, to, replaced, tags, etag: None };
         let copy = CopyIf { copy, condition: condition_of(&request.headers)? };
         let (object, done) = self.copy(owner, copy, &input).await?;

@@ -10,10 +10,10 @@ use futures::{StreamExt, TryStreamExt, stream};
 use http::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, ETAG, EXPIRES, LAST_MODIFIED};
 use s3s::dto::{
     GetObjectInput, GetObjectOutput, HeadObjectInput, HeadObjectOutput, Metadata, Range,
-    StreamingBlob, Timestamp, TimestampFormat,
+    StreamingBlob,
 };
 use s3s::header::{X_AMZ_DELETE_MARKER, X_AMZ_VERSION_ID};
-use s3s::{S3Error, S3Request, S3Result, s3_error};
+use s3s::{S3Error, S3Request, S3Response, S3Result, s3_error};
 use sync_wrapper::SyncStream;
 
 use crate::access::owner;
@@ -99,7 +99,7 @@ macro_rules! found {
     }};
 }
 
-/// Sets the fields that both responses have.
+/// Makes the response, with the fields that both have.
 macro_rules! describe {
     ($output:expr, $input:expr, $object:expr, $slice:expr) => {{
         let object: Object = $object;
@@ -116,14 +116,15 @@ macro_rules! describe {
         $output.content_encoding = headers.content_encoding;
         $output.content_language = headers.content_language;
         $output.cache_control = headers.cache_control;
-        $output.expires =
-            headers.expires.and_then(|it| Timestamp::parse(TimestampFormat::HttpDate, &it).ok());
         $output.metadata = Some(write_metadata(object.metadata));
         $output.parts_count = $slice.parts_count;
         if $input.checksum_mode.is_some() && $slice.checksum.is_some() {
             set_checksum!($output, $slice.checksum.as_ref());
             $output.checksum_type = object.checksum.as_ref().map(type_of);
         }
+        // Its field in the output holds only dates.
+        let expires = headers.expires.and_then(|it| Some((EXPIRES, it.try_into().ok()?)));
+        S3Response::with_headers($output, expires.into_iter().collect())
     }};
 }
 
@@ -195,7 +196,7 @@ impl Backend {
     pub(crate) async fn get_object(
         &self,
         request: S3Request<GetObjectInput>,
-    ) -> S3Result<GetObjectOutput> {
+    ) -> S3Result<S3Response<GetObjectOutput>> {
         let (owner, mut input) = (owner(&request)?, request.input);
         let found: FoundObject = found!(self, owner, input);
         let range = input.range.filter(|_| is_range_current(&request.headers, &found.object));
@@ -209,20 +210,18 @@ impl Backend {
             tag_count: i32::try_from(found.object.tags.len()).ok().filter(|it| *it > 0),
             ..GetObjectOutput::default()
         };
-        describe!(output, input, found.object, slice);
-        Ok(output)
+        Ok(describe!(output, input, found.object, slice))
     }
 
     pub(crate) async fn head_object(
         &self,
         request: S3Request<HeadObjectInput>,
-    ) -> S3Result<HeadObjectOutput> {
+    ) -> S3Result<S3Response<HeadObjectOutput>> {
         let (owner, mut input) = (owner(&request)?, request.input);
         let found: FoundObject = found!(self, owner, input);
         let range = input.range.filter(|_| is_range_current(&request.headers, &found.object));
         let slice = self.slice(owner, &found.object, range, input.part_number).await?;
         let mut output = HeadObjectOutput::default();
-        describe!(output, input, found.object, slice);
-        Ok(output)
+        Ok(describe!(output, input, found.object, slice))
     }
 }

@@ -15,6 +15,7 @@ use crate::access::Gate;
 use crate::amend::amend;
 use crate::backend::Dispatcher;
 use crate::cors::CrossOrigin;
+use crate::expires::SecondPass;
 use crate::form::Form;
 use crate::public::Anonymous;
 use crate::requests::{access_key, is_form, is_signed};
@@ -32,10 +33,15 @@ impl Service {
     /// Serves the objects of all accounts, each to those who have one of its keys, or as its policies allow.
     pub(crate) fn new(objects: ObjectClient, gateway: Arc<Gateway>) -> Self {
         let gate = Gate::new(objects.clone(), gateway);
-        let mut builder = S3ServiceBuilder::new(Dispatcher);
-        // Without these two everything would be open to everyone.
-        builder.set_auth(gate.clone());
-        builder.set_access(gate.clone());
+        let guarded = || {
+            let mut builder = S3ServiceBuilder::new(Dispatcher);
+            // Without these two everything would be open to everyone.
+            builder.set_auth(gate.clone());
+            builder.set_access(gate.clone());
+            builder
+        };
+        let mut builder = guarded();
+        builder.set_route(SecondPass(guarded().build()));
         Self { inner: builder.build(), objects, gate }
     }
 

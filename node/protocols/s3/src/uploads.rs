@@ -72,7 +72,7 @@ impl Backend {
     ) -> S3Result<CreateMultipartUploadOutput> {
         let (owner, mut input) = (owner(&request)?, request.input);
         let upload = UploadId(self.objects.id());
-        let ObjectNotes { headers, mut metadata } = notes!(input);
+        let ObjectNotes { headers, mut metadata } = notes!(input, request.extensions);
         let checksum = input.checksum_algorithm.as_ref().map(kind_of).transpose()?;
         metadata
             .extend(input.checksum_type.as_ref().map(|it| type_note(checksum, it)).transpose()?);

@@ -12,7 +12,7 @@ from typing import Any
 
 import boto3
 from botocore import UNSIGNED
-from botocore.auth import S3SigV4QueryAuth
+from botocore.auth import S3SigV4Auth, S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.client import Config
 from botocore.credentials import Credentials
@@ -133,6 +133,41 @@ def links(s3: Any, box: dict[str, str]) -> None:
     assert send("GET", old.generate_presigned_url("get_object", Params=name, ExpiresIn=8 * 86400))[0] == 400
     assert send("GET", link("GET", f"/{bucket}/a").replace("Expires=", "Expires=-"))[0] == 403
     assert refused(old.list_buckets) == "InvalidRequest"
+
+
+def undated(s3: Any, box: dict[str, str]) -> None:
+    """An `Expires` that is no date is stored. The request is verified like any other."""
+    url = f"{URL}/{box['Bucket']}/a"
+
+    def signed(method: str, target: str, body: bytes, headers: dict[str, str]) -> dict[str, str]:
+        request = AWSRequest(method, target, headers, body)
+        if "x-amz-trailer" in headers:
+            request.context["checksum"] = {"request_algorithm": {"in": "trailer"}}
+        S3SigV4Auth(Credentials(TOKEN, TOKEN), "s3", "us-east-1").add_auth(request)
+        return dict(request.headers)
+
+    def stored() -> tuple[bytes, str]:
+        _, body, headers = send("GET", link("GET", f"/{box['Bucket']}/a"))
+        return body, headers["Expires"]
+
+    headers = signed("PUT", url, b"one", {"Expires": "0"})
+    assert send("PUT", url, b"one", headers)[0] == 200 and stored() == (b"one", "0")
+    assert send("PUT", url, b"one", {**headers, "Expires": "-1"})[0] == 403 and send("PUT", url, b"two", headers)[0] >= 400
+    assert send("PUT", f"{URL}/public/{OWNER}/{box['Bucket']}/a", b"two", {"Expires": "0"})[0] == 403 and stored() == (b"one", "0")
+    for expires in ["never", "Thu, 01 Jan 2099 00:00:00 GMT"]:
+        assert send("PUT", link("PUT", f"/{box['Bucket']}/a"), b"two", {"Expires": expires})[0] == 200 and stored() == (b"two", expires)
+
+    framed = {"Expires": "-1", "Content-Encoding": "aws-chunked", "x-amz-decoded-content-length": "1"}
+    for crc32, status in [("AAAAAQ==", 400), ("jNwWgw==", 200)]:
+        body = f"1\r\nx\r\n0\r\nx-amz-checksum-crc32:{crc32}\r\n\r\n".encode()
+        assert send("PUT", url, body, signed("PUT", url, body, {**framed, "x-amz-trailer": "x-amz-checksum-crc32"}))[0] == status
+    assert stored() == (b"x", "-1")
+
+    assert send("POST", f"{url}?uploads", b"", signed("POST", f"{url}?uploads", b"", {"Expires": "soon"}))[0] == 200
+    upload = {**box, "Key": "a", "UploadId": s3.list_multipart_uploads(**box)["Uploads"][0]["UploadId"]}
+    part = {"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"part")["ETag"]}
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+    assert stored() == (b"part", "soon")
 
 
 def forms(s3: Any, box: dict[str, str]) -> None:
@@ -289,7 +324,7 @@ def lost(s3: Any, box: dict[str, str]) -> None:
 def main() -> None:
     """Tries each in a bucket of its own."""
     s3 = client()
-    for use in [promises, conditions, links, forms, uploads, versions, options, public, lost]:
+    for use in [promises, conditions, links, undated, forms, uploads, versions, options, public, lost]:
         s3.create_bucket(Bucket=use.__name__)
         use(s3, {"Bucket": use.__name__})
 
