@@ -88,7 +88,6 @@ fn sent(world: &mut World, line: &Line) -> Option<String> {
     match world.operate(&caller(READER), |cx| sendable(&delivery, cx)) {
         Sendable::Current(mut delivery, _) => delivery.lines.pop().map(|it| it.excerpt),
         Sendable::Obsolete => None,
-        Sendable::Unreachable => panic!("every entity answers here"),
     }
 }
 

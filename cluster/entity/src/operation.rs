@@ -115,6 +115,8 @@ pub enum Done {
     Signature(String),
     /// Of [`Step::Pause`].
     Paused,
+    /// Of any step, during an upgrade: a node of the previous release does not know its query or command.
+    Unsupported,
 }
 
 /// What a broken driver of operations is told when it panics.
@@ -132,16 +134,17 @@ pub struct Operating<'a> {
     caller: &'a Caller,
     done: &'a [Done],
     next: Option<Step>,
+    is_unsupported: bool,
     gathered: Vec<Gathered>,
 }
 
 impl<'a> Operating<'a> {
     /// Begins a run with what became of the steps of the run before.
     pub fn new(caller: &'a Caller, done: &'a [Done]) -> Self {
-        Self { caller, done, next: None, gathered: Vec::new() }
+        Self { caller, done, next: None, is_unsupported: false, gathered: Vec::new() }
     }
 
-    /// The step that a suspended run asked for.
+    /// The step that a suspended run asked for. None if it cannot go on without one that was [`Done::Unsupported`].
     pub fn into_step(self) -> Option<Step> {
         self.next
     }
@@ -179,6 +182,21 @@ impl<'a> Operating<'a> {
     pub fn request(&mut self) -> Result<Id, Stop> {
         let Done::Request(id) = self.step(|| Step::Request)? else { unreachable!("{MISPLACED}") };
         Ok(*id)
+    }
+
+    /// Runs steps whose queries or commands are new in this release. `None` if a node of the previous release leads one
+    /// of their shards: the operation then does what that release did. It must not send another command in the place of
+    /// a new one, because a repeat may meet a new leader, and both would take effect.
+    ///
+    /// # Errors
+    ///
+    /// Those of `steps`.
+    pub fn if_supported<T>(
+        &mut self,
+        steps: impl FnOnce(&mut Self) -> Result<T, Stop>,
+    ) -> Result<Option<T>, Stop> {
+        let result = steps(self);
+        if std::mem::take(&mut self.is_unsupported) { Ok(None) } else { result.map(Some) }
     }
 
     /// Asks one entity.
@@ -328,7 +346,7 @@ impl<'a> Operating<'a> {
 
     /// What a command came to, if it is the next step and has been performed.
     pub(crate) fn called<C: Command>(&mut self) -> Option<Result<C::Reply, C::Error>> {
-        let (first, rest) = self.done.split_first()?;
+        let (first, rest) = self.done.split_first().filter(|it| *it.0 != Done::Unsupported)?;
         self.done = rest;
         let Done::Outcome(outcome) = first else { unreachable!("{MISPLACED}") };
         Some(decode(outcome))
@@ -397,9 +415,13 @@ impl<'a> Operating<'a> {
 
     /// What the next step came to, if it has been performed.
     fn step(&mut self, step: impl FnOnce() -> Step) -> Result<&'a Done, Stop> {
+        if self.is_unsupported {
+            return Err(Stop::Suspended);
+        }
         if let Some((first, rest)) = self.done.split_first() {
             self.done = rest;
-            return Ok(first);
+            self.is_unsupported = matches!(first, Done::Unsupported);
+            return if self.is_unsupported { Err(Stop::Suspended) } else { Ok(first) };
         }
         // A run that goes on although it was suspended asks for nothing more.
         self.next.get_or_insert_with(step);

@@ -7,7 +7,7 @@ use boot::world::SECRET_BYTES;
 use cluster::request::{Answer, Failure, RequestId, Trace};
 use entity::operation::{Done, Operating, Request, STEPS_MAX, Step, Stop};
 use entity::registry::Outcome;
-use entity::{Caller, Data, Id, Problem};
+use entity::{Caller, Data, Id, Problem, Release};
 use runtime::client::Client;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -76,12 +76,17 @@ impl Driver {
                     return Ok(reply);
                 }
                 Err(Stop::Refused(problem)) => return Err(problem),
-                Err(Stop::Suspended) => cx.into_step().expect("suspended for a step"),
+                Err(Stop::Suspended) => {
+                    cx.into_step().ok_or_else(|| Failure::Malformed.problem())?
+                }
             };
             let may_have_happened = taken.calls > 0 || matches!(step, Step::Call(_));
             let performed = timeout_at(drive.deadline, self.perform(drive, step, &mut taken)).await;
             let performed = performed.unwrap_or_else(|_late| Err(too_late(may_have_happened)));
-            done.push(performed.map_err(|problem| after(problem, taken.calls))?);
+            done.push(match performed {
+                Err(problem) if self.is_unsupported(&problem) => Done::Unsupported,
+                performed => performed.map_err(|problem| after(problem, taken.calls))?,
+            });
         }
         Err(INTERNAL
             .because(format!("The operation takes more than {STEPS_MAX} steps. Report it.")))
@@ -141,6 +146,12 @@ impl Driver {
                 Done::Paused
             }
         })
+    }
+
+    /// Whether a step has failed because its shard is led by a node of the previous release.
+    fn is_unsupported(&self, problem: &Problem) -> bool {
+        problem.class == Failure::Malformed.class()
+            && self.client.router().roster().release() < Release::NEWEST
     }
 
     async fn call(

@@ -3,7 +3,7 @@
 use entity::{Answer, Handle, Release, Table, Time, data};
 
 use crate::objects::api::{
-    BucketError, CorsRule, ExpiryRule, SetOptionError, TextPair, Versioning,
+    BucketError, BucketRules, CorsRule, ExpiryRule, SetOptionError, TextPair, Versioning,
 };
 use crate::objects::buckets::find_bucket;
 use crate::objects::expiry::PERIOD;
@@ -142,7 +142,8 @@ impl Handle<SetOption> for Storage {
             BucketOption::Cors(rules) => {
                 (options.cors_names, bucket.rules.cors) =
                     rules.into_iter().map(|it| (it.name, it.rule)).unzip();
-                if options.cors_names.iter().all(Option::is_none) {
+                // Release 2 took rules with names, and kept no names.
+                if options.cors_names.iter().all(Option::is_none) || cx.release() < SINCE {
                     options.cors_names.clear();
                 }
             }
@@ -195,6 +196,28 @@ pub(super) fn remove_bucket(name: &String, cx: &mut Cx<'_>) {
     cx.remove::<Buckets>(name);
     if cx.get::<Options>(name).is_some() {
         cx.remove::<Options>(name);
+    }
+}
+
+impl BucketOption {
+    /// The rules of a bucket with this option, for a leader of release 2, which knows no [`SetOption`].
+    ///
+    /// # Errors
+    ///
+    /// [`SetOptionError::NotFinalized`] if that release cannot store it.
+    pub fn in_release_2(self, mut rules: BucketRules) -> Result<BucketRules, SetOptionError> {
+        match self {
+            Self::Versioning(versioning) => rules.versioning = versioning,
+            Self::Cors(cors) => rules.cors = cors.into_iter().map(|it| it.rule).collect(),
+            Self::Lifecycle(lifecycle) => {
+                let expiry: Option<_> = lifecycle.iter().map(LifecycleRule::as_expiry).collect();
+                rules.expiry = expiry.ok_or(SetOptionError::NotFinalized)?;
+            }
+            Self::Policy(None) => {}
+            Self::Tags(tags) if tags.is_empty() => {}
+            Self::Policy(Some(_)) | Self::Tags(_) => return Err(SetOptionError::NotFinalized),
+        }
+        Ok(rules)
     }
 }
 

@@ -33,8 +33,10 @@ pub fn file_audience(
     file: FileId,
     cx: &mut Operating<'_>,
 ) -> Result<Result<FileAudience, FindFileError>, Stop> {
-    let (mut uses, profile) =
-        cx.ask_both_recent([(LibraryId(owner), ReadUses { file })], [(owner, Profile {})])?;
+    let (uses, profile) = ([(LibraryId(owner), ReadUses { file })], [(owner, Profile {})]);
+    let Some((mut uses, profile)) = cx.if_supported(|cx| cx.ask_both_recent(uses, profile))? else {
+        return Ok(Ok(FileAudience::Untracked));
+    };
     let uses = match uses.remove(0) {
         Ok(uses) => uses,
         Err(refusal) => return Ok(Err(refusal)),
@@ -53,7 +55,9 @@ pub fn file_audience(
         }
     }
     let is_reviewer = match *cx.caller() {
-        Caller::Account(account) => reviews(UserId(account), file, cx)?,
+        Caller::Account(account) => {
+            cx.if_supported(|cx| reviews(UserId(account), file, cx))? == Some(true)
+        }
         Caller::Operator => true,
         Caller::Anyone | Caller::Entity(_) | Caller::Itself => false,
     };

@@ -41,8 +41,6 @@ pub enum Sendable {
     Current(Box<Delivery>, Handles),
     /// Sends nothing: all of it was read, withdrawn, or is closed to the user.
     Obsolete,
-    /// Tries again later: the inbox did not answer.
-    Unreachable,
 }
 
 /// Brings a delivery up to date just before it is sent. The caller is its user.
@@ -56,9 +54,8 @@ pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable,
     }
     // Lines without an actor have no text of a user, and codes and reset links are in no inbox.
     let is_of_user = |it: &&Line| !it.actors.is_empty() && it.category.as_str() != PASSWORD_RESET;
-    let asked = delivery.lines.iter().filter(is_of_user).map(|it| it.notification).collect();
-    let Some(known) = current(asked, cx)? else { return Ok(Sendable::Unreachable) };
     let (of_users, others): (Vec<_>, Vec<_>) = delivery.lines.iter().partition(is_of_user);
+    let known = tracked(&of_users, cx)?;
     let mut found: Vec<_> = others.into_iter().cloned().map(unread).collect();
     found.extend(of_users.into_iter().filter(|it| known.is_untracked(it)).cloned().map(untracked));
     found.extend(known.items.into_iter().filter(|it| !it.listed.is_read));
@@ -79,6 +76,21 @@ pub fn sendable(delivery: &Delivery, cx: &mut Operating<'_>) -> Result<Sendable,
         return Ok(Sendable::Obsolete);
     }
     Ok(Sendable::Current(Box::new(Delivery { lines, ..delivery.clone() }), handles))
+}
+
+/// What the inbox of the caller knows of some lines. A leader of release 2 tracks none.
+fn tracked(lines: &[&Line], cx: &mut Operating<'_>) -> Result<FoundNotifications, Stop> {
+    if lines.is_empty() {
+        return Ok(FoundNotifications::default());
+    }
+    let inbox = InboxId(UserId(cx.account()?));
+    let asked: BTreeSet<_> = lines.iter().map(|it| it.notification).collect();
+    let find = FindNotifications { notifications: asked.into_iter().collect() };
+    let Some(Ok(found)) = cx.if_supported(|cx| cx.ask(&inbox, &find))? else {
+        let unlisted = lines.iter().map(|it| it.category.clone()).collect();
+        return Ok(FoundNotifications { unlisted, ..FoundNotifications::default() });
+    };
+    Ok(found)
 }
 
 /// Those of some notifications that the caller still has. `None` if the inbox does not answer, as on a node of release 2.

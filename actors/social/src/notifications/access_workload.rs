@@ -161,7 +161,6 @@ fn sent(copy: &ListedLine, reader: &Caller, view: &mut View<'_>) -> Result<Optio
     match view.run(reader, |cx| sendable(&delivery, cx))? {
         Sendable::Current(mut delivery, _) => Ok(delivery.lines.pop().map(|it| it.excerpt)),
         Sendable::Obsolete => Ok(None),
-        Sendable::Unreachable => Err("the inbox does not answer".to_owned()),
     }
 }
 

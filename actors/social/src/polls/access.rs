@@ -122,5 +122,9 @@ pub fn check_attachable(poll: PollId, cx: &mut Operating<'_>) -> Result<(), Stop
 }
 
 fn origin(poll: PollId, cx: &mut Operating<'_>) -> Result<PollOrigin, Stop> {
-    Ok(cx.ask_many_recent([(poll, ReadOrigin {})])?.pop().expect("one answer for each question")?)
+    let Some(mut origins) = cx.if_supported(|cx| cx.ask_many_recent([(poll, ReadOrigin {})]))?
+    else {
+        return Ok(PollOrigin::default());
+    };
+    Ok(origins.pop().expect("one answer for each question")?)
 }

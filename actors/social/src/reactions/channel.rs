@@ -68,9 +68,8 @@ impl Channel for PostChannel {
     }
 
     fn authorizes(post: &PostId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
-        if let Some(author) =
-            thread::author(*post, cx)?.filter(|_| !probe::mutant!(SubscriberUnchecked))
-        {
+        let author = cx.if_supported(|cx| thread::author(*post, cx))?.flatten();
+        if let Some(author) = author.filter(|_| !probe::mutant!(SubscriberUnchecked)) {
             thread::read_thread(PostRef { author, post: *post }, &mut Reader::cached(cx), cx)?;
         }
         Ok(true)

@@ -9,7 +9,7 @@ use crate::notifications::api::{InboxId, Notice, Notify};
 use crate::posts::api::{
     PostCard, PostId, PostRef, PostView, Reader, UnknownPostError, blocked_answers, cards,
 };
-use crate::reactions::api::ReactorId;
+use crate::reactions::api::{FindParent, Parent, ReactorId};
 use crate::reactions::comments::CommentsBelow;
 use crate::reactions::post::{ReactedPost, Users};
 
@@ -218,7 +218,7 @@ pub(super) fn read_thread(
     }
     reader.check_blocked(of.author, cx)?;
     let is_open = reader.is_gone(of, cx)?
-        && author(of.post, cx)? == Some(of.author)
+        && cx.if_supported(|cx| author(of.post, cx))?.is_none_or(|it| it == Some(of.author))
         && (reader.user() == Some(of.author) || !place(of.post, cx)?.is_restricted);
     if is_open { Ok(None) } else { Err(UnknownPostError::Unknown.into()) }
 }
@@ -236,13 +236,23 @@ pub(super) fn author(post: PostId, cx: &mut Operating<'_>) -> Result<Option<User
 
 /// The place of a post, as it was a second ago at most.
 pub(super) fn place(post: PostId, cx: &mut Operating<'_>) -> Result<ThreadPlace, Stop> {
-    cached(post, ReadPlace {}, cx)
+    Ok(places_of(&[post], cx)?.pop().expect("one answer for each question"))
 }
 
 /// As [`place`], for many posts in one step.
 pub(super) fn places(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<ThreadPlace>, Stop> {
-    let places = cx.ask_many_recent(posts.iter().map(|it| (it.post, ReadPlace {})))?;
-    Ok(places.into_iter().flatten().collect())
+    places_of(&posts.iter().map(|it| it.post).collect::<Vec<_>>(), cx)
+}
+
+fn places_of(posts: &[PostId], cx: &mut Operating<'_>) -> Result<Vec<ThreadPlace>, Stop> {
+    let asked = posts.iter().map(|it| (*it, ReadPlace {}));
+    if let Some(places) = cx.if_supported(|cx| cx.ask_many_recent(asked))? {
+        return Ok(places.into_iter().flatten().collect());
+    }
+    let parents = cx.ask_many_recent(posts.iter().map(|it| (*it, FindParent {})))?;
+    let place =
+        |Parent { reply_to }| ThreadPlace { reply_to, is_restricted: false, is_hidden: false };
+    Ok(parents.into_iter().flatten().map(place).collect())
 }
 
 fn cached<Q: Query<Error = Never>>(

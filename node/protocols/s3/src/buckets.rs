@@ -1,9 +1,10 @@
 //! Buckets, their versioning and their CORS rules.
 
+use entity::Refusal;
 use files::objects::api::{
-    AbortUpload, BucketOption, BucketOptions, BucketView, CorsRule, CreateBucket, DeleteBucket,
-    ListBuckets, ListUploads, ListVersions, NamedCorsRule, PageVersions, ReadBucket, ReadOptions,
-    SetOption, StorageId, Versioning,
+    AbortUpload, BucketOption, BucketOptions, BucketView, ConfigureBucket, CorsRule, CreateBucket,
+    DeleteBucket, ListBuckets, ListUploads, ListVersions, NamedCorsRule, PageVersions, ReadBucket,
+    ReadOptions, SetOption, StorageId, Versioning,
 };
 use s3s::dto::{
     Bucket, BucketVersioningStatus, CORSConfiguration, CORSRule, CreateBucketConfiguration,
@@ -18,7 +19,7 @@ use s3s::{S3Request, S3Result, s3_error};
 
 use crate::access::owner;
 use crate::backend::Backend;
-use crate::errors::failed;
+use crate::errors::{failed, is_unsupported};
 use crate::fields::judge;
 use crate::lists::{limit, write_owner};
 use crate::text::timestamp;
@@ -119,7 +120,14 @@ impl Backend {
         owner: StorageId,
         bucket: String,
     ) -> S3Result<BucketOptions> {
-        self.objects.ask(owner, &ReadOptions { bucket }).await.map_err(failed)
+        match self.objects.ask(owner, &ReadOptions { bucket: bucket.clone() }).await {
+            Err(problem) if is_unsupported(&problem) => {
+                let expiry = self.bucket(owner, bucket).await?.rules.expiry;
+                let lifecycle = expiry.into_iter().map(Into::into).collect();
+                Ok(BucketOptions { lifecycle, ..BucketOptions::default() })
+            }
+            read => read.map_err(failed),
+        }
     }
 
     pub(crate) async fn set(
@@ -128,7 +136,17 @@ impl Backend {
         bucket: String,
         option: BucketOption,
     ) -> S3Result<()> {
-        self.objects.call(owner, &SetOption { bucket, option }).await.map_err(failed)
+        let set = SetOption { bucket, option };
+        match self.objects.call(owner, &set).await {
+            Err(problem) if is_unsupported(&problem) => {
+                let SetOption { bucket, option } = set;
+                let rules = self.bucket(owner, bucket.clone()).await?.rules;
+                let rules = option.in_release_2(rules).map_err(|it| failed(it.problem()))?;
+                self.objects.call(owner, &ConfigureBucket { bucket, rules }).await
+            }
+            done => done,
+        }
+        .map_err(failed)
     }
 
     pub(crate) async fn get_bucket_versioning(

@@ -20,6 +20,11 @@ pub(crate) fn failed(problem: Problem) -> S3Error {
     error
 }
 
+/// Whether a leader of the previous release does not know a query or command.
+pub(crate) fn is_unsupported(problem: &Problem) -> bool {
+    problem.class.code == "malformed"
+}
+
 /// The S3 error for reading a part after the last one.
 pub(crate) fn no_part(last: usize) -> S3Error {
     let message = format!("The last part of the object is {last}.");

@@ -15,7 +15,7 @@ use s3s::{S3Request, S3Result, s3_error};
 use crate::access::owner;
 use crate::backend::Backend;
 use crate::checksums::algorithm_of;
-use crate::errors::failed;
+use crate::errors::{failed, is_unsupported};
 use crate::text::{Encoding, decode, encode, etag, read_version, timestamp, write_version};
 
 /// The only storage class.
@@ -179,9 +179,7 @@ impl Backend {
         page: &PageVersions,
     ) -> S3Result<VersionList> {
         match self.objects.ask(owner, page).await {
-            Err(problem) if problem.class.code == "malformed" => {
-                self.objects.ask(owner, &page.list).await
-            }
+            Err(problem) if is_unsupported(&problem) => self.objects.ask(owner, &page.list).await,
             found => found,
         }
         .map_err(failed)

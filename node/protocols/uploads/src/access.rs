@@ -2,7 +2,6 @@
 
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::Response;
-use cluster::request::Failure;
 use entity::route::Access;
 use entity::{Caller, Operating, Problem, Stop};
 use files::media::api::{FileAudience, ViewerKey};
@@ -46,8 +45,6 @@ pub async fn authorize(
     rule: impl Fn(&mut Operating<'_>) -> Result<FileAudience, Stop>,
 ) -> Result<FileAudience, Problem> {
     match pass.run(&rule).await {
-        // A node of release 2 leads the shard, so no file has recorded uses yet.
-        Err(problem) if problem.class == Failure::Malformed.class() => Ok(FileAudience::Untracked),
         Err(problem) if problem.class.status == 404 && has_credentials(headers) => {
             pass.identify(headers).await?;
             pass.run(&rule).await

@@ -189,6 +189,5 @@ async fn current(delivery: &Delivery, driver: &Driver) -> Result<(Delivery, Hand
     match read.map_err(|problem| NotSent::later(problem.detail))? {
         Sendable::Current(delivery, handles) => Ok((*delivery, handles)),
         Sendable::Obsolete => Err(NotSent::Refused("it was read or withdrawn".to_owned())),
-        Sendable::Unreachable => Err(NotSent::later("the inbox does not answer")),
     }
 }
