@@ -46,9 +46,18 @@ impl Files {
     /// Opens or creates the folder, and drops the uploads that a restart has broken off.
     pub(crate) fn new(folder: &Path) -> io::Result<Self> {
         or_absent(fs::remove_dir_all(folder.join(STAGING)))?;
-        fs::create_dir_all(folder.join(STAGING))?;
-        folder.ancestors().take(3).filter(|it| it.is_dir()).try_for_each(sync)?;
-        Ok(Self(folder.to_owned()))
+        let files = Self(folder.to_owned());
+        files.create()?;
+        Ok(files)
+    }
+
+    /// Creates the folder unless it is there. It can vanish under a running node, if it has a disk of its own.
+    pub(crate) fn create(&self) -> io::Result<()> {
+        if self.0.join(STAGING).is_dir() {
+            return Ok(());
+        }
+        fs::create_dir_all(self.0.join(STAGING))?;
+        self.0.ancestors().take(3).filter(|it| it.is_dir()).try_for_each(sync)
     }
 
     fn staged(&self, upload: u64) -> PathBuf {
@@ -161,7 +170,7 @@ impl Opened<'_> {
         self.file.read_exact_at(&mut frames, first * FRAME_BYTES).map_err(damaged)?;
         for (number, frame) in (first..).zip(frames.chunks(BLOCK_BYTES + SUM_BYTES)) {
             let (block, stored) = frame.split_at(frame.len() - SUM_BYTES);
-            if stored != sum(self.name, number, block) {
+            if stored != sum(self.name, number, block) && !probe::mutant!(BlobUnverified) {
                 return Err(damaged(format!("the checksum of block {number} is wrong")));
             }
             let within = |it: u64| index(it.saturating_sub(number * block_bytes)).min(block.len());

@@ -10,7 +10,6 @@ use futures::TryStreamExt;
 use futures::future::{join_all, try_join_all};
 
 use crate::cluster::View;
-use crate::files::Files;
 use crate::name::{Name, PARTITIONS};
 use crate::node::Replicas;
 use crate::upload::Upload;
@@ -141,6 +140,7 @@ impl Replicas {
             try_join_all(homes.iter().map(|it| self.send(*it, keep.clone().into(), facts.size)));
         let removed = match confirmed.await {
             Ok(_) => self.remove(name.clone()).await,
+            Err(_) if probe::mutant!(BlobRemovedEarly) => self.remove(name.clone()).await,
             Err(error) => Err(error),
         };
         self.0.state.with(|it| it.leaving.remove(name));
@@ -161,7 +161,13 @@ impl Pass<'_> {
     async fn run(mut self) -> Option<io::Error> {
         let replicas = self.replicas;
         self.note(replicas.drop_stale_uploads().await);
-        for partition in self.note(replicas.disk(Files::partitions).await).unwrap_or_default() {
+        let found = replicas.disk(|files| files.create().and_then(|()| files.partitions())).await;
+        let mut partitions = BTreeSet::from_iter(self.note(found).unwrap_or_default());
+        // Those whose folders have vanished are counted again too.
+        replicas.0.state.with(|state| {
+            partitions.extend(state.tallies.iter().filter(|it| it.1.count > 0).map(|it| *it.0));
+        });
+        for partition in partitions {
             if !self.view.is_like(&replicas.0.cluster.view()) {
                 return Some(io::Error::other("the nodes have changed"));
             }

@@ -76,14 +76,14 @@ impl Upload {
             };
             let mut commits: FuturesUnordered<_> = targets.map(commit).collect();
             let (mut synced, mut failure) = (0, None);
-            while synced < quorum(self.copies)
+            let needed = if probe::mutant!(BlobAckEarly) { 1 } else { quorum(self.copies) };
+            while synced < needed
                 && let Some(commit) = commits.next().await
             {
                 synced += usize::from(commit.is_ok());
                 failure = commit.err().or(failure);
             }
-            let outcome =
-                if synced < quorum(self.copies) { Err(self.too_few(failure)) } else { Ok(()) };
+            let outcome = if synced < needed { Err(self.too_few(failure)) } else { Ok(()) };
             // The caller may have gone.
             acknowledge.send(outcome).ok();
             synced += commits.filter(|it| ready(it.is_ok())).count().await;

@@ -16,12 +16,17 @@ use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt};
+use probe::{Mutant, Setting};
 use replicas::cluster::{Cluster, View};
 use replicas::{Replicas, Setup};
 use tasks::{Drift, NodeContext, Offload, Shared};
+use testkit::by_day_or_night;
 use tokio::time::{sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
+
+/// Seeds by day. They are clean, and among them each mutant is found.
+const SEEDS: u64 = 16;
 
 struct World {
     folder: PathBuf,
@@ -35,6 +40,7 @@ struct State {
     /// What each node believes.
     rosters: BTreeMap<u32, Arc<Roster>>,
     full: BTreeSet<u32>,
+    zones: BTreeMap<u32, String>,
     /// Of 100 messages.
     lost: u64,
 }
@@ -106,7 +112,8 @@ impl World {
         let mut roster = Roster::default();
         (roster.cluster.copies, roster.cluster.release) = (copies, 3);
         for (number, &weight) in (1..).zip(weights) {
-            let (name, zone, address) = Default::default();
+            let (name, address) = Default::default();
+            let zone = self.state.with(|it| it.zones.get(&number).cloned()).unwrap_or_default();
             let record = NodeRecord { name, disk: 0, zone, weight, address, release: 3 };
             roster.nodes.insert(NodeId(number), record);
         }
@@ -266,6 +273,31 @@ async fn another_node_stands_in_for_a_full_one_until_it_has_room() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn copies_are_in_different_zones_and_outlast_one() {
+    let world = World::new("zones", 1, 3, &[100; 5]);
+    let zones: BTreeMap<_, _> = (1..).zip(["x", "x", "y", "y", "z"].map(str::to_owned)).collect();
+    let is_spread = |blob| world.copies(blob).keys().map(|it| &zones[it]).eq(["x", "y", "z"]);
+    for blob in 0..8 {
+        world.put(1, blob, 9).await.unwrap();
+    }
+    sleep(5 * SECOND).await;
+    assert!(!(0..8).all(is_spread), "there are no zones yet");
+    world.state.with(|it| it.zones.clone_from(&zones));
+    (1..=5).for_each(|node| world.tell(node, 3, &[100; 5]));
+    sleep(120 * SECOND).await;
+    assert!((0..8).all(is_spread));
+
+    (1..=2).for_each(|node| world.kill(node));
+    for blob in 0..8 {
+        assert_eq!(world.get(5, blob).await.unwrap(), content(blob, 9));
+        world.put(3, 8 + blob, 9).await.unwrap();
+    }
+    (1..=2).for_each(|node| world.start(node));
+    sleep(120 * SECOND).await;
+    assert!((0..16).all(is_spread), "stand-ins have handed over");
+}
+
+#[tokio::test(start_paused = true)]
 async fn no_copy_goes_before_its_successor_is_sound() {
     let world = World::new("successor", 1, 1, &[100, 0]);
     world.put(1, 1, 9).await.unwrap();
@@ -294,54 +326,121 @@ async fn two_nodes_that_hand_a_blob_to_each_other_keep_a_copy() {
     }
 }
 
+/// What a seed can find.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Wrong {
+    /// A write was acknowledged that no majority has.
+    NoMajority,
+    /// A blob has fewer copies than it was written with.
+    CopyLost,
+    /// A read has returned other bytes than were written.
+    OtherBytes,
+    /// After the faults a blob cannot be read, or is not where it belongs.
+    Unsettled,
+}
+
+fn check(holds: bool, otherwise: Wrong) -> Result<(), Wrong> {
+    holds.then_some(()).ok_or(otherwise)
+}
+
+/// The weights while a node is drained.
+fn without(drained: u32, nodes: u32) -> Vec<u32> {
+    (1..=nodes).map(|it| 100 * u32::from(it != drained)).collect()
+}
+
 /// Runs faults for some minutes. Then all nodes learn the same weights, and every blob has to be where it belongs.
-async fn run(seed: u64) {
+async fn run(name: &str, seed: u64) -> Result<(), Wrong> {
     let (copies, nodes) = if seed.is_multiple_of(2) { (1, 2) } else { (3, 5) };
-    let world = World::new("faults", seed, copies, &vec![100; nodes as usize]);
-    let any = || u32::try_from(world.draw(nodes.into())).unwrap() + 1;
-    let without =
-        |drained: u32| (1..=nodes).map(|it| 100 * u32::from(it != drained)).collect::<Vec<_>>();
-    let mut written = BTreeMap::new();
+    let world = World::new(name, seed, copies, &vec![100; nodes as usize]);
     world.state.with(|it| it.lost = seed % 5);
-    for step in 0..120 {
-        let node = any();
-        match world.draw(12) {
-            0 => world.kill(node),
-            1..=3 => world.start(node),
-            4 if world.state.with(|it| it.running.contains_key(&node)) => {
-                if world.put(node, step, 99).await.is_ok() {
-                    written.insert(step, world.copies(step).len().min(usize::from(copies)));
-                    assert!(written[&step] > usize::from(copies / 2), "seed {seed}: no majority");
-                }
-            }
-            _ => world.tell(node, copies, &without(any())),
-        }
-        sleep(Duration::from_millis(world.draw(1_500))).await;
-        for (blob, before) in &written {
-            assert!(world.copies(*blob).len() >= *before, "seed {seed}: blob {blob} lost a copy");
-        }
-    }
-    world.state.with(|it| it.lost = 0);
-    for node in 1..=nodes {
-        world.tell(node, copies, &without(1));
-        if !world.state.with(|it| it.running.contains_key(&node)) {
-            world.start(node);
-        }
-    }
-    sleep(300 * SECOND).await;
-    for blob in written.into_keys() {
-        assert_eq!(world.get(1, blob).await.unwrap(), content(blob, 99), "seed {seed}");
-        assert_eq!(world.copies(blob).len(), usize::from(copies), "seed {seed}: blob {blob}");
-    }
-    let reports = (1..=nodes).map(|it| world.store(it).report()).collect::<Vec<_>>();
-    let is_well = reports.iter().all(|it| it.is_checked && it.under_replicated == 0);
-    assert!(is_well && reports[0].count == 0, "seed {seed}: {reports:?}");
+    let ran = match world.suffer(copies, nodes).await {
+        Ok(blobs) => world.settle(copies, nodes, blobs).await,
+        Err(wrong) => Err(wrong),
+    };
     (1..=nodes).for_each(|it| world.kill(it));
+    ran
+}
+
+impl World {
+    fn runs(&self, node: u32) -> bool {
+        self.state.with(|it| it.running.contains_key(&node))
+    }
+
+    /// Writes and reads under faults. Returns the blobs that were acknowledged.
+    async fn suffer(self: &Arc<Self>, copies: u8, nodes: u32) -> Result<Vec<u64>, Wrong> {
+        let any = || u32::try_from(self.draw(nodes.into())).unwrap() + 1;
+        let (mut written, mut damaged) = (BTreeMap::new(), BTreeSet::new());
+        for step in 0..140 {
+            let (node, last) = (any(), written.keys().next_back().copied());
+            match (self.draw(14), last) {
+                (0, _) => self.kill(node),
+                (1..=3, _) => self.start(node),
+                (4, _) if self.runs(node) => {
+                    if self.put(node, step, 99).await.is_ok() {
+                        written.insert(step, self.copies(step).len().min(usize::from(copies)));
+                        check(written[&step] > usize::from(copies / 2), Wrong::NoMajority)?;
+                    }
+                }
+                (5 | 6, Some(blob)) if self.runs(node) => {
+                    if copies > 1 && self.copies(blob).contains_key(&node) && damaged.insert(blob) {
+                        self.flip(node, blob, 7);
+                    }
+                    let read = self.get(node, blob).await.ok();
+                    check(read.is_none_or(|it| it == content(blob, 99)), Wrong::OtherBytes)?;
+                }
+                _ => self.tell(node, copies, &without(any(), nodes)),
+            }
+            sleep(Duration::from_millis(self.draw(1_500))).await;
+            check(written.iter().all(|it| self.copies(*it.0).len() >= *it.1), Wrong::CopyLost)?;
+        }
+        Ok(written.into_keys().collect())
+    }
+
+    /// Ends the faults, and drains node 1.
+    async fn settle(
+        self: &Arc<Self>,
+        copies: u8,
+        nodes: u32,
+        blobs: Vec<u64>,
+    ) -> Result<(), Wrong> {
+        self.state.with(|it| it.lost = 0);
+        for node in 1..=nodes {
+            self.tell(node, copies, &without(1, nodes));
+            if !self.runs(node) {
+                self.start(node);
+            }
+        }
+        sleep(300 * SECOND).await;
+        let reports = (1..=nodes).map(|it| self.store(it).report()).collect::<Vec<_>>();
+        let is_well = reports.iter().all(|it| it.is_checked && it.under_replicated == 0);
+        check(is_well && reports[0].count == 0, Wrong::Unsettled)?;
+        for blob in blobs {
+            let read = self.get(1, blob).await.or(Err(Wrong::Unsettled))?;
+            check(read == content(blob, 99), Wrong::OtherBytes)?;
+            check(self.copies(blob).len() == usize::from(copies), Wrong::Unsettled)?;
+        }
+        Ok(())
+    }
 }
 
 #[tokio::test(start_paused = true)]
 async fn no_blob_loses_a_copy_whatever_the_nodes_believe() {
-    for seed in 0..20 {
-        run(seed).await;
+    for seed in 0..by_day_or_night(SEEDS, 500) {
+        assert_eq!(run("faults", seed).await, Ok(()), "seed {seed}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_mutant_is_detected() {
+    let expected: [_; Mutant::OF_BLOBS.len()] =
+        [Wrong::NoMajority, Wrong::CopyLost, Wrong::OtherBytes];
+    'mutants: for (mutant, expected) in Mutant::OF_BLOBS.into_iter().zip(expected) {
+        let _in_force = Setting { mutant: Some(mutant), ..Setting::default() }.enforce();
+        for seed in 0..SEEDS {
+            if run("mutants", seed).await == Err(expected) {
+                continue 'mutants;
+            }
+        }
+        panic!("{mutant:?} survives");
     }
 }
