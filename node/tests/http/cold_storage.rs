@@ -1,6 +1,6 @@
 //! Cold storage: unread files move to a second folder, and are served from there.
 //!
-//! Covers: `blobs`, `objects`.
+//! Covers: `blobs`, `objects`, `storage`.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -19,20 +19,19 @@ use crate::rig::{Rig, ask, folder, quick};
 
 const MONTH: Duration = Duration::from_hours(30 * 24);
 
-/// All blobs in a folder, by name.
-fn blobs(folder: &Path) -> Vec<PathBuf> {
-    let below = |folder: &Path| -> Vec<PathBuf> {
-        let entries = fs::read_dir(folder).into_iter().flatten();
-        entries.map(|it| it.expect("the folder is ours").path()).collect()
-    };
-    let mut blobs: Vec<_> = below(&folder.join("blobs")).iter().flat_map(|it| below(it)).collect();
-    blobs.sort();
-    blobs
+/// All files below a folder.
+fn files_in(folder: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(folder).into_iter().flatten();
+    let paths = entries.map(|it| it.expect("the folder is ours").path());
+    paths.flat_map(|it| if it.is_dir() { files_in(&it) } else { vec![it] }).collect()
 }
 
-fn id_of(blob: &Path) -> BlobId {
-    let name = blob.file_name().and_then(|it| it.to_str()).expect("a name");
-    BlobId(name.parse().expect("blobs are called by ids"))
+/// The blobs of a place, or the copies of a node. The name of a copy has its id behind a full stop.
+fn blobs(folder: &Path) -> Vec<BlobId> {
+    let id = |file: &PathBuf| file.file_name()?.to_str()?.rsplit('.').next()?.parse().ok();
+    let mut ids: Vec<Id> = files_in(folder).iter().filter_map(id).collect();
+    ids.sort();
+    ids.into_iter().map(BlobId).collect()
 }
 
 /// Makes a file many years old.
@@ -60,12 +59,22 @@ async fn wait(is_done: impl AsyncFn() -> bool) {
 }
 
 #[tokio::test]
-async fn unread_files_move_and_are_served() {
-    let places = folder(&format!("cold-{}", std::process::id()));
-    let (first, cold) = (places.join("first"), places.join("cold"));
-    let config = quick().with("blobs", "place", first.display().to_string());
+async fn unread_files_move_from_a_folder() {
+    unread_files_move_and_are_served(Some(folder("cold-first"))).await;
+}
+
+#[tokio::test]
+async fn unread_files_move_from_the_disks_of_the_nodes() {
+    unread_files_move_and_are_served(None).await;
+}
+
+async fn unread_files_move_and_are_served(place: Option<PathBuf>) {
+    let cold = folder(if place.is_some() { "cold-of-place" } else { "cold-of-nodes" });
+    let setting = place.as_ref().map(|it| it.display().to_string()).unwrap_or_default();
+    let config = quick().with("blobs", "place", setting);
     let config = config.with("blobs", "cold_place", cold.display().to_string());
     let rig = Rig::start(&config.with("blobs", "cold_after_days", 7)).await;
+    let first = place.unwrap_or_else(|| rig.data.join("blobs"));
     let ann = rig.register("ann").await;
     let contents = ["a", "b"].map(|it| it.repeat(20_000));
     let mut files = Vec::new();
@@ -74,8 +83,7 @@ async fn unread_files_move_and_are_served() {
     }
 
     let owner = StorageId(UserId(ann.id.parse::<Id>().expect("an id")));
-    let stored = blobs(&first);
-    let all: Vec<BlobId> = stored.iter().map(|it| id_of(it)).collect();
+    let all = blobs(&first);
     wait(async || {
         // The worker has read both.
         let find = FindReads { blobs: all.clone() };
@@ -85,10 +93,10 @@ async fn unread_files_move_and_are_served() {
     .await;
     let forget = ForgetReads { blobs: vec![all[0]] };
     calls::call(&rig.client, &owner, &forget).await.expect("it answers").expect("no refusal");
-    stored.iter().chain([&first.join("cold-store-id")]).for_each(|it| age(it));
+    files_in(&first).iter().for_each(|it| age(it));
     run(&rig, "objects.tier", async || blobs(&first).len() == 1).await;
-    assert_eq!(blobs(&first), stored[1..], "what was read has stayed");
-    assert_eq!(blobs(&cold).iter().map(|it| id_of(it)).collect::<Vec<_>>(), all[..1]);
+    assert_eq!(blobs(&first), all[1..], "what was read has stayed");
+    assert_eq!(blobs(&cold), all[..1]);
 
     for (file, content) in files.iter().zip(&contents) {
         let part = |name: &str| file[name].as_str().expect("an id").to_owned();
