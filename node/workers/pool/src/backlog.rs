@@ -20,6 +20,9 @@ use crate::worker::Failure;
 /// Commands of one probe job that are under way at once.
 const COMMANDS_AT_ONCE: usize = 128;
 
+/// The same for commands with many jobs each. More would only wait, and time out on a busy machine.
+const BATCHES_AT_ONCE: usize = 16;
+
 /// Jobs that are spread over the partitions together. Each partition rarely gets more than fit into one command.
 const FILLED_AT_ONCE: u64 = 600;
 
@@ -65,7 +68,7 @@ pub(crate) async fn fill(
         batches.collect::<Vec<_>>()
     });
     let sent = iter(batches).map(|(partition, jobs)| send(client, partition, jobs));
-    sent.buffer_unordered(COMMANDS_AT_ONCE).try_collect().await
+    sent.buffer_unordered(BATCHES_AT_ONCE).try_collect().await
 }
 
 /// Enqueues a number of jobs, and leases and finishes as many of those that wait for longest: in each
