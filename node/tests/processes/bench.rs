@@ -85,7 +85,8 @@ impl Bench {
 
     /// Waits until it has ended; yields how, and what it has said on both streams.
     fn end(&mut self) -> (ExitStatus, String, String) {
-        for _ in 0..POLLS_MAX {
+        // A bench has several steps, each of which may be slow on a busy machine.
+        for _ in 0..5 * POLLS_MAX {
             if let Some(status) = self.process.try_wait().expect("it is ours") {
                 let (mut out, mut error) = (String::new(), String::new());
                 let Child { stdout, stderr, .. } = &mut self.process;
@@ -158,11 +159,44 @@ fn files_are_measured() {
     let (status, out, error) = bench.end();
     assert!(status.success(), "{status}: {error}");
     let figures = out.lines().map(|it| serde_json::from_str::<Figure>(it).expect(it));
-    let rates: Vec<_> = figures.filter(|it| it.metric != "stolen").collect();
+    let rates: Vec<_> =
+        figures.filter(|it| !["stolen", "upload_memory"].contains(&&*it.metric)).collect();
     assert!(!rates.is_empty() && rates.iter().all(|it| it.value > 0.0), "{rates:?}");
-    for metric in ["peak_memory", "last_pages"] {
+    for metric in ["peak_memory", "share", "last_pages", "emptying_cpu"] {
         assert!(rates.iter().any(|it| it.metric == metric), "{metric}: {rates:?}");
     }
+}
+
+/// Runs a bench on three nodes. Returns its figures by metric and case, as in `rate calm`.
+fn measure(bench: &str, arguments: &str) -> BTreeMap<String, f64> {
+    let line = format!("{bench} --spawn 3 --shards 1 --json {arguments}");
+    let mut bench = Bench::start(&format!("bench-{bench}"), &line.split(' ').collect::<Vec<_>>());
+    let (status, out, error) = bench.end();
+    assert!(status.success(), "{status}: {error}");
+    assert_eq!((bench.files(), bench.processes()), (vec![], vec![]));
+    let figures = out.lines().map(|it| serde_json::from_str::<Figure>(it).expect(it));
+    figures.map(|it| (format!("{} {}", it.metric, it.case).trim().to_owned(), it.value)).collect()
+}
+
+#[test]
+fn no_request_fails_during_a_drain() {
+    let figures = measure("drain", "--rate 50 --rounds 1 --seconds 1");
+    assert!(figures["errors"] < 1.0, "{figures:?}");
+    assert!(figures["rate calm"] > 0.0 && figures["pause_p99_ms drain"] > 0.0, "{figures:?}");
+}
+
+#[test]
+fn sockets_miss_nothing_during_a_restart() {
+    let figures = measure("rolling", "--sockets 10 --restarts 1");
+    assert!(["lost", "duplicates", "errors"].iter().all(|it| figures[*it] < 1.0), "{figures:?}");
+    assert!(figures["resumed"] >= 10.0 && figures["deliveries"] >= 10.0, "{figures:?}");
+}
+
+#[test]
+fn throughput_is_measured_during_a_backup_and_a_join() {
+    let figures = measure("backup", "--rows 1 --blobs 1 --in-flight 1 --rounds 1 --seconds 1");
+    assert!(["share backup", "share join"].iter().all(|it| figures[*it] >= 0.0), "{figures:?}");
+    assert!(figures["rate calm"] > 0.0 && figures["errors"] < 1.0, "{figures:?}");
 }
 
 #[test]

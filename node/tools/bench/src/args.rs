@@ -16,8 +16,10 @@ use super::figure::{Figure, heading};
 use super::progress::Progress;
 use super::push::Push;
 use super::served::ServedError;
+use super::served::backup::Backup;
 use super::served::broadcast::Broadcast;
 use super::served::chat::Chat;
+use super::served::drain::Drain;
 use super::served::durable::Durable;
 use super::served::failover::Failover;
 use super::served::feed::Feed;
@@ -25,6 +27,7 @@ use super::served::files::Files;
 use super::served::jobs::Jobs;
 use super::served::limits::Limits;
 use super::served::restart::Restart;
+use super::served::rolling::Rolling;
 use super::served::sockets::Sockets;
 use super::served::video::Video;
 use super::stopping::unless_stopped;
@@ -44,12 +47,14 @@ pub struct Bench {
 
 const EXAMPLES: &str = "\
 Examples:
+  roost bench backup --spawn 3
   roost bench broadcast --spawn 3 --subscribers 1000 --rate 20
   roost bench chat --spawn 3
   roost bench executor
   roost bench executor --commands 1000000 --entities 100 --json
   roost bench cluster --seconds 30
   roost bench cluster --idle
+  roost bench drain --spawn 3
   roost bench durable --spawn 3
   roost bench durable --spawn 3 --wire socket --in-flight 512
   roost bench durable --spawn 3 --wire etcd,http --rounds 3
@@ -60,6 +65,7 @@ Examples:
   roost bench limits --spawn 3
   roost bench push
   roost bench restart --spawn 3 --data 1024
+  roost bench rolling --spawn 3
   roost bench sockets --spawn 3
   roost bench sockets --spawn 1 --count 10000 --tls
   roost bench thumbnails photo.jpg
@@ -68,6 +74,9 @@ Examples:
 
 #[derive(Clone, Debug, Subcommand)]
 enum What {
+    /// Throughput during a backup and during the join of a node, as a share of the throughput without.
+    #[command(after_help = OF_BACKUP)]
+    Backup(Backup),
     /// Fan-out latency: posts of one author are delivered to very many WebSocket connections. Creates accounts in a
     /// running cluster, or starts a temporary one with `--spawn`.
     #[command(after_help = OF_BROADCAST)]
@@ -97,6 +106,9 @@ enum What {
     /// Throughput of several nodes in one process, with data on disk and an in-memory network.
     #[command(after_help = OF_CLUSTER)]
     Cluster(Cluster),
+    /// Failed requests and the pause of each shard while nodes are drained under load.
+    #[command(after_help = OF_DRAIN)]
+    Drain(Drain),
     /// Throughput and latency of small durable writes over HTTP or WebSocket, optionally compared with etcd.
     #[command(after_help = OF_DURABLE)]
     Durable(Durable),
@@ -122,6 +134,9 @@ enum What {
     /// Recovery of a node with much data after a kill.
     #[command(after_help = OF_RESTART)]
     Restart(Restart),
+    /// Rolling restart under WebSocket connections: lost and repeated posts, and the time until all have resumed.
+    #[command(after_help = OF_ROLLING)]
+    Rolling(Rolling),
     /// Memory and CPU time of idle WebSocket connections.
     #[command(after_help = OF_SOCKETS)]
     Sockets(Sockets),
@@ -140,6 +155,11 @@ enum What {
         size: u64,
     },
 }
+
+const OF_BACKUP: &str = "\
+Examples:
+  roost bench backup --spawn 3
+  roost bench backup --spawn 3 --rows 1024 --blobs 1024 --rounds 1";
 
 const OF_BROADCAST: &str = "\
 Examples:
@@ -161,6 +181,11 @@ Examples:
   roost bench cluster --seconds 30
   roost bench cluster --nodes 5 --copies 5 --quic
   roost bench cluster --idle";
+
+const OF_DRAIN: &str = "\
+Examples:
+  roost bench drain --spawn 3
+  roost bench drain --spawn 4 --rate 1000 --rounds 4";
 
 const OF_DURABLE: &str = "\
 Examples:
@@ -204,6 +229,11 @@ const OF_RESTART: &str = "\
 Examples:
   roost bench restart --spawn 3
   roost bench restart --spawn 3 --data 4096 --rate 1000";
+
+const OF_ROLLING: &str = "\
+Examples:
+  roost bench rolling --spawn 3
+  roost bench rolling --spawn 3 --sockets 10000 --rate 1 --restarts 1 --kill";
 
 const OF_SOCKETS: &str = "\
 Examples:
@@ -312,8 +342,10 @@ impl Bench {
 impl What {
     async fn measure(&self, progress: &Progress) -> Result<Vec<Figure>, Box<dyn Error>> {
         let served: LocalBoxFuture<'_, Result<_, ServedError>> = match self {
+            Self::Backup(backup) => backup.run(progress).boxed_local(),
             Self::Broadcast(broadcast) => broadcast.run(progress).boxed_local(),
             Self::Chat(chat) => chat.run(progress).boxed_local(),
+            Self::Drain(drain) => drain.run(progress).boxed_local(),
             Self::Durable(durable) => durable.run(progress).boxed_local(),
             Self::Failover(failover) => failover.run(progress).boxed_local(),
             Self::Feed(feed) => feed.run(progress).boxed_local(),
@@ -321,6 +353,7 @@ impl What {
             Self::Jobs(jobs) => jobs.run(progress).boxed_local(),
             Self::Limits(limits) => limits.run(progress).boxed_local(),
             Self::Restart(restart) => restart.run(progress).boxed_local(),
+            Self::Rolling(rolling) => rolling.run(progress).boxed_local(),
             Self::Sockets(sockets) => sockets.run(progress).boxed_local(),
             Self::Video(video) => video.run(progress).boxed_local(),
             Self::Cluster(cluster) => return Ok(cluster.run()?),

@@ -2,17 +2,25 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use futures::future::join_all;
 use import::Account;
 use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
 
-use super::reader::{Reader, Received, Voice};
+use super::reader::{Reader, Received, Urls, Voice};
 use super::target::{Cluster, ServedError};
 use crate::progress::Progress;
 
 /// How many are opened at the same time, on one node.
 const OPENING: usize = 64;
+
+/// How long deliveries may take that are under way in the end.
+const REST_MAX: Duration = Duration::from_mins(1);
+
+/// Poll interval for whether all posts have arrived.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Sockets that follow channels.
 pub(super) struct Audience {
@@ -29,13 +37,25 @@ impl Audience {
         channel: impl Fn(&Account) -> String,
         progress: &Progress,
     ) -> Result<Self, ServedError> {
+        let urls: Vec<_> = cluster.map.urls.values().cloned().collect();
+        Self::open_at(&urls, None, people, channel, progress).await
+    }
+
+    /// Opens the sockets on the nodes at `urls`. With `resume_at`, one that ends resumes on one of those nodes.
+    pub(super) async fn open_at(
+        urls: &[String],
+        resume_at: Option<&Urls>,
+        people: &[Account],
+        channel: impl Fn(&Account) -> String,
+        progress: &Progress,
+    ) -> Result<Self, ServedError> {
         progress.begin_items("opening sockets", people.len() as u64);
         let (received, voices) = (Arc::default(), Vec::new());
         let mut audience = Self { readers: JoinSet::new(), received, voices };
-        for (some, url) in people.chunks(OPENING).zip(cluster.map.urls.values().cycle()) {
+        for (some, url) in people.chunks(OPENING).zip(urls.iter().cycle()) {
             let opening = some.iter().map(|it| {
                 let channel = channel(it);
-                async move { Reader::open(url, &it.token, &channel).await }
+                async move { Reader::open(url, &it.token, channel, resume_at.cloned()).await }
             });
             for reader in join_all(opening).await {
                 let reader = reader.map_err(ServedError::Other)?;
@@ -51,6 +71,14 @@ impl Audience {
     /// How much has come.
     pub(super) fn received(&self) -> u64 {
         self.received.load(Ordering::Relaxed)
+    }
+
+    /// Waits until so much has come, for a minute at most.
+    pub(super) async fn wait_for(&self, count: u64) {
+        let deadline = Instant::now() + REST_MAX;
+        while self.received() < count && Instant::now() < deadline {
+            sleep(POLL_INTERVAL).await;
+        }
     }
 
     /// Publishes on the socket of each, in their order.

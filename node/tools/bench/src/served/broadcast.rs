@@ -8,7 +8,7 @@ use import::{Account, Graph};
 
 use super::audience::Audience;
 use super::publishing::{Author, Publishing, people};
-use super::target::{ServedError, Target};
+use super::target::{Cluster, ServedError, Target};
 use crate::figure::Figure;
 use crate::progress::Progress;
 
@@ -40,11 +40,38 @@ pub(crate) struct Broadcast {
 
 /// Where sockets listen.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, ValueEnum)]
-enum By {
+pub(super) enum By {
     /// All to one channel: the author's posts.
     Channel,
     /// Each to a channel of its own: the feed of a follower of the author.
     Followers,
+}
+
+impl By {
+    /// Registers an author and `count` subscribers.
+    pub(super) async fn people(
+        self,
+        count: u16,
+        cluster: &Cluster,
+        progress: &Progress,
+    ) -> Result<(Account, Vec<Account>), ServedError> {
+        // The first one is the author.
+        let follows = match self {
+            Self::Channel => Vec::new(),
+            Self::Followers => (1..=usize::from(count)).map(|it| (it, 0)).collect(),
+        };
+        let graph = Graph { people: (0..=u64::from(count)).collect(), follows };
+        let mut people = people(&graph, cluster, progress).await?;
+        Ok((people.remove(0), people))
+    }
+
+    /// The channel on which a subscriber gets the posts of the author.
+    pub(super) fn channel(self, author: &Account, subscriber: &Account) -> String {
+        match self {
+            Self::Channel => format!("posts:{}", author.user),
+            Self::Followers => format!("feed:{}", subscriber.user),
+        }
+    }
 }
 
 impl Broadcast {
@@ -52,20 +79,9 @@ impl Broadcast {
     pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
         world::raise_files();
         let cluster = self.target.open(progress).await?;
-        // The first one is the author.
-        let count = usize::from(self.subscribers);
-        let follows = match self.by {
-            By::Channel => Vec::new(),
-            By::Followers => (1..=count).map(|it| (it, 0)).collect(),
-        };
-        let graph = Graph { people: (0..=count as u64).collect(), follows };
-        let mut people = people(&graph, &cluster, progress).await?;
-        let author = people.remove(0);
-        let feed = |of: &Account| format!("feed:{}", of.user);
-        let channel = |of: &Account| match self.by {
-            By::Channel => format!("posts:{}", author.user),
-            By::Followers => feed(of),
-        };
+        let (author, people) = self.by.people(self.subscribers, &cluster, progress).await?;
+        let feed = |of: &Account| By::Followers.channel(&author, of);
+        let channel = |of: &Account| self.by.channel(&author, of);
         let alone = Audience::open(&cluster, std::slice::from_ref(&author), feed, progress).await?;
         let voice = alone.voices()[0].clone();
         let audience = Audience::open(&cluster, &people, channel, progress).await?;
@@ -76,7 +92,7 @@ impl Broadcast {
             in_flight: IN_FLIGHT,
             duration: Duration::from_secs(self.seconds),
         };
-        let authors = vec![Author { voice, reach: count as u64 }];
+        let authors = vec![Author { voice, reach: self.subscribers.into() }];
         publishing.measure(&cluster, authors, audience, progress).await
     }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use boot::world;
 use clap::Args;
 use cluster::slots::ShardId;
+use rustix::process::Signal;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -75,11 +76,8 @@ struct Kill {
 impl Failover {
     /// Measures.
     pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
-        let mut cluster = self.target.open(progress).await?;
-        let Some(mut spawned) = cluster.spawned.take() else {
-            let what = "name a number of nodes with --spawn: their processes are killed";
-            return Err(ServedError::Other(what.to_owned()));
-        };
+        let (cluster, mut spawned) =
+            self.target.spawn("their processes are killed", progress).await?;
         let (urls, heard) = watch::channel(spawned.urls());
         let is_over = AtomicBool::new(false);
         let nodes = Nodes { token: cluster.token.clone(), urls: heard };
@@ -138,7 +136,7 @@ async fn kill(
     let (node, name) = busiest.ok_or_else(empty)?;
     let led = map.leaders.iter().filter(|(_, leader)| **leader == node);
     let led: Vec<_> = led.map(|(shard, _)| *shard).collect();
-    spawned.kill(&name)?;
+    spawned.end(&name, Signal::KILL)?;
     let at = Instant::now();
     urls.send_replace(spawned.urls());
     progress.sleep(format!("watching {} shards that {name} led", led.len()), WATCHED).await;

@@ -18,6 +18,7 @@ use object_store::{ObjectStore, ObjectStoreExt, PutPayload, WriteMultipart};
 use serde_json::json;
 use tokio::time::{Instant, timeout};
 
+use super::operator::Operator;
 use super::spawned::Spawned;
 use super::target::{Cluster, ServedError, Target, register};
 use super::tus;
@@ -62,7 +63,7 @@ pub(crate) struct Files {
     #[arg(long, value_name = "NUMBER", default_value_t = 2_000,
           value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     small: u64,
-    /// Stores so many empty objects in the end, and compares the first pages of their list with the last.
+    /// Stores so many empty objects in the end, compares the first pages of their list with the last, and deletes them.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(2 * PAGE_OBJECTS..=10_000_000))]
     listed: Option<u64>,
     /// How often each case is measured, in turns.
@@ -98,6 +99,7 @@ fn service(name: &'static str, url: &str, key: &str, secret: &str) -> Result<Ser
     let builder = s3_client()
         .with_endpoint(url)
         .with_allow_http(true)
+        .with_disable_bulk_delete(false)
         .with_region("us-east-1")
         .with_bucket_name(BUCKET)
         .with_access_key_id(key)
@@ -119,9 +121,12 @@ impl Files {
         }
         let idle = cluster.spawned.as_ref().map(Spawned::resident_bytes);
         let mut figures = Vec::from_iter(idle.map(|it| memory("roost", "idle_memory", it)));
+        let name = cluster.map.names.values().next().expect("a cluster has nodes");
+        let copies = Operator::new(url, &cluster.token)?.copies(name).await?;
         for round in 1..=self.rounds {
             progress.begin(format!("round {round}: writing to the disk"));
-            figures.push(figure("disk", "write", rate(self.write()?, self.large), "MiB/s"));
+            let (disk, first) = (rate(self.write(copies)?, self.large), figures.len());
+            figures.push(figure("disk", "write", disk, "MiB/s"));
             progress.begin(format!("round {round}: tus"));
             let mebibytes = self.large.min(TUS_MIB_MAX);
             let upload =
@@ -132,6 +137,7 @@ impl Files {
                 progress.begin(format!("round {round}: a large object, {}", service.name));
                 figures.extend(self.measure_large(service, nodes, round).await?);
             }
+            figures.extend(compare(&figures[first..], disk, idle));
         }
         // Behind all uploads: rows of small objects stay in memory.
         for round in 1..=self.rounds {
@@ -143,21 +149,24 @@ impl Files {
         if let Some(count) = self.listed {
             progress.begin(format!("storing and listing {count} objects"));
             figures.extend(self.measure_pages(&services[0], count).await?);
+            progress.begin("deleting them");
+            figures.extend(measure_emptying(&services[0], cluster.spawned.as_ref(), count).await?);
         }
         Ok(figures)
     }
 
-    /// Hashes and writes what an upload has, without anything around it.
-    fn write(&self) -> std::io::Result<Duration> {
+    /// Hashes and writes what an upload has, once for each copy, without anything around it.
+    fn write(&self, copies: usize) -> std::io::Result<Duration> {
         let scratch = Scratch::new()?;
-        let mut file = File::create(scratch.path().join("large"))?;
+        let files = (0..copies).map(|it| File::create(scratch.path().join(it.to_string())));
+        let files: Vec<_> = files.collect::<Result<_, _>>()?;
         let (parts, began) = (parts(self.large), Instant::now());
         let mut hash = blake3::Hasher::new();
         for part in parts {
             hash.update(&part);
-            file.write_all(&part)?;
+            files.iter().try_for_each(|mut it| it.write_all(&part))?;
         }
-        file.sync_all()?;
+        files.iter().try_for_each(File::sync_all)?;
         Ok(began.elapsed())
     }
 
@@ -284,6 +293,36 @@ async fn measure_upload(
     Ok(figures)
 }
 
+/// Deletes the first page of the list until there is none. Yields the CPU time per object, if the nodes were started for this.
+async fn measure_emptying(
+    Service { name, store }: &Service,
+    nodes: Option<&Spawned>,
+    count: u64,
+) -> Result<Option<Figure>, ServedError> {
+    let (idle, page) = (nodes.map(Spawned::used), usize::try_from(PAGE_OBJECTS).map_err(failed)?);
+    loop {
+        let paths = store.list(Some(&Path::from("listed"))).take(page).map_ok(|it| it.location);
+        let deleted = store.delete_stream(paths.boxed()).try_collect::<Vec<_>>().await;
+        if deleted.map_err(failed)?.is_empty() {
+            break;
+        }
+    }
+    let spent = idle.zip(nodes).map(|(idle, nodes)| nodes.used().since(idle).cpu.as_secs_f64());
+    Ok(spent.map(|it| figure(name, "emptying_cpu", it * 1e6 / as_float(count), "us")))
+}
+
+/// The rate of each upload as a share of that of the disk, and its memory above that of idle nodes.
+fn compare(uploads: &[Figure], disk: f64, idle_bytes: Option<u64>) -> Vec<Figure> {
+    let compared = |it: &Figure| match it.metric {
+        "put" => Some(figure(&it.case, "share", 100.0 * it.value / disk, "%")),
+        "peak_memory" => {
+            Some(figure(&it.case, "upload_memory", it.value - as_float(idle_bytes? >> 20), "MiB"))
+        }
+        _ => None,
+    };
+    uploads.iter().filter_map(compared).collect()
+}
+
 /// Registers an account with a bucket. Returns its token, which is its access key.
 async fn open(url: &str, cluster: &Cluster) -> Result<String, ServedError> {
     let api = Api::new(url)?;
@@ -295,7 +334,7 @@ async fn open(url: &str, cluster: &Cluster) -> Result<String, ServedError> {
 }
 
 /// Parts for `mebibytes` MiB, each with other bytes: equal ones would be stored once.
-fn parts(mebibytes: u64) -> impl Iterator<Item = Bytes> {
+pub(super) fn parts(mebibytes: u64) -> impl Iterator<Item = Bytes> {
     let bytes = usize::try_from(mebibytes << 20).expect("addresses have 64 bits");
     let mut noise = vec![0; PART_BYTES];
     world::fill(&mut noise);

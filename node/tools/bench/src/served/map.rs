@@ -3,8 +3,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use axum::http::Method;
-use client::api::{Api, Call};
 use client::status::{NodeStatus, ShardStatus};
 use cluster::slots::{Directory, META, ShardId};
 use entity::Key;
@@ -12,6 +10,7 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::time::sleep;
 
+use super::operator::Operator;
 use super::target::ServedError;
 
 /// Most polls until all shards serve.
@@ -155,12 +154,5 @@ impl Copies {
 }
 
 async fn ask<T: DeserializeOwned>(url: &str, token: &str, what: &str) -> Result<T, ServedError> {
-    let call = Call {
-        method: Method::GET,
-        path: format!("/v1/operator/{what}"),
-        token: Some(token.to_owned()),
-        key: String::new(),
-        body: None,
-    };
-    Ok(serde_json::from_value(Api::new(url)?.send(&call).await?)?)
+    Operator::new(url, token)?.get(what).await
 }

@@ -1,7 +1,9 @@
 //! A running cluster, as its clients see it.
 //!
+//! - [`backup`]: how much throughput a backup and a join take
 //! - [`broadcast`]: how quickly a post reaches very many sockets
 //! - [`chat`]: how quickly a message reaches the members of a conversation
+//! - [`drain`]: whether requests fail during a drain, and how long shards pause
 //! - [`durable`]: how many small commands it commits, and how long each takes
 //! - [`failover`]: how long shards are away when a node is killed, and whether anything is lost
 //! - [`feed`]: how quickly posts reach the sockets of all followers
@@ -9,11 +11,14 @@
 //! - [`jobs`]: how many small jobs it runs, and how soon one begins
 //! - [`limits`]: how many requests pass a rate limit that all nodes share
 //! - [`restart`]: how long a node with much data takes to be back, and what clients notice
+//! - [`rolling`]: whether sockets miss anything while nodes restart, and how soon they resume
 //! - [`sockets`]: what connections cost that say nothing
 //! - [`video`]: how soon an uploaded video can be watched
 //! - `target`: which cluster: one that runs, or one that is started for this
 //! - `spawned`: the processes of the latter
 //! - `map`: the leader of each shard
+//! - `operator`: drains and backups by the operator's routes
+//! - `phases`: writes that go on meanwhile
 //! - `way`: requests over HTTP, over sockets, or to etcd
 //! - `http`, `socket`, `etcd`: each of them
 //! - `tus`: uploads over tus
@@ -26,8 +31,10 @@
 //! - `members`: an etcd cluster that is started to compare with
 //! - `latency`: how long things took
 
+pub mod backup;
 pub mod broadcast;
 pub mod chat;
+pub mod drain;
 pub mod durable;
 pub mod failover;
 pub mod feed;
@@ -35,6 +42,7 @@ pub mod files;
 pub mod jobs;
 pub mod limits;
 pub mod restart;
+pub mod rolling;
 pub mod sockets;
 pub mod video;
 
@@ -45,7 +53,9 @@ mod latency;
 mod map;
 mod members;
 mod nodes;
+mod operator;
 mod pace;
+mod phases;
 mod publishing;
 mod reader;
 mod socket;

@@ -39,6 +39,11 @@ impl Pace {
         }
     }
 
+    /// Schedules commands until [`Pace::stop`].
+    pub(super) fn until_stopped(rate: Option<u64>, warm_up: Duration) -> Self {
+        Self { end: AtomicU64::new(u64::MAX), ..Self::new(rate, warm_up, Duration::ZERO) }
+    }
+
     /// Waits until the next command is due, and returns its due time: long ago if all clients were busy.
     /// `None` after the last one.
     pub(super) async fn due(&self) -> Option<Instant> {

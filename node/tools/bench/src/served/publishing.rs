@@ -9,7 +9,7 @@ use std::time::Duration;
 use boot::world;
 use import::{Account, Graph, Phases, Plan};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use super::audience::Audience;
 use super::latency::Latencies;
@@ -26,12 +26,6 @@ const AT_ONCE: usize = 64;
 
 /// How long nothing is measured at first: within 7 s after nodes have met, leaders go where they belong.
 const WARM_UP: Duration = Duration::from_secs(8);
-
-/// How long deliveries may take that are under way in the end.
-const REST_MAX: Duration = Duration::from_mins(1);
-
-/// Poll interval for whether all posts have arrived.
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Posts per second: how many were due while it was measured.
 pub(super) const POSTS: &str = "posts";
@@ -137,11 +131,7 @@ impl Publishing {
         for part in crew.pace.join(publishing).await {
             posts.extend(part?);
         }
-        let expected: u64 = posts.iter().map(|it| it.reach).sum();
-        let deadline = Instant::now() + REST_MAX;
-        while audience.received() < expected && Instant::now() < deadline {
-            sleep(POLL_INTERVAL).await;
-        }
+        audience.wait_for(posts.iter().map(|it| it.reach).sum()).await;
         let (during, missed) = (crew.pace.measured(), crew.pace.missed().count() as u64);
         drop(crew);
         let all = audience.leave().await;

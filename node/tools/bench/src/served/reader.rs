@@ -1,16 +1,19 @@
 //! Benchmark client: a WebSocket that is subscribed to a channel of posts or chat messages.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use boot::world;
 use futures::{SinkExt, StreamExt};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::{Value, json};
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, timeout};
-use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
 use super::socket::Refused;
 use super::way::{ANSWER_MAX, NO_ANSWER, Outcome};
@@ -25,9 +28,20 @@ const TRIES_MAX: u32 = 16;
 /// Before it is sent again.
 const PAUSE: Duration = Duration::from_millis(200);
 
+/// Longest random pause before a socket reconnects, in milliseconds: clients do not all come back at once.
+const RECONNECT_MILLIS_MAX: u64 = 500;
+
+/// Where nodes serve clients now.
+pub(super) type Urls = watch::Receiver<Vec<String>>;
+
 /// A socket that follows a channel of posts.
 pub(super) struct Reader {
     wire: WebSocket,
+    token: String,
+    channel: String,
+    /// Where it resumes when its connection ends; without them it does not.
+    resume_at: Option<Urls>,
+    epoch: String,
     position: u64,
     /// Channels for the outcomes of posts, by the number of the command.
     waiting: BTreeMap<u64, oneshot::Sender<Outcome>>,
@@ -58,6 +72,8 @@ pub(super) struct Received {
     pub(super) duplicates: u64,
     /// Whether the connection has ended, or something was left out.
     pub(super) is_broken: bool,
+    /// From the end of each connection until the subscription was resumed.
+    pub(super) away: Vec<Range<Instant>>,
 }
 
 #[derive(Deserialize)]
@@ -68,12 +84,18 @@ struct Subscribed {
 #[derive(Deserialize)]
 struct Begun {
     offset: u64,
+    #[serde(default)]
+    epoch: String,
+    /// What was missed since the position of a client that resumes.
+    #[serde(default)]
+    publications: Vec<Publication>,
 }
 
 /// A publication, or what a command is answered with.
 #[derive(Deserialize)]
 struct Line<'a> {
     push: Option<Push>,
+    subscribe: Option<Begun>,
     id: Option<u64>,
     #[serde(borrow)]
     error: Option<Refused<'a>>,
@@ -81,7 +103,8 @@ struct Line<'a> {
 
 #[derive(Deserialize)]
 struct Push {
-    r#pub: Publication,
+    r#pub: Option<Publication>,
+    unsubscribe: Option<IgnoredAny>,
 }
 
 #[derive(Deserialize)]
@@ -152,22 +175,16 @@ impl Voice {
 
 impl Reader {
     /// Connects with the token of an account, and follows a channel of posts.
-    pub(super) async fn open(url: &str, token: &str, channel: &str) -> Result<Self, String> {
-        let mut wire = connect(url).await?;
-        let hello = json!({ "id": 1, "connect": { "token": token } });
-        let subscribe = json!({ "id": 2, "subscribe": { "channel": channel } });
-        let said = Message::text(format!("{hello}\n{subscribe}"));
-        wire.send(said).await.map_err(|error| error.to_string())?;
-        while let Ok(Some(Ok(Message::Text(text)))) = timeout(ANSWER_MAX, wire.next()).await {
-            let reply = text.lines().find_map(|it| serde_json::from_str::<Subscribed>(it).ok());
-            if let Some(Subscribed { subscribe: Begun { offset } }) = reply {
-                return Ok(Self { wire, position: offset, waiting: BTreeMap::new(), last: 2 });
-            }
-            if text.contains("\"error\"") {
-                return Err(text.to_string());
-            }
-        }
-        Err("the node does not answer a subscription".to_owned())
+    pub(super) async fn open(
+        url: &str,
+        token: &str,
+        channel: String,
+        resume_at: Option<Urls>,
+    ) -> Result<Self, String> {
+        let (wire, Begun { offset, epoch, .. }, _) =
+            subscribe(url, token, &json!({ "channel": channel })).await?;
+        let (token, waiting) = (token.to_owned(), BTreeMap::new());
+        Ok(Self { wire, token, channel, resume_at, epoch, position: offset, waiting, last: 2 })
     }
 
     /// Reads, and publishes what it is handed, until every [`Voice`] is dropped.
@@ -186,22 +203,44 @@ impl Reader {
                     continue;
                 }
             };
-            match heard {
+            let mut is_subscribed = match heard {
                 Some(Ok(Message::Text(text))) if text.as_str() == "{}" => {
-                    all.is_broken |= self.wire.send(Message::text("{}")).await.is_err();
+                    self.wire.send(Message::text("{}")).await.is_ok()
                 }
-                Some(Ok(Message::Text(text))) => {
-                    let now = Instant::now();
-                    let pushes = text.lines().filter(|line| self.heard(line, now, &mut all));
-                    received.fetch_add(pushes.count() as u64, Ordering::Relaxed);
-                }
-                Some(Ok(_)) => {}
-                Some(Err(_)) | None => {
+                Some(Ok(Message::Text(text))) => self.heard(&text, &received, &mut all),
+                Some(Ok(Message::Close(_)) | Err(_)) | None => false,
+                Some(Ok(_)) => true,
+            };
+            while !is_subscribed {
+                let ended = Instant::now();
+                let Some(text) = self.resume(&said).await else {
                     all.is_broken = true;
                     return all;
-                }
+                };
+                all.away.push(ended..Instant::now());
+                is_subscribed = self.heard(&text, &received, &mut all);
             }
         }
+    }
+
+    /// Subscribes again from its position, on any node. Returns the frame with the reply, unless it does not resume or
+    /// every [`Voice`] is dropped first.
+    async fn resume(&mut self, said: &mpsc::Receiver<Said>) -> Option<Utf8Bytes> {
+        let Self { channel, epoch, position, .. } = &*self;
+        let from =
+            json!({ "channel": channel, "recover": true, "epoch": epoch, "offset": position });
+        let known = self.resume_at.clone()?;
+        while !said.is_closed() {
+            sleep(Duration::from_millis(world::chance() % RECONNECT_MILLIS_MAX)).await;
+            let urls = known.borrow().clone();
+            let at = world::chance().checked_rem(urls.len() as u64);
+            let Some(url) = at.and_then(|it| urls.get(usize::try_from(it).ok()?)) else { continue };
+            if let Ok((wire, _, text)) = subscribe(url, &self.token, &from).await {
+                self.wire = wire;
+                return Some(text);
+            }
+        }
+        None
     }
 
     /// Returns whether it was sent.
@@ -212,17 +251,32 @@ impl Reader {
         self.wire.send(Message::text(command.to_string())).await.is_ok()
     }
 
-    /// Returns whether it is a post or a message.
-    fn heard(&mut self, line: &str, now: Instant, all: &mut Received) -> bool {
-        let Ok(Line { push, id, error }) = serde_json::from_str(line) else {
-            all.is_broken = true;
-            return false;
-        };
-        if let Some(asks) = id.and_then(|id| self.waiting.remove(&id)) {
-            // The caller may have given up.
-            asks.send(error.map_or(Outcome::Done(0), |it| it.outcome())).ok();
+    /// Takes in a frame, and counts its posts and messages. Returns whether the subscription goes on.
+    fn heard(&mut self, frame: &str, received: &AtomicU64, all: &mut Received) -> bool {
+        let now = Instant::now();
+        for line in frame.lines() {
+            let Ok(Line { push, subscribe, id, error }) = serde_json::from_str(line) else {
+                all.is_broken = true;
+                continue;
+            };
+            if let Some(asks) = id.and_then(|id| self.waiting.remove(&id)) {
+                // The caller may have given up.
+                asks.send(error.map_or(Outcome::Done(0), |it| it.outcome())).ok();
+            }
+            if push.as_ref().is_some_and(|it| it.unsubscribe.is_some()) {
+                return false;
+            }
+            let missed = subscribe.into_iter().flat_map(|it| it.publications);
+            let publications = missed.chain(push.and_then(|it| it.r#pub));
+            let count = publications.map(|it| u64::from(self.take(it, now, all))).sum();
+            received.fetch_add(count, Ordering::Relaxed);
         }
-        let Some(Push { r#pub: Publication { offset, data } }) = push else { return false };
+        true
+    }
+
+    /// Returns whether it is a post or a message.
+    fn take(&mut self, publication: Publication, now: Instant, all: &mut Received) -> bool {
+        let Publication { offset, data } = publication;
         if offset <= self.position {
             all.duplicates += 1;
             return true;
@@ -235,4 +289,27 @@ impl Reader {
         }
         true
     }
+}
+
+/// Connects and subscribes. Returns the socket, the reply, and the frame that the reply came in.
+async fn subscribe(
+    url: &str,
+    token: &str,
+    request: &Value,
+) -> Result<(WebSocket, Begun, Utf8Bytes), String> {
+    let mut wire = connect(url).await?;
+    let hello = json!({ "id": 1, "connect": { "token": token } });
+    let subscribe = json!({ "id": 2, "subscribe": request });
+    let said = Message::text(format!("{hello}\n{subscribe}"));
+    wire.send(said).await.map_err(|error| error.to_string())?;
+    while let Ok(Some(Ok(Message::Text(text)))) = timeout(ANSWER_MAX, wire.next()).await {
+        let reply = text.lines().find_map(|it| serde_json::from_str::<Subscribed>(it).ok());
+        if let Some(Subscribed { subscribe }) = reply {
+            return Ok((wire, subscribe, text));
+        }
+        if text.contains("\"error\"") {
+            return Err(text.to_string());
+        }
+    }
+    Err("the node does not answer a subscription".to_owned())
 }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use boot::probe::VALUE_BYTES_MAX;
 use boot::world;
 use clap::Args;
+use rustix::process::Signal;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
@@ -91,11 +92,8 @@ impl Times {
 impl Restart {
     /// Measures.
     pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
-        let mut cluster = self.target.open(progress).await?;
-        let Some(mut spawned) = cluster.spawned.take() else {
-            let what = "name a number of nodes with --spawn: a process of it is killed";
-            return Err(ServedError::Other(what.to_owned()));
-        };
+        let (cluster, mut spawned) =
+            self.target.spawn("a process of it is killed", progress).await?;
         let (urls, heard) = watch::channel(spawned.urls());
         let nodes = Nodes { token: cluster.token.clone(), urls: heard };
         fill(&nodes, self.data * 1_024 * 1_024, progress).await?;
@@ -128,7 +126,11 @@ impl Restart {
 }
 
 /// Writes `bytes` bytes, each part under a name of its own.
-async fn fill(nodes: &Nodes, bytes: u64, progress: &Progress) -> Result<(), ServedError> {
+pub(super) async fn fill(
+    nodes: &Nodes,
+    bytes: u64,
+    progress: &Progress,
+) -> Result<(), ServedError> {
     let count = bytes / VALUE_BYTES_MAX as u64;
     progress.begin_items("writing values", count);
     let left = Arc::new(AtomicU64::new(count));
@@ -196,7 +198,7 @@ async fn restart(
     let map = Map::settled(&spawned.urls(), &nodes.token, Until::Serving).await?;
     let empty = || ServedError::Other("the cluster has no node that could be killed".to_owned());
     let (node, name) = map.busiest().ok_or_else(empty)?;
-    spawned.kill(name)?;
+    spawned.end(name, Signal::KILL)?;
     let killed = Instant::now();
     urls.send_replace(spawned.urls());
     spawned.wait_for(name).await?;

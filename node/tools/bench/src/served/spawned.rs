@@ -1,13 +1,15 @@
 //! A cluster that is started for a bench, and thrown away afterwards.
 
 use std::collections::BTreeMap;
-use std::io;
+use std::net::UdpSocket;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
+use std::{fs, io};
 
 use boot::world::{self, Used};
 use rustix::process::{Pid, Signal, kill_process};
+use serde::Deserialize;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::ChildStdout;
 use tokio::time::timeout;
@@ -19,6 +21,7 @@ const START_MAX: Duration = Duration::from_mins(1);
 
 /// `roost dev` with several nodes, in a folder of its own.
 pub(super) struct Spawned {
+    program: PathBuf,
     dev: Child,
     folder: Scratch,
     said: Lines<BufReader<ChildStdout>>,
@@ -33,11 +36,17 @@ struct Process {
     url: String,
 }
 
+/// The file `places.json` of `roost dev`.
+#[derive(Deserialize)]
+struct Places {
+    nodes: Vec<String>,
+}
+
 impl Spawned {
     /// Starts `nodes` nodes, and waits until they serve.
-    pub(super) async fn start(nodes: u16, shards: u32) -> io::Result<Self> {
+    pub(super) async fn start(program: PathBuf, nodes: u16, shards: u32) -> io::Result<Self> {
         let folder = Scratch::new()?;
-        let mut dev = Command::new(std::env::current_exe()?)
+        let mut dev = Command::new(&program)
             .args(["dev", "--listen", "127.0.0.1:0", "--data"])
             .arg(folder.path())
             .args(["--nodes", &nodes.to_string(), "--shards", &shards.to_string()])
@@ -45,14 +54,47 @@ impl Spawned {
             .envs([("ROOST_ARGON2_MEMORY_KIB", "8"), ("ROOST_ARGON2_ITERATIONS", "1")])
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
-            .spawn()?;
+            .spawn()
+            .map_err(|error| io::Error::other(format!("{}: {error}", program.display())))?;
         let said = ChildStdout::from_std(dev.stdout.take().expect("it is piped"))?;
         let said = BufReader::new(said).lines();
-        let mut spawned = Self { dev, folder, said, nodes: BTreeMap::new() };
+        let mut spawned = Self { program, dev, folder, said, nodes: BTreeMap::new() };
         while spawned.nodes.len() < usize::from(nodes) {
             spawned.hear().await?;
         }
         Ok(spawned)
+    }
+
+    /// Starts one more node with an empty folder, and waits until it serves. Returns its process, which ends when it is
+    /// dropped or waited for, and where it serves clients.
+    pub(super) async fn join(&self, name: &str) -> io::Result<(tokio::process::Child, String)> {
+        let folder = self.folder.path();
+        let Places { nodes } = serde_json::from_slice(&fs::read(folder.join("places.json"))?)?;
+        let place = UdpSocket::bind("127.0.0.1:0")?.local_addr()?.to_string();
+        let log = folder.join(format!("{name}.log"));
+        let mut node = tokio::process::Command::new(&self.program)
+            .args(["node", "--leashed", "--cluster", "dev", "--listen", "127.0.0.1:0"])
+            .args(["--name", name, "--peers", &nodes.join(",")])
+            .args(["--bind", &place, "--advertise", &place, "--secret-file"])
+            .args([self.secret(), "--data".into(), folder.join(name)])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(fs::File::create(&log)?)
+            .kill_on_drop(true)
+            .spawn()?;
+        let mut said = BufReader::new(node.stdout.as_mut().expect("it is piped")).lines();
+        let line = timeout(START_MAX, said.next_line()).await.unwrap_or(Ok(None))?;
+        match line.iter().flat_map(|it| it.split(' ')).find(|it| it.starts_with("http://")) {
+            Some(url) => Ok((node, url.to_owned())),
+            None => {
+                Err(io::Error::other(format!("{name} does not join: {}", fs::read_to_string(log)?)))
+            }
+        }
+    }
+
+    /// The names of its nodes, in the order of [`Spawned::urls`].
+    pub(super) fn names(&self) -> Vec<String> {
+        self.nodes.keys().cloned().collect()
     }
 
     /// The file with its secret.
@@ -87,15 +129,15 @@ impl Spawned {
         self.nodes.values().filter_map(|it| world::resident_bytes_of(it.pid)).sum()
     }
 
-    /// Kills a node at once.
-    pub(super) fn kill(&mut self, name: &str) -> io::Result<()> {
+    /// Sends a node a signal that ends it. It is started again after some seconds.
+    pub(super) fn end(&mut self, name: &str, signal: Signal) -> io::Result<()> {
         let missing = || io::Error::other(format!("there is no node {name}"));
         let process = self.nodes.remove(name).ok_or_else(missing)?;
         let pid = Pid::from_raw(process.pid).ok_or_else(missing)?;
-        Ok(kill_process(pid, Signal::KILL)?)
+        Ok(kill_process(pid, signal)?)
     }
 
-    /// Waits until a node that was killed is back.
+    /// Waits until a node that has ended is back.
     pub(super) async fn wait_for(&mut self, name: &str) -> io::Result<String> {
         loop {
             if let Some(process) = self.nodes.get(name) {

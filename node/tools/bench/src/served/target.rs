@@ -1,6 +1,7 @@
 //! Target cluster of a benchmark: a running one, or a temporary one.
 
 use std::io;
+use std::path::PathBuf;
 
 use axum::http::Method;
 use boot::world;
@@ -35,6 +36,9 @@ pub(super) struct Target {
     #[arg(long, value_name = "NUMBER", default_value_t = 8, requires = "spawn",
           value_parser = clap::value_parser!(u32).range(1..=256))]
     shards: u32,
+    /// The roost program that the temporary cluster runs, to compare builds [default: this one]
+    #[arg(long, value_name = "FILE", requires = "spawn")]
+    program: Option<PathBuf>,
 }
 
 /// A cluster that answers.
@@ -80,12 +84,27 @@ impl Target {
         Ok((Some(members), urls))
     }
 
+    /// Starts a cluster for a benchmark that cannot use a running one; `why` is the reason for that.
+    pub(super) async fn spawn(
+        &self,
+        why: &str,
+        progress: &Progress,
+    ) -> Result<(Cluster, Spawned), ServedError> {
+        if self.spawn.is_none() {
+            return Err(ServedError::Other(format!("name a number of nodes with --spawn: {why}")));
+        }
+        let mut cluster = self.open(progress).await?;
+        let spawned = cluster.spawned.take().expect("it was asked for");
+        Ok((cluster, spawned))
+    }
+
     /// Starts the cluster, if that was asked for, and fetches its leaders.
     pub(super) async fn open(&self, progress: &Progress) -> Result<Cluster, ServedError> {
         let spawned = match self.spawn {
             Some(count) => {
                 progress.begin(format!("starting {}", nodes(count)));
-                Some(Spawned::start(count, self.shards).await?)
+                let program = self.program.clone().map_or_else(std::env::current_exe, Ok)?;
+                Some(Spawned::start(program, count, self.shards).await?)
             }
             None => None,
         };

@@ -1,0 +1,81 @@
+//! Throughput during a backup and during the join of a node, in turn with the throughput without either.
+
+use std::time::Duration;
+
+use clap::Args;
+use client::api::Api;
+use tokio::sync::watch;
+
+use super::files::parts;
+use super::nodes::Nodes;
+use super::operator::Operator;
+use super::phases::Phases;
+use super::restart::fill;
+use super::target::{ServedError, Target, register};
+use super::tus;
+use crate::figure::Figure;
+use crate::progress::Progress;
+use crate::scratch::Scratch;
+
+/// Stores rows and a file. Then, in each round, makes a full backup and has a new node join, while clients write as fast as
+/// they are answered.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Backup {
+    #[command(flatten)]
+    target: Target,
+    /// Rows written before the measurement, in MiB.
+    #[arg(long, value_name = "MIB", default_value_t = 128,
+          value_parser = clap::value_parser!(u64).range(1..=65_536))]
+    rows: u64,
+    /// Size of the file that is uploaded before the measurement, in MiB.
+    #[arg(long, value_name = "MIB", default_value_t = 256,
+          value_parser = clap::value_parser!(u64).range(1..=1_024))]
+    blobs: u64,
+    /// Concurrent clients, each with one command in flight.
+    #[arg(long, value_name = "NUMBER", default_value_t = 64,
+          value_parser = clap::value_parser!(u16).range(1..=8192))]
+    in_flight: u16,
+    /// Number of backups, and of joins.
+    #[arg(long, value_name = "NUMBER", default_value_t = 3,
+          value_parser = clap::value_parser!(u8).range(1..=100))]
+    rounds: u8,
+    /// Duration of the measurement before each backup and each join, to compare with.
+    #[arg(long, value_name = "SECONDS", default_value_t = 5,
+          value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    seconds: u64,
+}
+
+impl Backup {
+    /// Measures.
+    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+        let (cluster, spawned) = self.target.spawn("nodes are added to it", progress).await?;
+        let (url, token) = (&spawned.urls()[0], &cluster.token);
+        let nodes = Nodes { token: token.clone(), urls: watch::channel(spawned.urls()).1 };
+        fill(&nodes, self.rows << 20, progress).await?;
+        progress.begin("uploading a file");
+        let owner = register(&Api::new(url)?, &cluster).await?;
+        let uploaded = tus::upload(url, &owner, self.blobs << 20, parts(self.blobs)).await;
+        uploaded.map_err(|error| ServedError::Other(error.to_string()))?;
+
+        let (operator, calm) = (Operator::new(url, token)?, Duration::from_secs(self.seconds));
+        let mut phases = Phases::start(&cluster, None, self.in_flight, progress).await;
+        for round in 1..=self.rounds {
+            progress.within(format!("round {round} of {}: ", self.rounds));
+            let (target, name) = (Scratch::new()?, format!("new{round}"));
+            phases.calm(calm).await;
+            phases.during("backup", operator.back_up(target.path())).await?;
+            phases.calm(calm).await;
+            let join = async {
+                let (process, url) = spawned.join(&name).await?;
+                Operator::new(&url, token)?.rebalanced(&name).await?;
+                Ok(process)
+            };
+            let mut process = phases.during("join", join).await?;
+            progress.begin("removing the new node");
+            operator.drain(&name).await?;
+            process.wait().await?;
+            operator.remove(&name).await?;
+        }
+        Ok(phases.figures("backup").await)
+    }
+}

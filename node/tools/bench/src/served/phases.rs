@@ -1,0 +1,212 @@
+//! Writes that go on through several phases of a benchmark, with figures for each kind of phase. No write is retried.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use boot::world;
+use cluster::slots::ShardId;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use super::http::Http;
+use super::latency::Latencies;
+use super::map::Map;
+use super::pace::Pace;
+use super::target::{Cluster, ServedError};
+use super::way::{Outcome, Write};
+use crate::figure::{Figure, as_float};
+use crate::progress::Progress;
+
+/// The case that all others are compared with: only the writes run.
+const CALM: &str = "calm";
+
+/// How long nothing is measured at first.
+const WARM_UP: Duration = Duration::from_secs(2);
+
+/// Probes that are written.
+const PROBES: u64 = 10_000;
+
+/// Clients that write to all nodes, and the phases so far.
+pub(super) struct Phases {
+    pace: Arc<Pace>,
+    clients: JoinSet<Vec<Sample>>,
+    map: Map,
+    progress: Progress,
+    /// When each case was measured.
+    cases: BTreeMap<&'static str, Vec<Range<Instant>>>,
+}
+
+/// A write.
+struct Sample {
+    shard: ShardId,
+    due: Instant,
+    ended: Instant,
+    /// The code, if it has failed.
+    error: Option<String>,
+}
+
+impl Phases {
+    /// Starts the clients and warms up. Without a rate each client writes again when it is answered.
+    pub(super) async fn start(
+        cluster: &Cluster,
+        rate: Option<u64>,
+        in_flight: u16,
+        progress: &Progress,
+    ) -> Self {
+        let pace = Arc::new(Pace::until_stopped(rate, WARM_UP));
+        let (mut clients, map) = (JoinSet::new(), Arc::new(cluster.map.clone()));
+        for url in cluster.map.urls.values().cycle().take(in_flight.into()) {
+            let http = Http::new(url, &cluster.token);
+            clients.spawn(write(http, Arc::clone(&map), Arc::clone(&pace)));
+        }
+        progress.sleep("warming up", WARM_UP).await;
+        let (map, progress) = (cluster.map.clone(), progress.clone());
+        Self { pace, clients, map, progress, cases: BTreeMap::new() }
+    }
+
+    /// Measures the writes alone.
+    pub(super) async fn calm(&mut self, duration: Duration) {
+        let began = Instant::now();
+        self.progress.sleep(CALM, duration).await;
+        self.cases.entry(CALM).or_default().push(began..Instant::now());
+    }
+
+    /// Measures the writes while `work` runs.
+    pub(super) async fn during<T>(
+        &mut self,
+        case: &'static str,
+        work: impl Future<Output = Result<T, ServedError>>,
+    ) -> Result<T, ServedError> {
+        self.progress.begin(case);
+        let began = Instant::now();
+        let done = work.await?;
+        self.cases.entry(case).or_default().push(began..Instant::now());
+        Ok(done)
+    }
+
+    /// Stops the clients. `errors` without a case counts all failed writes, also those between phases.
+    pub(super) async fn figures(self, bench: &'static str) -> Vec<Figure> {
+        self.pace.stop();
+        self.progress.within("");
+        self.progress.begin("waiting for the last answers");
+        let mut samples: Vec<_> =
+            self.pace.join(self.clients).await.into_iter().flatten().collect();
+        samples.sort_unstable_by_key(|it| it.ended);
+        let mut errors = BTreeMap::from([("", 0)]);
+        let missed = self.pace.missed().map(|_| "never_sent");
+        for code in samples.iter().filter_map(|it| it.error.as_deref()).chain(missed) {
+            for case in ["", code] {
+                *errors.entry(case).or_default() += 1;
+            }
+        }
+        let figure = |case: &str, (metric, value, unit)| Figure {
+            case: case.to_owned(),
+            ..Figure::new(bench, metric, value, unit)
+        };
+        let shards: Vec<_> = self.map.leaders.keys().copied().collect();
+        let calm = self.cases.get(CALM).map_or(0.0, |it| rate(&samples, it));
+        let mut figures = Vec::new();
+        for (case, phases) in &self.cases {
+            figures.extend(metrics(&samples, phases, &shards, calm).map(|it| figure(case, it)));
+        }
+        figures.extend(errors.into_iter().map(|it| figure(it.0, ("errors", as_float(it.1), "1"))));
+        figures
+    }
+}
+
+async fn write(mut http: Http, map: Arc<Map>, pace: Arc<Pace>) -> Vec<Sample> {
+    let (mut samples, value) = (Vec::new(), Arc::<str>::from("v".repeat(64)));
+    while let Some(due) = pace.due().await {
+        let probe = world::chance() % PROBES;
+        let write = Write { probe, value: Arc::clone(&value), key: String::new() };
+        let error = match http.write(&write).await {
+            Outcome::Done(_) => None,
+            Outcome::Again(code) | Outcome::Refused(code) => Some(code),
+        };
+        samples.push(Sample { shard: map.shard(probe), due, ended: Instant::now(), error });
+    }
+    samples
+}
+
+/// Name, value and unit of each figure of a case. `calm` is the rate to compare with.
+fn metrics(
+    samples: &[Sample],
+    phases: &[Range<Instant>],
+    shards: &[ShardId],
+    calm: f64,
+) -> [(&'static str, f64, &'static str); 7] {
+    let (mut took, mut pauses) = (Latencies::default(), Latencies::default());
+    for phase in phases {
+        let within = samples.iter().filter(|it| phase.contains(&it.due));
+        within.for_each(|it| took.push(it.ended - it.due));
+        for shard in shards {
+            pauses.push(pause(samples, *shard, phase));
+        }
+    }
+    let (took, pauses, rate) = (took.sorted(), pauses.sorted(), rate(samples, phases));
+    [
+        ("duration_s", seconds(phases) / as_float(phases.len() as u64), "s"),
+        ("rate", rate, "1/s"),
+        ("share", 100.0 * rate / calm, "%"),
+        ("p99_ms", took.ms(990), "ms"),
+        ("max_ms", took.ms(1_000), "ms"),
+        ("pause_p50_ms", pauses.ms(500), "ms"),
+        ("pause_p99_ms", pauses.ms(990), "ms"),
+    ]
+}
+
+fn seconds(phases: &[Range<Instant>]) -> f64 {
+    phases.iter().map(|it| (it.end - it.start).as_secs_f64()).sum()
+}
+
+/// Acknowledged writes per second.
+fn rate(samples: &[Sample], phases: &[Range<Instant>]) -> f64 {
+    let done = samples.iter().filter(|it| it.error.is_none());
+    let count = done.filter(|it| phases.iter().any(|phase| phase.contains(&it.ended))).count();
+    as_float(count as u64) / seconds(phases)
+}
+
+/// Longest time between two acknowledgements of a shard that overlaps a phase. `samples` are in the order of their ends.
+fn pause(samples: &[Sample], shard: ShardId, phase: &Range<Instant>) -> Duration {
+    let done = samples.iter().filter(|it| it.shard == shard && it.error.is_none());
+    let (mut last, mut longest) = (None, Duration::ZERO);
+    // A shard that never answers again pauses until the end of the phase.
+    for ended in done.map(|it| it.ended).chain([phase.end]) {
+        if ended >= phase.start {
+            longest = longest.max(ended - last.unwrap_or(phase.start));
+        }
+        if ended >= phase.end {
+            break;
+        }
+        last = Some(ended);
+    }
+    longest
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pause_counts_in_full_if_it_overlaps_the_phase() {
+        let begin = Instant::now();
+        let at = |millis| begin + Duration::from_millis(millis);
+        // The phase lasts from 100 to 200 ms.
+        let cases: [(&[u64], u64); 5] = [
+            (&[0, 90, 110, 150, 190, 210, 900], 40),
+            (&[20, 110, 150, 190, 210], 90),
+            (&[90, 130, 170, 400], 230),
+            (&[90, 110], 90),
+            (&[], 100),
+        ];
+        for (ends, expected) in cases {
+            let sample =
+                |ms: &u64| Sample { shard: ShardId(1), due: begin, ended: at(*ms), error: None };
+            let samples: Vec<_> = ends.iter().map(sample).collect();
+            let pause = pause(&samples, ShardId(1), &(at(100)..at(200)));
+            assert_eq!(pause, Duration::from_millis(expected), "{ends:?}");
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Nodes restart in turn while sockets follow a channel: lost and repeated posts, and how soon the sockets resume.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use axum::http::Method;
+use boot::world;
+use clap::Args;
+use client::api::{Api, Call};
+use rustix::process::Signal;
+use serde_json::json;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::audience::Audience;
+use super::broadcast::By;
+use super::latency::Latencies;
+use super::map::{Map, Until};
+use super::pace::Pace;
+use super::reader::Received;
+use super::spawned::Spawned;
+use super::target::{ServedError, Target};
+use crate::figure::{Figure, as_float};
+use crate::progress::Progress;
+
+/// How long posts are published before each restart, and after the last one.
+const CALM: Duration = Duration::from_secs(2);
+
+/// Restarts one node after the other while an author publishes. All sockets begin on the node that restarts first, and
+/// resume from their positions on any node.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Rolling {
+    #[command(flatten)]
+    target: Target,
+    /// Number of WebSocket connections, each with an account of its own.
+    #[arg(long, value_name = "NUMBER", default_value_t = 2_000,
+          value_parser = clap::value_parser!(u16).range(1..=15_000))]
+    sockets: u16,
+    /// Channels that they subscribe to.
+    #[arg(long, value_enum, default_value = "channel")]
+    by: By,
+    /// Posts per second.
+    #[arg(long, value_name = "NUMBER", default_value_t = 5,
+          value_parser = clap::value_parser!(u64).range(1..=100))]
+    rate: u64,
+    /// Number of restarts.
+    #[arg(long, value_name = "NUMBER", default_value_t = 3,
+          value_parser = clap::value_parser!(u8).range(1..=100))]
+    restarts: u8,
+    /// Kills the nodes (SIGKILL) instead of stopping them (SIGTERM).
+    #[arg(long)]
+    kill: bool,
+}
+
+impl Rolling {
+    /// Measures.
+    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+        world::raise_files();
+        let (cluster, mut spawned) = self.target.spawn("its nodes are restarted", progress).await?;
+        let (author, people) = self.by.people(self.sockets, &cluster, progress).await?;
+        let (urls, known) = watch::channel(spawned.urls());
+        let channel = |of: &_| self.by.channel(&author, of);
+        let first = &spawned.urls()[..1];
+        let audience = Audience::open_at(first, Some(&known), &people, channel, progress).await?;
+        let pace = Pace::until_stopped(Some(self.rate), Duration::ZERO);
+        let restart = async {
+            let signals = self.restart(&mut spawned, &cluster.token, &urls, progress).await;
+            pace.stop();
+            signals
+        };
+        let (signals, posts) = tokio::try_join!(restart, publish(&author.token, &known, &pace))?;
+        progress.begin("waiting until everything has arrived");
+        audience.wait_for(posts * u64::from(self.sockets)).await;
+        Ok(figures(&signals, posts, &audience.leave().await))
+    }
+
+    /// Restarts the nodes, each when all shards serve again. Returns when each got its signal.
+    async fn restart(
+        &self,
+        spawned: &mut Spawned,
+        token: &str,
+        urls: &watch::Sender<Vec<String>>,
+        progress: &Progress,
+    ) -> Result<Vec<Instant>, ServedError> {
+        let mut signals = Vec::new();
+        for name in spawned.names().iter().cycle().take(self.restarts.into()) {
+            progress.sleep("publishing", CALM).await;
+            progress.begin(format!("restarting {name}"));
+            signals.push(Instant::now());
+            spawned.end(name, if self.kill { Signal::KILL } else { Signal::TERM })?;
+            urls.send_replace(spawned.urls());
+            spawned.wait_for(name).await?;
+            urls.send_replace(spawned.urls());
+            Map::settled(&spawned.urls(), token, Until::AtRest).await?;
+        }
+        progress.sleep("publishing", CALM).await;
+        Ok(signals)
+    }
+}
+
+/// Publishes numbered posts, each until it is acknowledged. Returns how many.
+async fn publish(
+    token: &str,
+    urls: &watch::Receiver<Vec<String>>,
+    pace: &Pace,
+) -> Result<u64, ServedError> {
+    let mut number = 0;
+    while pace.due().await.is_some() {
+        let api = Api::any(&urls.borrow())?;
+        let (path, token) = ("/v1/me/feed".to_owned(), Some(token.to_owned()));
+        let (key, body) = (number.to_string(), Some(json!({ "body": number.to_string() })));
+        api.send(&Call { method: Method::POST, path, token, key, body }).await?;
+        number += 1;
+    }
+    Ok(number)
+}
+
+fn figures(signals: &[Instant], posts: u64, all: &[Received]) -> Vec<Figure> {
+    let (mut lost, mut duplicates, mut took) = (0, 0, Latencies::default());
+    for received in all {
+        let distinct = received.posts.iter().map(|it| it.0).collect::<BTreeSet<_>>().len() as u64;
+        lost += posts.saturating_sub(distinct);
+        duplicates += received.duplicates + received.posts.len() as u64 - distinct;
+        for away in &received.away {
+            let cause = signals.iter().rfind(|it| **it <= away.start);
+            took.push(away.end - *cause.unwrap_or(&away.start));
+        }
+    }
+    let (resumed, took) = (took.len(), took.sorted());
+    let count = |metric, value| Figure::new("rolling", metric, as_float(value), "1");
+    vec![
+        count("deliveries", all.iter().map(|it| it.posts.len() as u64).sum()),
+        count("lost", lost),
+        count("duplicates", duplicates),
+        count("errors", all.iter().filter(|it| it.is_broken).count() as u64),
+        count("resumed", resumed),
+        Figure::new("rolling", "resumed_p50_ms", took.ms(500), "ms"),
+        Figure::new("rolling", "resumed_max_ms", took.ms(1_000), "ms"),
+    ]
+}
