@@ -31,7 +31,7 @@ const TIMEOUT_SECONDS: RangeInclusive<u64> = 1..=300;
 const IDLE_SECONDS: RangeInclusive<u64> = 1..=7_200;
 
 /// Every setting but those of the services, in the order of [`Config`].
-pub const FIELDS: [Field; 30] = [
+pub const FIELDS: [Field; 31] = [
     Field { name: "listen", set: |config, text| set(&mut config.listen, text, LISTEN) },
     Field { name: "log", set: |config, text| set(&mut config.log, text, "text") },
     Field {
@@ -47,6 +47,10 @@ pub const FIELDS: [Field; 30] = [
     Field { name: "advertise", set: |config, text| place_or_none(&mut config.advertise, text) },
     Field { name: "data", set: |config, text| set(&mut config.data, text, "a folder") },
     Field { name: "secret_file", set: |config, text| set(&mut config.secret_file, text, "a file") },
+    Field {
+        name: "second_secret_file",
+        set: |config, text| set(&mut config.second_secret_file, text, "a file"),
+    },
     Field { name: "shards", set: |config, text| number(&mut config.shards, text, 1..=SHARDS_MAX) },
     Field { name: "copies", set: |config, text| copies(&mut config.copies, text) },
     Field { name: "threads", set: |config, text| number(&mut config.threads, text, 0..=1_024) },

@@ -37,6 +37,8 @@ pub struct Config {
     pub data: PathBuf,
     /// A file with the secret that all nodes of the cluster share: 16 bytes at least, by chance.
     pub secret_file: PathBuf,
+    /// A file with a secret that is accepted too, while one replaces the other. Empty: there is none.
+    pub second_secret_file: PathBuf,
     /// How many shards hold the entities. What the first peer says when the cluster is founded counts,
     /// for good.
     pub shards: u32,
@@ -124,6 +126,7 @@ impl Default for Config {
             advertise: String::new(),
             data: PathBuf::from("roost-data"),
             secret_file: PathBuf::new(),
+            second_secret_file: PathBuf::new(),
             shards: 8,
             copies: 3,
             threads: 0,

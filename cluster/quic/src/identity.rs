@@ -28,7 +28,8 @@ pub struct Authority {
     label: String,
     reset: [u8; DIGEST_BYTES],
     issuer: Issuer<'static, KeyPair>,
-    certificate: CertificateDer<'static>,
+    /// Its own certificate, and those of the other authorities whose nodes are accepted.
+    trusted: Vec<CertificateDer<'static>>,
 }
 
 /// A node, as it proves itself to others.
@@ -38,7 +39,7 @@ pub struct Identity {
     pub(crate) label: String,
     pub(crate) certificate: CertificateDer<'static>,
     pub(crate) key: PrivateKeyDer<'static>,
-    pub(crate) authority: CertificateDer<'static>,
+    pub(crate) trusted: Vec<CertificateDer<'static>>,
     /// What its socket signs resets with: the same after a restart, so that others learn at once that
     /// their connections are over.
     pub(crate) reset: [u8; DIGEST_BYTES],
@@ -71,7 +72,14 @@ impl Authority {
         let params = authority_params(&label)?;
         let certificate = params.self_signed(&key)?.der().clone();
         let reset = sha256(&[b"roost reset\0", cluster.as_bytes(), &[0], secret].concat());
-        Ok(Self { label, reset, issuer: Issuer::new(params, key), certificate })
+        Ok(Self { label, reset, issuer: Issuer::new(params, key), trusted: vec![certificate] })
+    }
+
+    /// Also accepts the nodes of another authority, while one secret replaces the other.
+    #[must_use]
+    pub fn trusting(mut self, other: Self) -> Self {
+        self.trusted.extend(other.trusted);
+        self
     }
 
     /// Issues a certificate for a node, from `now` on, with a new key.
@@ -119,7 +127,7 @@ impl Authority {
             label: self.label.clone(),
             certificate,
             key: PrivatePkcs8KeyDer::from(key.serialize_der()).into(),
-            authority: self.certificate.clone(),
+            trusted: self.trusted.clone(),
             reset: sha256(&[&self.reset[..], &node.0.to_le_bytes()].concat()),
         })
     }

@@ -48,7 +48,9 @@ pub enum TlsError {
 pub(crate) fn configs(identity: &Identity) -> Result<(ServerConfig, ClientConfig), TlsError> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut roots = RootCertStore::empty();
-    roots.add(identity.authority.clone())?;
+    for authority in &identity.trusted {
+        roots.add(authority.clone())?;
+    }
     let roots = Arc::new(roots);
     let transport = Arc::new(transport());
     let mut server = ServerConfig::with_crypto(Arc::new(server(identity, &provider, &roots)?));
@@ -92,7 +94,7 @@ fn client(
 #[cfg(test)]
 pub(crate) fn without_certificate(other: &Identity) -> ClientConfig {
     let mut roots = RootCertStore::empty();
-    roots.add(other.authority.clone()).expect("an authority");
+    roots.add(other.trusted[0].clone()).expect("an authority");
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = rustls::ClientConfig::builder_with_provider(provider);
     let config = config.with_protocol_versions(&[&TLS13]).expect("a version");

@@ -7,7 +7,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use entity::digest::{DIGEST_BYTES, hex, same, sha256};
-use quic::identity::SECRET_BYTES_MIN;
+use quic::identity::{Authority, IdentityError, SECRET_BYTES_MIN};
 
 use crate::world;
 
@@ -19,7 +19,10 @@ const OPERATOR_PREFIX: &str = "roost_operator_";
 
 /// The secret that all nodes of a cluster share. `Debug` does not show it.
 #[derive(Clone)]
-pub struct Secret(Vec<u8>);
+pub struct Secret {
+    bytes: Vec<u8>,
+    second: Option<Box<Secret>>,
+}
 
 /// Why there is no secret.
 #[derive(Debug, thiserror::Error)]
@@ -38,12 +41,23 @@ pub enum SecretError {
 impl Secret {
     /// A new random secret.
     pub fn random() -> Self {
-        Self(hex(&world::secret()).into_bytes())
+        Self::of(hex(&world::secret()).as_bytes())
     }
 
     /// A secret with the given value.
     pub fn of(bytes: &[u8]) -> Self {
-        Self(bytes.to_vec())
+        Self { bytes: bytes.to_vec(), second: None }
+    }
+
+    /// Adds a secret that signs nothing, but whose certificates, token and signatures are accepted.
+    #[must_use]
+    pub fn accepting(self, second: Self) -> Self {
+        Self { second: Some(Box::new(second)), ..self }
+    }
+
+    /// The secret that is accepted besides this one, while one replaces the other.
+    pub fn second(&self) -> Option<&Self> {
+        self.second.as_deref()
     }
 
     /// Reads the secret in a file, without surrounding white space.
@@ -57,7 +71,7 @@ impl Secret {
         if !(SECRET_BYTES_MIN..=SECRET_BYTES_MAX).contains(&secret.len()) {
             return Err(SecretError::Size(file.to_owned(), secret.len()));
         }
-        Ok(Self(secret.to_vec()))
+        Ok(Self::of(secret))
     }
 
     /// Reads the secret in a file. A missing file is created, readable by its owner only.
@@ -70,7 +84,7 @@ impl Secret {
         match options.write(true).create_new(true).mode(0o600).open(file) {
             Ok(mut new) => {
                 let secret = Self::random();
-                let written = new.write_all(&secret.0).and_then(|()| new.sync_all());
+                let written = new.write_all(&secret.bytes).and_then(|()| new.sync_all());
                 written.map_err(|error| SecretError::Io(file.to_owned(), error))?;
                 Ok(secret)
             }
@@ -79,14 +93,20 @@ impl Secret {
         }
     }
 
-    /// The secret itself.
-    pub fn bytes(&self) -> &[u8] {
-        &self.0
+    /// The certificate authority of a cluster with this secret.
+    ///
+    /// # Errors
+    ///
+    /// [`IdentityError`]
+    pub fn authority(&self, cluster: &str) -> Result<Authority, IdentityError> {
+        let own = Authority::of(cluster, &self.bytes)?;
+        let Some(second) = self.second() else { return Ok(own) };
+        Ok(own.trusting(second.authority(cluster)?))
     }
 
     /// Derives a key for one purpose. The key reveals nothing of the secret.
     pub fn derive(&self, purpose: &str) -> [u8; DIGEST_BYTES] {
-        sha256(&[b"roost ", purpose.as_bytes(), &[0], &self.0].concat())
+        sha256(&[b"roost ", purpose.as_bytes(), &[0], &self.bytes].concat())
     }
 }
 
@@ -98,22 +118,28 @@ impl fmt::Debug for Secret {
 
 /// The operator's token. `Debug` does not show it.
 #[derive(Clone)]
-pub struct OperatorToken(String);
+pub struct OperatorToken {
+    text: String,
+    /// That of the second secret.
+    second: Option<Box<OperatorToken>>,
+}
 
 impl OperatorToken {
     /// The operator token of a cluster, derived from its secret.
     pub fn of(secret: &Secret) -> Self {
-        Self(format!("{OPERATOR_PREFIX}{}", hex(&secret.derive("operator"))))
+        let text = format!("{OPERATOR_PREFIX}{}", hex(&secret.derive("operator")));
+        Self { text, second: secret.second().map(|it| Box::new(Self::of(it))) }
     }
 
     /// The token as the operator sends it.
     pub fn text(&self) -> &str {
-        &self.0
+        &self.text
     }
 
-    /// Whether a text is this token. Compares digests, so that timing reveals nothing of the token.
+    /// Whether a text is this token, or that of the second secret. Compares digests, so that timing reveals nothing of the token.
     pub fn is(&self, text: &str) -> bool {
-        same(&sha256(self.0.as_bytes()), &sha256(text.as_bytes()))
+        same(&sha256(self.text.as_bytes()), &sha256(text.as_bytes()))
+            || self.second.as_ref().is_some_and(|it| it.is(text))
     }
 }
 
@@ -132,7 +158,7 @@ mod tests {
         let file = std::env::temp_dir().join(format!("roost-secret-{}", std::process::id()));
         fs::remove_file(&file).ok();
         let made = Secret::read_or_make(&file).unwrap();
-        assert_eq!(Secret::read_or_make(&file).unwrap().0, made.0);
+        assert_eq!(Secret::read_or_make(&file).unwrap().bytes, made.bytes);
         fs::write(&file, "  too short\n").unwrap();
         let error = Secret::read(&file).unwrap_err().to_string();
         assert!(error.contains("has 9 bytes; expected 16 to 4096"), "{error}");

@@ -9,28 +9,34 @@ use ring::hmac;
 /// Bytes of a signature: 128 bits cannot be guessed, and addresses stay short.
 const SIGNATURE_BYTES: usize = 16;
 
-/// Signs texts with a key that follows from the secret of the cluster. Clones share state.
+/// Signs texts with a key that follows from the secret of the cluster.
 #[derive(Clone)]
-pub struct Signer(hmac::Key);
+pub struct Signer {
+    key: hmac::Key,
+    /// That of the second secret.
+    second: Option<Box<Signer>>,
+}
 
 impl Signer {
     /// The signer of a cluster.
     pub fn of(secret: &Secret) -> Self {
         let key: [u8; DIGEST_BYTES] = secret.derive("addresses");
-        Self(hmac::Key::new(hmac::HMAC_SHA256, &key))
+        let second = secret.second().map(|it| Box::new(Self::of(it)));
+        Self { key: hmac::Key::new(hmac::HMAC_SHA256, &key), second }
     }
 
     /// The signature of a text, in hexadecimal digits.
     pub fn sign(&self, text: &str) -> String {
-        hex(&hmac::sign(&self.0, text.as_bytes()).as_ref()[..SIGNATURE_BYTES])
+        hex(&hmac::sign(&self.key, text.as_bytes()).as_ref()[..SIGNATURE_BYTES])
     }
 
-    /// Whether a text has this signature. Takes as long when it has not.
+    /// Whether a text has this signature, by either secret. Timing reveals nothing of the right one.
     pub fn is_signed(&self, text: &str, signature: &str) -> bool {
         let expected = self.sign(text);
         let pairs = expected.bytes().zip(signature.bytes());
-        expected.len() == signature.len()
-            && pairs.fold(0, |differing, (a, b)| differing | (a ^ b)) == 0
+        let is_own = expected.len() == signature.len()
+            && pairs.fold(0, |differing, (a, b)| differing | (a ^ b)) == 0;
+        is_own || self.second.as_ref().is_some_and(|it| it.is_signed(text, signature))
     }
 }
 
@@ -53,5 +59,13 @@ mod tests {
         assert!(signer.is_signed("a", &signature));
         assert!(wrong.iter().all(|(text, signature)| !signer.is_signed(text, signature)));
         assert!(!Signer::of(&Secret::random()).is_signed("a", &signature));
+    }
+
+    #[test]
+    fn a_second_secret_is_accepted_and_signs_nothing() {
+        let (old, new) = (Secret::random(), Secret::random());
+        let both = Signer::of(&new.clone().accepting(old.clone()));
+        assert!(both.is_signed("a", &Signer::of(&old).sign("a")));
+        assert_eq!(both.sign("a"), Signer::of(&new).sign("a"));
     }
 }

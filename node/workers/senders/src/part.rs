@@ -1,6 +1,7 @@
 //! The part: opens the channels, and brings their workers.
 
 use axum::response::Response;
+use boot::secret::Secret;
 use boot::world;
 use config::{Config, Section, SettingError};
 use futures::future::ok;
@@ -9,18 +10,21 @@ use gateway::part::{Mount, OpenError, Part};
 use serde_json::json;
 use social::notifications::api::ResetByMail;
 
-use crate::settings::SECTION;
+use crate::settings::{SECTION, refuse};
 use crate::workers::workers;
 use crate::{Ports, Senders, Settings};
 
 /// The notification channels of a node.
 #[derive(Debug)]
-pub struct Notifications(Settings);
+pub struct Notifications {
+    settings: Settings,
+    web_push_secret: Option<Secret>,
+}
 
 impl Notifications {
     /// Turns the reset by mail off if no mail can be sent.
     pub fn inform(&self, services: &mut entity::setting::Settings) {
-        if self.0.mail_relay.is_empty() {
+        if self.settings.mail_relay.is_empty() {
             services.set::<ResetByMail>(0).expect("0 is allowed");
         }
     }
@@ -30,13 +34,14 @@ impl Part for Notifications {
     const SECTIONS: &[Section] = &[SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        SECTION.read(config).map(Self)
+        let settings = SECTION.read(config)?;
+        Ok(Self { web_push_secret: web_push_secret(&settings, config)?, settings })
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let context = node.gateway.client.router().peers().context().clone();
-        let secret = node.secret.derive("web push");
-        let senders = Senders::open(&self.0, &secret, &Ports::machine(context, world::now))?;
+        let secret = self.web_push_secret.as_ref().unwrap_or(node.secret).derive("web push");
+        let senders = Senders::open(&self.settings, &secret, &Ports::machine(context, world::now))?;
         node.gateway.metrics.add(senders.attempts());
         node.workers.extend(workers(&senders, &node.gateway.driver));
 
@@ -48,4 +53,20 @@ impl Part for Notifications {
         node.page(&Page { schema, ..page }, move |_| ok(Response::new(body.clone().into())));
         Ok(())
     }
+}
+
+/// The secret that the key of Web Push is derived from instead of the cluster secret. Subscriptions end with their key,
+/// so it does not change with the cluster secret unless the operator says so.
+fn web_push_secret(settings: &Settings, config: &Config) -> Result<Option<Secret>, SettingError> {
+    const FILE: &str = "web_push_secret_file";
+    let file = &settings.web_push_secret_file;
+    if !file.is_empty() {
+        return Secret::read(file.as_ref()).map(Some).map_err(|error| refuse(FILE, error));
+    }
+    if !config.second_secret_file.as_os_str().is_empty() && settings.web_push_key_file.is_empty() {
+        let why = "needed with second_secret_file: name the old secret to keep the subscriptions \
+                   of browsers, or the new one to end them";
+        return Err(refuse(FILE, why));
+    }
+    Ok(None)
 }

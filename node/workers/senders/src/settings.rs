@@ -29,6 +29,8 @@ pub struct Settings {
     pub root_cert_file: String,
     /// The private key of Web Push, as PEM. Without it, the key follows from the cluster secret.
     pub web_push_key_file: String,
+    /// File with the secret that the key of Web Push is derived from, instead of the cluster secret.
+    pub web_push_secret_file: String,
     /// Where APNs is.
     pub apns_url: String,
     /// The key of an Apple developer account: `AuthKey_….p8`.
@@ -76,6 +78,7 @@ impl Default for Settings {
             allowed_networks: none(),
             root_cert_file: none(),
             web_push_key_file: none(),
+            web_push_secret_file: none(),
             apns_url: "https://api.push.apple.com".to_owned(),
             apns_key_file: none(),
             apns_key_id: none(),
