@@ -27,6 +27,8 @@ pub enum Oracle {
     Answers,
     /// Replicas that have applied the same have the same rows.
     Replicas,
+    /// Moves of operators take effect if they are acknowledged, and only then; none leaves a shard on a removed node.
+    Moves,
     /// When nothing goes wrong any more, everything gets done.
     Settling,
     /// Nothing is left of a node that was switched off.
@@ -71,6 +73,7 @@ impl Oracle {
             Self::Durability => "durability",
             Self::Answers => "answers",
             Self::Replicas => "replicas",
+            Self::Moves => "moves",
             Self::Settling => "settling",
             Self::Tasks => "tasks",
             Self::Survival => "survival",

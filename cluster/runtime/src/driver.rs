@@ -89,8 +89,8 @@ fn next_move(
 ) -> Option<Assign> {
     let mut placement = roster.placement(gone);
     // Only a drain takes a replica away that no other node can have.
-    let copies =
-        if roster.drains.is_empty() { roster.cluster.copies.into() } else { roster.copies() };
+    let keeps_all = roster.drains.is_empty() || probe::mutant!(DrainKeepsCopies);
+    let copies = if keeps_all { roster.cluster.copies.into() } else { roster.copies() };
     let mut shards = roster.assignments.iter().filter(|it| only.is_none_or(|only| *it.0 == only));
     shards.find_map(|(shard, assignment)| {
         let wanted = placement.remove(shard)?;

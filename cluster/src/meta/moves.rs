@@ -89,7 +89,8 @@ impl Handle<SetDrain> for Meta {
             return Ok(());
         };
         if cx.get::<Drains>(&node).is_none() {
-            if cx.scan_all::<Drains>(NODES_MAX).iter().any(|it| holds_shards(it.0, cx)) {
+            let is_busy = cx.scan_all::<Drains>(NODES_MAX).iter().any(|it| holds_shards(it.0, cx));
+            if is_busy && !probe::mutant!(DrainsOverlap) {
                 return Err(MoveError::Draining);
             }
             if others(node, cx) == 0 {
@@ -109,7 +110,8 @@ impl Handle<RemoveNode> for Meta {
         if cx.get::<Nodes>(&node).is_none() {
             return Ok(());
         }
-        if !cx.get::<Drains>(&node).is_some_and(|it| it.is_complete) || holds_shards(node, cx) {
+        let is_drained = cx.get::<Drains>(&node).is_some_and(|it| it.is_complete);
+        if (!is_drained || holds_shards(node, cx)) && !probe::mutant!(RemovalUnchecked) {
             return Err(MoveError::NotEmpty);
         }
 

@@ -16,12 +16,13 @@ impl World {
     /// lacks more than one of the members that it counts on.
     pub(super) fn may_rot(&self) -> bool {
         let plan = &self.parts.plan;
-        plan.nodes >= 3 && plan.copies >= 3 && self.is_mended()
+        plan.nodes >= 3 && plan.copies >= 3 && !self.moves.is_thin.get() && self.is_mended()
     }
 
     /// Whether a follower may lose what it has acknowledged. Of two members the other one has all of it.
     pub(super) fn may_lose_tail(&self) -> bool {
-        self.may_rot() || self.parts.plan.nodes == 2 && self.is_mended()
+        let are_two = self.parts.plan.nodes == 2 && !self.moves.is_thin.get();
+        self.may_rot() || are_two && self.is_mended()
     }
 
     /// Whether no disk has been hurt, or every group has mended since.

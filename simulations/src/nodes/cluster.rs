@@ -26,6 +26,7 @@ use super::laws::{Applied, Laws};
 use super::load::{Counts, Crews};
 use super::machine::{Machine, Parts, Running};
 use super::mishap::true_time;
+use super::moves::Moves;
 use super::net::Net;
 use super::plan::Plan;
 use super::privacy::Site;
@@ -67,7 +68,7 @@ pub struct World {
     killed: RefCell<BTreeMap<NodeId, Running>>,
     /// Nodes that stay broken for ever.
     pub(super) lost: RefCell<BTreeSet<NodeId>>,
-    /// How many machines are on their way, with empty disks.
+    /// How many machines are on their way: in with empty disks, or out.
     pub(super) coming: Cell<u32>,
     /// How many mishaps are under way.
     pub(super) under_way: Cell<u32>,
@@ -76,6 +77,7 @@ pub struct World {
     /// The highest number of a node.
     pub(super) newest: Cell<u32>,
     pub(super) crews: Crews,
+    pub(super) moves: Moves,
     /// Nodes whose disk was hurt, or lost.
     pub(super) hurt: RefCell<BTreeSet<NodeId>>,
     /// Applied entries that the nodes' watchers saw and that are not checked yet.
@@ -131,6 +133,7 @@ impl World {
             lost: RefCell::default(),
             newest: Cell::new(nodes.len().try_into().expect("a few")),
             crews: RefCell::new(crews),
+            moves: Moves::default(),
             coming: Cell::new(0),
             under_way: Cell::new(0),
             is_delicate: Cell::new(false),

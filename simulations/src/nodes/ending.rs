@@ -125,6 +125,9 @@ impl World {
         if self.coming.get() > 0 {
             return "a machine is on its way".to_owned();
         }
+        if let Some(what) = self.unmoved() {
+            return what;
+        }
         for (node, running) in &self.going() {
             let router = running.router();
             let held = router.roster().hosted(*node);

@@ -57,11 +57,13 @@ pub enum Class {
     Stall,
     /// A disk loses what it had said was durable.
     LostTail,
+    /// An operator drains, undrains, weighs and removes nodes, and pins shards.
+    Drain,
 }
 
 impl Class {
     /// Every class.
-    pub const ALL: [Self; 24] = [
+    pub const ALL: [Self; 25] = [
         Self::Loss,
         Self::Delay,
         Self::SlowSync,
@@ -86,6 +88,7 @@ impl Class {
         Self::DiskError,
         Self::Stall,
         Self::LostTail,
+        Self::Drain,
     ];
 
     /// Its name, in scenarios.
@@ -115,6 +118,7 @@ impl Class {
             Self::DiskError => "disk-error",
             Self::Stall => "stall",
             Self::LostTail => "lost-tail",
+            Self::Drain => "drain",
         }
     }
 
@@ -125,7 +129,8 @@ impl Class {
             | Self::Swizzle
             | Self::DiskError
             | Self::Stall
-            | Self::LostTail => Odds(250_000),
+            | Self::LostTail
+            | Self::Drain => Odds(250_000),
             Self::Delay | Self::SlowSync => Odds(900_000),
             Self::Loss
             | Self::Drift

@@ -16,6 +16,7 @@ use super::cluster::{Phase, World};
 use super::faults::Class;
 use super::load::attempt;
 use super::machine::Machine;
+use super::moves::Subject;
 use crate::chance::Chance;
 
 /// How long clients of a node that is to end have for what they have asked.
@@ -59,10 +60,12 @@ pub enum Mishap {
     Stall,
     /// A disk loses what it had said was durable.
     LostTail,
+    /// An operator moves something.
+    Drain,
 }
 
 impl Mishap {
-    const ALL: [Self; 16] = [
+    const ALL: [Self; 17] = [
         Self::Kill,
         Self::Pause,
         Self::Cut,
@@ -79,6 +82,7 @@ impl Mishap {
         Self::DiskError,
         Self::Stall,
         Self::LostTail,
+        Self::Drain,
     ];
 
     fn class(self) -> Class {
@@ -99,6 +103,7 @@ impl Mishap {
             Self::DiskError => Class::DiskError,
             Self::Stall => Class::Stall,
             Self::LostTail => Class::LostTail,
+            Self::Drain => Class::Drain,
         }
     }
 }
@@ -175,6 +180,7 @@ impl World {
                 suffer(self.parts.plan.faults.sync_micros);
             }
             Mishap::Weigh => self.weigh(node, chance).await,
+            Mishap::Drain => self.operate(node, chance).await,
             Mishap::Fill => {
                 // Some programs look at what is free in time; others do not, and write all the same.
                 let is_overrun = chance.flips();
@@ -302,6 +308,10 @@ impl World {
     async fn weigh(&self, node: NodeId, chance: &mut Chance) {
         let Some(client) = self.any_client(chance) else { return };
         let Some(record) = client.router().roster().nodes.get(&node).cloned() else { return };
+        if self.moves.removed.borrow().contains(&node) || !self.may_empty(node) {
+            return;
+        }
+        self.moves.in_doubt.borrow_mut().insert(Subject::Node(node));
         let join = Join { node: NodeRecord { weight: 100 - record.weight, ..record } };
         attempt(&client, &Call::command(&MetaKey, &join), None).await;
     }

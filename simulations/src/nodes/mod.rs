@@ -8,12 +8,14 @@
 //! - [`machine`]: one machine: its disk, its clock, and the node that runs on it
 //! - [`net`]: messages between nodes, with delay, loss and cuts
 //! - [`watch`]: what must be true of every entry that any replica applies
+//! - [`placement`]: the same of every change of the roster
 //! - [`laws`]: the laws of Raft, looked at from outside; `matching`: one of them
 //! - [`load`]: clients, and what they learn
 //! - [`readers`]: what nodes follow and keep
 //! - [`sockets`]: clients of the gateway, which connect and reconnect
 //! - [`privacy`]: clients that try to see what is not for them
 //! - [`mishap`]: what goes wrong while the seed says so
+//! - `moves`: an operator who drains, weighs and removes nodes meanwhile
 //! - `stillness`: a node that stands still, and goes on
 //! - `power`: power that fails, and what disks hold when it is back
 //! - `lost_tail`: a disk that loses what it had said was durable
@@ -37,7 +39,9 @@ mod lost_tail;
 pub mod machine;
 mod matching;
 pub mod mishap;
+mod moves;
 pub mod net;
+pub mod placement;
 pub mod plan;
 mod power;
 pub mod privacy;

@@ -12,6 +12,7 @@ use workload::{Call, Done};
 use super::cluster::{Phase, World};
 use super::load::attempt;
 use super::machine::{Failure, Machine};
+use super::moves::Subject;
 use crate::chance::Chance;
 
 /// Poll interval for pending writes of a disk, and the number of polls.
@@ -140,6 +141,7 @@ impl World {
             return;
         }
         self.hurt(node);
+        self.moves.in_doubt.borrow_mut().insert(Subject::Node(node));
         let Some(record) = self.record_of(node) else { return };
         self.switch_off(node).await;
         self.machines.borrow_mut().remove(&node);

@@ -9,6 +9,7 @@ use cluster::transport::NodeId;
 use raft::machine::{Changed, Step};
 use raft::proposal::Verdict;
 
+use super::placement::Placement;
 use crate::chance::Chance;
 use crate::finding::{Finding, Oracle};
 use crate::world::watch::Watch;
@@ -17,6 +18,8 @@ use crate::world::watch::Watch;
 #[derive(Default)]
 pub struct Witness {
     groups: BTreeMap<u32, History>,
+    /// The roster, as far as it is committed.
+    pub placement: Placement,
     /// The first thing that was wrong.
     pub violation: Option<Finding>,
     /// How much was applied.
@@ -82,6 +85,9 @@ impl Witness {
                 let in_group =
                     |it: Finding| it.oracle.finds(it.wrong.of(&format!("group {group}")));
                 history.watch.record(record).map_err(in_group)?;
+                if group == META.0 {
+                    self.placement.record(record)?;
+                }
                 history.records.truncate(RECORDS_MAX - 1);
                 history.records.push_front(record.encode().into());
             }

@@ -1,0 +1,256 @@
+//! An operator who drains, undrains, weighs and removes nodes and pins shards, while other things go wrong.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::time::Duration;
+
+use cluster::meta::api::{
+    Drain, MoveError, PinShard, RemoveNode, Resume, ResumeError, SetDrain, SetWeight, WEIGHT_MAX,
+};
+use cluster::meta::{MetaKey, Roster, Starts};
+use cluster::slots::ShardId;
+use cluster::transport::NodeId;
+use entity::Data;
+use workload::{Call, Done};
+
+use super::cluster::{Phase, World};
+use super::faults::Class;
+use super::machine::Machine;
+use crate::chance::Chance;
+use crate::finding::Oracle;
+
+/// Poll interval for the end of a drain, and the number of polls.
+const DRAIN_PERIOD: Duration = Duration::from_millis(500);
+const DRAIN_POLLS: u32 = 30;
+
+/// The nodes that keep three copies of everything in seeds in which disks are hurt.
+const CORE: [&str; 3] = ["n1", "n2", "n3"];
+
+/// What the operator remembers.
+#[derive(Default)]
+pub(super) struct Moves {
+    /// Whether a group may have fewer than three members from now on, so that no disk may be hurt.
+    pub(super) is_thin: Cell<bool>,
+    /// The nodes that were stopped to be removed.
+    pub(super) removed: RefCell<BTreeSet<NodeId>>,
+    /// What may change without a command, or by one whose outcome is unknown.
+    pub(super) in_doubt: RefCell<BTreeSet<Subject>>,
+}
+
+/// What a command is about.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub(super) enum Subject {
+    Node(NodeId),
+    Shard(ShardId),
+}
+
+/// A command of the operator.
+#[derive(Clone, Copy, Debug)]
+enum Move {
+    Drain(NodeId, Option<Drain>),
+    Weigh(NodeId, u32),
+    Pin(ShardId, Option<NodeId>),
+    Remove(NodeId),
+}
+
+impl Move {
+    fn call(self) -> Call {
+        match self {
+            Self::Drain(node, drain) => Call::command(&MetaKey, &SetDrain { node, drain }),
+            Self::Weigh(node, weight) => Call::command(&MetaKey, &SetWeight { node, weight }),
+            Self::Pin(ShardId(shard), node) => Call::command(&MetaKey, &PinShard { shard, node }),
+            Self::Remove(node) => Call::command(&MetaKey, &RemoveNode { node }),
+        }
+    }
+
+    fn subject(self) -> Subject {
+        match self {
+            Self::Drain(node, _) | Self::Weigh(node, _) | Self::Remove(node) => Subject::Node(node),
+            Self::Pin(shard, _) => Subject::Shard(shard),
+        }
+    }
+
+    fn is_done(self, roster: &Roster) -> bool {
+        match self {
+            Self::Drain(node, drain) => roster.drains.get(&node) == drain.as_ref(),
+            Self::Weigh(node, to) => roster.nodes.get(&node).is_some_and(|it| it.weight == to),
+            Self::Pin(shard, node) => roster.pins.get(&shard) == node.as_ref(),
+            Self::Remove(node) => !roster.nodes.contains_key(&node),
+        }
+    }
+}
+
+impl World {
+    /// One thing that an operator does, mostly to this node.
+    pub(super) async fn operate(self: &Rc<Self>, node: NodeId, chance: &mut Chance) {
+        let roster = self.roster();
+        let nodes: Vec<_> = roster.nodes.keys().copied().collect();
+        let other = *chance.pick(&nodes);
+        let order = match chance.below(8) {
+            0 if self.may_empty(node) => return self.retire(node, chance).await,
+            1 | 2 if self.may_empty(node) => return self.drain(node, other, chance).await,
+            3 if self.may_empty(node) => Move::Weigh(node, 0),
+            4 => Move::Weigh(node, *chance.pick(&[30, 70, WEIGHT_MAX + 1])),
+            5 => Move::Drain(roster.drains.keys().next().copied().unwrap_or(node), None),
+            _ => Move::Pin(self.any_shard(chance), (chance.below(4) > 0).then_some(node)),
+        };
+        self.order(order, chance).await;
+    }
+
+    /// Whether a node may be left without a share. With a drain that can leave fewer than three copies.
+    pub(super) fn may_empty(&self, node: NodeId) -> bool {
+        let plan = &self.parts.plan;
+        if !plan.faults.has(Class::Drain) {
+            return true;
+        }
+        let Some(record) = self.roster().nodes.remove(&node) else { return false };
+        if !CORE.contains(&&*record.name) {
+            return true;
+        }
+        if Chance::of(plan.seed, "fewer copies").flips() && self.is_mended() {
+            self.moves.is_thin.set(true);
+        }
+        self.moves.is_thin.get()
+    }
+
+    fn roster(&self) -> Roster {
+        self.witness.with(|it| it.placement.roster.clone())
+    }
+
+    /// Sends a command. One that is acknowledged has its effect, and one that is refused has none.
+    async fn order(&self, order: Move, chance: &mut Chance) -> Done {
+        let was_done = order.is_done(&self.roster());
+        let done = self.call(&order.call(), None, chance).await;
+        self.note("move", &[], format!("{order:?}: {done}").as_bytes());
+        let expected = match &done {
+            Done::Reply(_) => true,
+            Done::Refusal(why) => {
+                let is_second = MoveError::decode(why) == Ok(MoveError::Draining);
+                probe::sometimes!(SecondDrainRefused, is_second);
+                was_done
+            }
+            Done::Unknown => {
+                self.moves.in_doubt.borrow_mut().insert(order.subject());
+                return done;
+            }
+        };
+        let is_sure = !self.moves.in_doubt.borrow().contains(&order.subject());
+        if is_sure && order.is_done(&self.roster()) != expected {
+            self.blame(Oracle::Moves.finds(format!("{order:?}: {done}, and the roster differs")));
+        }
+        done
+    }
+
+    /// Drains a node. Sometimes a shard is pinned to it, another drain begins in the same moment, or its power fails.
+    async fn drain(self: &Rc<Self>, node: NodeId, other: NodeId, chance: &mut Chance) {
+        if chance.flips() {
+            self.order(Move::Pin(self.any_shard(chance), Some(node)), chance).await;
+        }
+        let [first, second] = [node, other].map(|it| Move::Drain(it, Some(Drain::default())));
+        if other != node && chance.flips() && self.may_empty(other) {
+            let twin = &mut Chance::of(chance.draw(), "second drain");
+            tokio::join!(self.order(first, chance), self.order(second, twin));
+        } else {
+            self.order(first, chance).await;
+        }
+        tokio::time::sleep(chance.duration(1_000..=2_000_000)).await;
+        if chance.flips() && self.phase.get() == Phase::Faults && self.running().contains(&node) {
+            let roster = self.roster();
+            let is_busy = roster.drains.contains_key(&node) && !roster.hosted(node).is_empty();
+            probe::sometimes!(DrainingNodeKilled, is_busy);
+            self.kill(node, chance).await;
+        }
+    }
+
+    /// Drains a node, stops it when it is empty, and removes it. An attempt to remove it before that is refused.
+    async fn retire(self: &Rc<Self>, node: NodeId, chance: &mut Chance) {
+        let begun = self.order(Move::Drain(node, Some(Drain::default())), chance).await;
+        if !matches!(begun, Done::Reply(_)) {
+            return;
+        }
+        // An attempt that is still on its way could remove it later.
+        if !matches!(self.order(Move::Remove(node), chance).await, Done::Refusal(_)) {
+            return;
+        }
+        for _ in 0..DRAIN_POLLS {
+            tokio::time::sleep(DRAIN_PERIOD).await;
+            if self.is_empty(node, chance).await && self.phase.get() == Phase::Faults {
+                probe::sometimes!(NodeDrained);
+                self.coming.set(self.coming.get() + 1);
+                self.remove(node, chance).await;
+                return self.coming.set(self.coming.get() - 1);
+            }
+        }
+    }
+
+    /// Whether all groups confirm that they do without a node, as the operator's routes ask them.
+    async fn is_empty(&self, node: NodeId, chance: &mut Chance) -> bool {
+        let Some(client) = self.any_client(chance) else { return false };
+        let roster = client.router().roster();
+        if !roster.drains.contains_key(&node) || !roster.hosted(node).is_empty() {
+            return false;
+        }
+        for shard in self.shards() {
+            let members = client.router().members(shard).await;
+            if members
+                .is_none_or(|it| it.is_changing || it.voters.iter().any(|it| it.node == node.0))
+            {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Stops a node and removes it. Half of the time somebody starts it again, and it is refused.
+    async fn remove(self: &Rc<Self>, node: NodeId, chance: &mut Chance) {
+        let Some(machine) = self.take_away(node).await else { return };
+        self.moves.removed.borrow_mut().insert(node);
+        for order in [Move::Drain(node, Some(Drain { is_complete: true })), Move::Remove(node)] {
+            while self.order(order, chance).await == Done::Unknown && !self.is_wrong() {}
+        }
+        let is_removed = !self.roster().nodes.contains_key(&node);
+        if is_removed && (chance.flips() || self.phase.get() != Phase::Faults) {
+            return;
+        }
+        self.machines.borrow_mut().insert(node, machine);
+        if !is_removed {
+            self.moves.removed.borrow_mut().remove(&node);
+            return self.switch_on(node).await;
+        }
+        probe::sometimes!(RemovedNodeReturned);
+        self.lost.borrow_mut().insert(node);
+        self.switch_on(node).await;
+        tokio::time::sleep(chance.duration(1_000..=5_000_000)).await;
+        let resume = Resume { node, starts: Starts { count: 1, heard: 0, marks: vec![1] } };
+        let done = self.call(&Call::command(&MetaKey, &resume), None, chance).await;
+        let is_refused = match &done {
+            Done::Refusal(why) => ResumeError::decode(why) == Ok(ResumeError::Removed),
+            Done::Reply(_) => false,
+            Done::Unknown => true,
+        };
+        if !is_refused {
+            self.blame(Oracle::Moves.finds(format!("removed node {} resumes: {done}", node.0)));
+        }
+        self.take_away(node).await;
+    }
+
+    /// Switches a machine off, and takes it out of the reach of other mishaps. None if its disk was lost meanwhile.
+    async fn take_away(&self, node: NodeId) -> Option<Machine> {
+        if !self.machines.borrow().contains_key(&node) {
+            // It may be starting.
+            tokio::time::sleep(DRAIN_PERIOD).await;
+        }
+        self.cut_power(node);
+        let machine = self.machines.borrow_mut().remove(&node);
+        self.mourn(node).await;
+        machine
+    }
+
+    /// What is left to move, if operators have moved anything and no node stays broken.
+    pub(super) fn unmoved(&self) -> Option<String> {
+        let are_all_there = self.lost.borrow().is_subset(&self.moves.removed.borrow());
+        let is_judged = are_all_there && self.parts.plan.faults.has(Class::Drain);
+        self.witness.with(|it| it.placement.unsettled()).filter(|_| is_judged)
+    }
+}
