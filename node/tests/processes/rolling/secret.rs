@@ -1,0 +1,88 @@
+//! The secret is replaced on one node after the other, as the manual says.
+
+use std::fs;
+
+use boot::secret::{OperatorToken, Secret};
+use testkit::wait_until;
+
+use super::traffic::{NODES, Traffic};
+use crate::machines::Machines;
+
+const OLD: &str = "a secret that is long enough";
+const NEW: &str = "another secret\nof two lines";
+
+/// Requests between two restarts.
+const REQUESTS: usize = 9;
+
+/// Gets what depends on the old secret.
+const BEFORE: [&str; 6] = [
+    r#"- POST /v1/accounts {"handle":"own","password":"correct horse battery"} | ann=/token | user=/user"#,
+    "ann POST /files/upload?name=a.jpg @{picture} | Content-Type: image/jpeg | file=/file",
+    r#"ann GET /v1/me/files/{file} | has "ready""#,
+    "ann GET /v1/users/{user}/files/{file}/address?width=48 | signed=/address",
+    "- GET /v1/notifications/web-push-key | push=/key",
+    "old GET /v1/operator/queues",
+];
+
+/// What ends with the old secret.
+const ENDING: [&str; 2] = ["old GET /v1/operator/queues", "ann GET {signed}"];
+
+/// What holds from the first step on.
+const LASTING: [&str; 3] = [
+    "new GET /v1/operator/queues",
+    "ann GET /v1/me",
+    "- GET /v1/notifications/web-push-key | has {push}",
+];
+
+#[test]
+fn the_secret_is_replaced_without_a_failed_request() {
+    let mut machines = Machines::without_nodes("secret");
+    let folder = machines.folder.clone();
+    let write = |name: &str, secret: &str| fs::write(folder.join(name), secret).unwrap();
+    write("secret", OLD);
+    machines.start("abc");
+    let traffic = Traffic::new(&machines, 1);
+    let mut user = traffic.user();
+    for (name, secret) in [("old", OLD), ("new", NEW)] {
+        let token = OperatorToken::of(&Secret::of(secret.as_bytes()));
+        user.variables.insert(name.to_owned(), token.text().to_owned());
+    }
+    for line in BEFORE {
+        user.run(line).unwrap();
+    }
+
+    write("second", NEW);
+    machines.settings = vec![("ROOST_SECOND_SECRET_FILE", "second")];
+    machines.spawn('d');
+    wait_until("d asks what becomes of Web Push", || {
+        machines.log('d').contains("web_push_secret_file: needed with second_secret_file")
+    });
+    machines.kill('d');
+
+    write("push", OLD);
+    for (first, second) in [(OLD, Some(NEW)), (NEW, Some(OLD)), (NEW, None)] {
+        write("secret", first);
+        machines.settings = vec![("ROOST_NOTIFICATIONS", "{web_push_secret_file = 'push'}")];
+        if let Some(second) = second {
+            write("second", second);
+            machines.settings.push(("ROOST_SECOND_SECRET_FILE", "second"));
+        }
+        for node in 0..NODES.len() {
+            traffic.restart(&mut machines, node);
+            traffic.goes_on(REQUESTS);
+        }
+        for line in LASTING {
+            user.run(line).unwrap();
+        }
+        for line in ENDING {
+            let answer = user.run(line);
+            assert_eq!(answer.is_ok(), second.is_some(), "{line}: {answer:?}");
+            assert!(answer.err().is_none_or(|it| it.contains("error: 40")), "{line}");
+        }
+    }
+    traffic.check();
+
+    write("secret", OLD);
+    machines.spawn('e');
+    wait_until("e is refused", || machines.log('e').contains("another secret"));
+}

@@ -1,0 +1,49 @@
+//! The last release and this one side by side under load: forward, back, forward, and finalized.
+
+use testkit::{by_day_or_night, skip, variable, wait_until};
+
+use super::traffic::{NODES, Traffic};
+use crate::machines::Machines;
+
+#[test]
+fn no_request_fails_in_an_upgrade_a_downgrade_and_a_finalized_upgrade() {
+    let Some(old) = variable("ROOST_TEST_LAST_RELEASE") else {
+        return skip("the last release is not built; `./dev nightly` builds it from the history");
+    };
+    // Users side by side, and requests with each mix of releases. A journey has about 170.
+    let (users, requests) = by_day_or_night((1, 50), (4, 2_000));
+    let mut machines = Machines::without_nodes("upgrade");
+    let new = std::mem::replace(&mut machines.program, old.clone());
+    machines.shards = "3";
+    // Release 2 keeps the files of several nodes only in a folder that they share.
+    machines.settings.push(("ROOST_BLOBS", "{place = 'blobs'}"));
+    machines.start("abc");
+
+    let traffic = Traffic::new(&machines, users);
+    traffic.goes_on(requests);
+    for program in [&new, &old, &new] {
+        machines.program.clone_from(program);
+        for (node, name) in NODES.iter().enumerate() {
+            eprintln!("{name} restarts as {program}");
+            let before = leaderships(&machines, *name);
+            traffic.restart(&mut machines, node);
+            // Requests are to meet leaders of both releases.
+            wait_until("it leads again", || leaderships(&machines, *name) > before);
+            traffic.goes_on(requests);
+        }
+    }
+    wait_until("the upgrade is finalized", || machines.roost("finalize").is_ok());
+    wait_until("the backfill ends", || {
+        NODES.iter().any(|it| machines.log(*it).contains("attachment backfill complete"))
+    });
+    traffic.goes_on(requests);
+    traffic.check();
+    for name in NODES {
+        assert_eq!(machines.log(name).lines().find(|it| it.contains("panicked")), None);
+    }
+}
+
+/// How often a node has become the leader of a shard.
+fn leaderships(machines: &Machines, name: char) -> usize {
+    machines.log(name).matches("became leader of shard").count()
+}
