@@ -93,7 +93,9 @@ async fn unread_files_move_and_are_served(place: Option<PathBuf>) {
     .await;
     let forget = ForgetReads { blobs: vec![all[0]] };
     calls::call(&rig.client, &owner, &forget).await.expect("it answers").expect("no refusal");
-    files_in(&first).iter().for_each(|it| age(it));
+    for file in files_in(&first) {
+        age(&file);
+    }
     run(&rig, "objects.tier", async || blobs(&first).len() == 1).await;
     assert_eq!(blobs(&first), all[1..], "what was read has stayed");
     assert_eq!(blobs(&cold), all[..1]);
