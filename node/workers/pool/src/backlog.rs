@@ -20,7 +20,7 @@ use crate::worker::Failure;
 /// Commands of one probe job that are under way at once.
 const COMMANDS_AT_ONCE: usize = 128;
 
-/// The same for commands with many jobs each. More would only wait, and time out on a busy machine.
+/// Commands with many jobs each that are under way at once. More would only wait, and time out on a busy machine.
 const BATCHES_AT_ONCE: usize = 16;
 
 /// Jobs that are spread over the partitions together. Each partition rarely gets more than fit into one command.
