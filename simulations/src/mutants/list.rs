@@ -36,6 +36,11 @@ const fn privacy(mutant: Mutant) -> Game {
     nodes(mutant, 30, &[PRIVACY]).of(PRIVACY).under(&[])
 }
 
+/// A defect in the moves that operators ask for.
+const fn moves(mutant: Mutant, oracles: &'static [&'static str]) -> Game {
+    nodes(mutant, 100, oracles).of("register").under(&["drain"])
+}
+
 impl Game {
     const fn under(self, faults: &'static [&'static str]) -> Self {
         Self { faults: Some(faults), ..self }
@@ -53,7 +58,7 @@ const HISTORY: &[&str] =
 /// Oracles that detect a command that took effect twice, or never.
 const ONCE: &[&str] = &["once", "counter", "bank", "answers", "register", "posts", "feeds"];
 
-/// Every mutant.
+/// Every mutant but [those of blobs](Mutant::OF_BLOBS).
 pub const GAMES: &[Game] = &[
     nodes(Mutant::SilenceCounted, 100, HISTORY),
     nodes(Mutant::SyncUnwaited, 100, HISTORY),
@@ -108,6 +113,12 @@ pub const GAMES: &[Game] = &[
         .under(&["weigh", "wipe", "cut", "pause", "decay"]),
     nodes(Mutant::RosterBelieved, 500, HISTORY),
     nodes(Mutant::CopyLeftBehind, 100, &["settling"]),
+    moves(Mutant::DrainKeepsCopies, &["settling"]),
+    moves(Mutant::DrainsOverlap, &["moves"]),
+    moves(Mutant::PinOutlastsDrain, &["settling"]),
+    moves(Mutant::RemovalUnchecked, &["moves"]),
+    executors(Mutant::CutTrustsAcknowledgements, 100, &["links"]),
+    executors(Mutant::CutBeforeSnapshots, 100, &["links"]),
     executors(Mutant::LeaseUnchecked, 500, &["jobs"]),
     executors(Mutant::CrashUncounted, 500, &["jobs"]),
     executors(Mutant::GapForgotten, 100, &["feeds"]),
@@ -151,7 +162,7 @@ mod tests {
 
     #[test]
     fn every_mutant_is_hunted() {
-        let hunted: Vec<_> = GAMES.iter().map(|it| it.mutant).collect();
+        let hunted: Vec<_> = GAMES.iter().map(|it| it.mutant).chain(Mutant::OF_BLOBS).collect();
         assert_eq!(hunted, Mutant::ALL);
     }
 }
