@@ -82,11 +82,15 @@ fn inject(name: &str) {
 
 /// Runs the test of a fault in the namespaces that the fault needs.
 fn inject_in_namespaces(fault: &str, test: &str) {
-    if !has_turn(fault) {
-        return;
+    if has_turn(fault) {
+        run_in_namespaces(test);
     }
+}
+
+/// Runs an ignored test between [`wires`]. Skips it where there can be none.
+pub(crate) fn run_in_namespaces(test: &str) {
     if let Err(why) = wires::possible() {
-        skip(&format!("{fault}: {why}"));
+        skip(&why);
         return;
     }
     let arguments = ["--ignored", "--exact", test, "--nocapture"].map(Into::into);

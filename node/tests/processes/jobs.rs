@@ -1,4 +1,4 @@
-//! Jobs of a node that is killed or told to end go on elsewhere.
+//! Jobs of a node that is killed, drained or told to end go on elsewhere.
 
 use axum::http::Method;
 use serde_json::{Value, json};
@@ -90,4 +90,13 @@ fn a_job_of_a_node_that_ends_goes_on_elsewhere_and_loses_no_attempt() {
     // A lease that expires, or is released by others, costs an attempt.
     assert!(done.contains("attempt=1 ") && !done.contains("from=0"), "{done}");
     cluster.revive(&[&format!("n{node}")]);
+}
+
+#[test]
+fn a_job_of_a_drained_node_goes_on_elsewhere_and_loses_no_attempt() {
+    let cluster = Cluster::new("jobs-emptied", 3);
+    let drain = |cluster: &Cluster, name: &str| drop(cluster.operate(&["drain", name]));
+    let (node, done) = goes_on_without(&cluster, drain);
+    assert!(done.contains("attempt=1 ") && !done.contains("from=0"), "{done}");
+    assert!(!cluster.log(&format!("n{node}")).contains(&done), "{done}");
 }

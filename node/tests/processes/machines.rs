@@ -5,6 +5,8 @@ use std::fs::{self, File};
 use std::path::PathBuf;
 use std::process::{self, Child, Command, Output, Stdio};
 
+use boot::secret::{OperatorToken, Secret};
+use chaos::wires;
 use serde_json::{Value, json};
 use testkit::wait_until;
 
@@ -16,6 +18,14 @@ pub(crate) struct Machines {
     running: BTreeMap<char, Child>,
     /// Settings of nodes that start from now on, as variables.
     pub(crate) settings: Vec<(&'static str, &'static str)>,
+    /// The program of nodes that start from now on.
+    pub(crate) program: String,
+    /// The number of shards, if the cluster is not founded yet.
+    pub(crate) shards: &'static str,
+    /// More flags for nodes that start from now on.
+    pub(crate) flags: Vec<String>,
+    /// The peers of those nodes.
+    pub(crate) peers: &'static str,
     /// Of the account that stores objects.
     token: String,
 }
@@ -23,14 +33,26 @@ pub(crate) struct Machines {
 impl Machines {
     /// Starts `a`, `b` and `c`, and gives an account a bucket.
     pub(crate) fn new(name: &str) -> Self {
+        let mut machines = Self::without_nodes(name);
+        machines.start("abc");
+        machines.open_account();
+        machines
+    }
+
+    /// Makes the folder, with a secret.
+    pub(crate) fn without_nodes(name: &str) -> Self {
         let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
         // What an earlier run left is of no use.
         fs::remove_dir_all(&folder).ok();
         fs::create_dir_all(&folder).expect("it is ours");
         fs::write(folder.join("secret"), "a secret that is long enough").expect("it is ours");
-        let (running, settings, token) = Default::default();
-        let mut machines = Self { folder, running, settings, token };
-        machines.start("abc");
+        let (running, settings, flags, token) = Default::default();
+        let program = env!("CARGO_BIN_EXE_roost").to_owned();
+        Self { folder, running, settings, program, shards: "2", flags, peers: "abc", token }
+    }
+
+    /// Creates the account that stores objects, and its bucket.
+    pub(crate) fn open_account(&mut self) {
         let account = json!({ "handle": "ann", "password": "correct horse battery" }).to_string();
         wait_until("an account is created", || {
             let created = curl(&[
@@ -41,33 +63,45 @@ impl Machines {
                 &(url('a') + "/v1/accounts"),
             ]);
             let created: Value = serde_json::from_slice(&created.stdout).unwrap_or_default();
-            created["token"].as_str().unwrap_or_default().clone_into(&mut machines.token);
-            !machines.token.is_empty()
+            created["token"].as_str().unwrap_or_default().clone_into(&mut self.token);
+            !self.token.is_empty()
         });
-        wait_until("a bucket is created", || machines.s3('a', "", &["-X", "PUT"]).status.success());
-        machines
+        wait_until("a bucket is created", || self.s3('a', "", &["-X", "PUT"]).status.success());
     }
 
     /// Starts a node, and does not wait for it.
     pub(crate) fn spawn(&mut self, name: char) {
-        let peers =
-            "abc".chars().map(|it| format!("{}:17400", host(it))).collect::<Vec<_>>().join(",");
+        let peers = self
+            .peers
+            .chars()
+            .map(|it| format!("{}:17400", host(it)))
+            .collect::<Vec<_>>()
+            .join(",");
         let (place, listen) = (format!("{}:17400", host(name)), format!("{}:18080", host(name)));
-        let log =
-            File::options().create(true).append(true).open(self.folder.join(format!("{name}.log")));
-        let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
+        let mut command = Command::new(&self.program);
+        // Release 2 takes variables of today's tests for unknown settings.
+        command.env_clear();
         command.args([
             "node",
             "--leashed",
             "--secret-file",
             "secret",
             "--shards",
-            "2",
+            self.shards,
             "--peers",
             &peers,
         ]);
         command.args(["--name", &name.to_string(), "--data", &name.to_string()]);
-        command.args(["--bind", &place, "--advertise", &place, "--listen", &listen]);
+        command
+            .args(["--bind", &place, "--advertise", &place, "--listen", &listen])
+            .args(&self.flags);
+        self.launch(name, command);
+    }
+
+    /// Runs a command that becomes a node.
+    pub(crate) fn launch(&mut self, name: char, mut command: Command) {
+        let log =
+            File::options().create(true).append(true).open(self.folder.join(format!("{name}.log")));
         command.envs(SMALL).envs(self.settings.clone()).current_dir(&self.folder);
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log.expect("it is ours"));
         self.running.insert(name, command.spawn().expect("it starts"));
@@ -93,6 +127,16 @@ impl Machines {
     pub(crate) fn stop(&mut self, name: char) {
         // Waiting closes its standard input.
         assert!(self.running.remove(&name).expect("it runs").wait().expect("it ends").success());
+    }
+
+    /// Waits until a node that was spawned has ended with an error. Returns its last words.
+    pub(crate) fn failure(&mut self, name: char) -> String {
+        let child = self.running.get_mut(&name).expect("it runs");
+        wait_until(&format!("{name} ends"), || child.try_wait().expect("it is ours").is_some());
+        assert!(
+            !self.running.remove(&name).expect("it ran").wait().expect("it has ended").success()
+        );
+        self.log(name).lines().next_back().unwrap_or_default().to_owned()
     }
 
     pub(crate) fn log(&self, name: char) -> String {
@@ -122,6 +166,20 @@ impl Machines {
             answer.is_ok()
         });
         serde_json::from_str(&answer.expect("it has succeeded")).expect("it is JSON")
+    }
+
+    /// Reads a route of operators at the first node that runs.
+    pub(crate) fn operator(&self, path: &str) -> Value {
+        serde_json::from_str(&self.get(&format!("/v1/operator/{path}"))).expect("it is JSON")
+    }
+
+    /// Reads any path there, as an operator.
+    pub(crate) fn get(&self, path: &str) -> String {
+        let token =
+            OperatorToken::of(&Secret::read(&self.folder.join("secret")).expect("it is ours"));
+        let to = url(*self.running.keys().next().expect("one runs"));
+        let answer = curl(&["--oauth2-bearer", token.text(), &(to + path)]);
+        String::from_utf8(answer.stdout).expect("it is UTF-8")
     }
 
     /// Waits until a command is refused with a code. It must not succeed.
@@ -194,8 +252,16 @@ impl Drop for Machines {
     }
 }
 
-/// An address on the loopback interface that no other test process has.
-fn host(name: char) -> String {
+/// Counts machines from 1.
+pub(crate) fn number(name: char) -> usize {
+    name as usize - 'a' as usize + 1
+}
+
+/// The address of a machine's network namespace, or else one on the loopback interface that no other test process has.
+pub(crate) fn host(name: char) -> String {
+    if wires::is_here() {
+        return wires::place(number(name), 0).ip().to_string();
+    }
     let [low, middle, high, _] = process::id().to_le_bytes();
     format!(
         "127.{middle}.{low}.{}",
@@ -204,7 +270,7 @@ fn host(name: char) -> String {
 }
 
 pub(crate) fn url(name: char) -> String {
-    format!("http://{}:18080", host(name))
+    format!("http://{}:{}", host(name), if wires::is_here() { 8080 } else { 18080 })
 }
 
 pub(crate) fn is_ready(name: char) -> bool {

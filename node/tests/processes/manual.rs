@@ -9,20 +9,21 @@ use std::process::Command;
 use crate::cluster::Cluster;
 
 /// The repository.
-const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+pub(crate) const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 /// The page whose first block sets the variables that all pages use.
 const EXAMPLES: &str = "docs/http-api.md";
 
 /// A block with one of these texts is not run, and why.
-const NOT_RUN: [(&str, &str); 8] = [
+const NOT_RUN: [(&str, &str); 9] = [
     ("./dev ", "builds the program and runs the tests"),
     ("cargo ", "builds the program or the simulator"),
     ("npm ", "builds the web app"),
     ("sudo install", "changes the machine; the test of the packages installs them"),
-    ("sudo systemctl", "needs the installed service; `backup` restores a copy"),
-    ("kubectl ", "needs Kubernetes; `moves` drains and removes a node"),
-    ("roost node ", "needs other machines"),
+    ("sudo systemctl", "needs the installed service; `operate` runs it on machines of its own"),
+    ("kubectl ", "needs Kubernetes; `operate` drains and removes a node"),
+    ("roost node ", "needs other machines; `operate` has them"),
+    ("/mnt/backup/", "writes to a folder of the machine; `operate` runs it on machines of its own"),
     ("aws ", "needs the AWS command line; `objects` runs other clients of S3"),
 ];
 

@@ -1,4 +1,4 @@
-//! Nodes keep files on their own disks, through kills, lost disks and the moves of operators.
+//! Nodes keep files on their own disks, through the moves of operators. `operate` tests kills, lost disks and removals.
 //!
 //! Covers: `replicas`, `storage`.
 
@@ -7,57 +7,10 @@ use std::fs;
 use rustix::fs::statvfs;
 use testkit::{skip, wait_until};
 
-use crate::load::Load;
-use crate::machines::{Machines, is_ready, url};
+use crate::machines::Machines;
 
 /// Sizes of objects: one message between nodes, several, and several parts.
 const SIZES: [usize; 3] = [20_000, 1_500_000, 9_000_000];
-
-#[test]
-fn files_outlive_a_kill_and_a_lost_disk() {
-    let mut machines = Machines::new("own-disks");
-    machines.put('a', SIZES[0]);
-    machines.put('b', SIZES[2]);
-    machines.kill('a');
-    machines.put('c', SIZES[1]);
-    machines.check(&SIZES);
-    machines.wait_for_copies(6, 3);
-    machines.refuses("drain b", "move_loses_quorum");
-
-    fs::remove_dir_all(machines.folder.join("a")).unwrap();
-    machines.start("a");
-    machines.wait_for_copies(9, 0);
-    // Only the copies that the repair has made are left.
-    for node in ["b/blobs/node-2", "c/blobs/node-3"] {
-        fs::remove_dir_all(machines.folder.join(node)).unwrap();
-    }
-    machines.check(&SIZES);
-}
-
-#[test]
-fn a_node_joins_and_another_is_drained_and_removed_under_load() {
-    let mut machines = Machines::new("drained");
-    let sizes: Vec<_> = (1..=8).map(|it| it * 16_000).collect();
-    for bytes in &sizes {
-        machines.put('a', *bytes);
-    }
-    let load = Load::new(vec![url('a'), url('c')]);
-    machines.start("d");
-    machines.refuses("remove b", "node_not_empty");
-    machines.refuses("drain x", "node_unknown");
-    assert_eq!(machines.json("drain b")["is_empty"], true);
-    load.check();
-    assert!(!is_ready('b'));
-    machines.refuses("move 0 b", "node_takes_nothing");
-    machines.refuses("remove b", "node_running");
-
-    machines.stop('b');
-    machines.json("remove b");
-    machines.wait_for_copies(3 * 8, 0);
-    machines.check(&sizes);
-    machines.spawn('b');
-    wait_until("b is refused", || machines.log('b').contains("node_removed"));
-}
 
 #[test]
 fn shards_follow_commands_and_a_drain_outlives_its_node() {

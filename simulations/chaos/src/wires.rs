@@ -19,7 +19,7 @@ const NETWORK: &str = r#"set -e
     mount -t tmpfs tmpfs /var/run
     echo 1 > /proc/sys/net/ipv4/ip_forward
     ip link set lo up
-    for node in 1 2 3; do
+    for node in 1 2 3 4; do
         ip netns add n$node
         ip link add wire$node type veth peer name wire netns n$node
         ip address add 10.77.$node.1/24 dev wire$node
@@ -79,7 +79,7 @@ pub fn is_here() -> bool {
 }
 
 /// Command prefix that executes a program in the network namespace of a node.
-pub(crate) fn within(node: usize) -> Vec<String> {
+pub fn within(node: usize) -> Vec<String> {
     vec!["nsenter".to_owned(), format!("--net={NAMES}/n{node}")]
 }
 

@@ -1,0 +1,213 @@
+//! The operator's manual, word for word, on machines that share nothing: install, upload, kill, lose a disk, grow, drain,
+//! back up, restore.
+//!
+//! A machine is a network namespace with a host name and a root folder of its own. Commands and settings are read from the
+//! manual. Only `sudo` and `systemctl` are stand-ins; the latter runs the command of the packaged unit.
+
+use std::fs;
+use std::process::Command;
+
+use chaos::wires;
+use testkit::wait_until;
+
+use crate::faults::run_in_namespaces;
+use crate::load::Load;
+use crate::machines::{Machines, host, is_ready, number, url};
+use crate::manual::ROOT;
+
+const OPERATE: &str = "docs/operate.md";
+const BACKUP: &str = "docs/backup.md";
+
+/// Sizes of objects: one message between nodes, several, and several parts.
+const SIZES: [usize; 3] = [20_000, 1_500_000, 9_000_000];
+
+/// Runs the script `$1` on the machine `$0`, which has the programs of this one. The mounts end with the script.
+const ENTER: &str = r#"set -e
+    hostname "$0"
+    for folder in /bin /dev /lib /lib64 /proc /sbin /usr; do
+        if [ -e $folder ]; then mkdir -p "$0$folder" && mount --rbind $folder "$0$folder"; fi
+    done
+    exec chroot "$0" bash -c "$1""#;
+
+/// Begins each script. A node takes the place of the shell.
+const SHELL: &str = r#"set -euo pipefail
+    sudo() { if [ "$1" = -u ]; then shift 2; fi; "$@"; }
+    roost() {
+        if [ "$1" = node ]; then echo $$ >/roost.pid && exec /roost "$@"; fi
+        timeout 180 /roost "$@"
+    }
+    systemctl() {
+        case "$*" in
+            "enable --now roost" | "start roost") $(sed -n 's/^ExecStart=//p' /roost.service) ;;
+            "stop roost") kill "$(cat /roost.pid)" ;;
+            *) return 1 ;;
+        esac
+    }
+"#;
+
+#[test]
+fn the_manual_works_on_machines_that_share_nothing() {
+    run_in_namespaces("operate::follow_the_manual");
+}
+
+#[test]
+#[ignore = "a part of another test"]
+fn follow_the_manual() {
+    assert!(wires::is_here(), "it needs the namespaces of its test");
+    let mut machines = Machines::without_nodes("operate");
+    // Shards move one at a time, and each takes seconds.
+    machines.settings = vec![("ROOST_SHARDS", "2")];
+    install(&mut machines);
+    lose_a_disk(&mut machines);
+    grow_and_drain(&mut machines);
+    back_up_and_restore(&mut machines);
+}
+
+fn install(machines: &mut Machines) {
+    for name in "abcd".chars() {
+        unpack(machines, name);
+    }
+    run(machines, 'a', &quote(OPERATE, "/dev/urandom"));
+    fs::rename(machines.folder.join("a/secret"), machines.folder.join("secret"))
+        .expect("it is ours");
+    for name in "abcd".chars() {
+        let root = machines.folder.join(name.to_string());
+        fs::copy(machines.folder.join("secret"), root.join("secret")).expect("it is ours");
+        run(machines, name, &quote(OPERATE, "-o roost secret"));
+        fs::write(root.join("etc/roost/roost.toml"), settings()).expect("it is ours");
+    }
+    start(machines, "abc", &quote(OPERATE, "systemctl enable"));
+    machines.open_account();
+    let status = run(machines, 'b', &quote(OPERATE, "sudo roost status"));
+    assert!(["a ", "b ", "c "].iter().all(|it| status.contains(it)), "{status}");
+}
+
+fn lose_a_disk(machines: &mut Machines) {
+    machines.put('a', SIZES[0]);
+    machines.put('b', SIZES[2]);
+    machines.kill('a');
+    machines.put('c', SIZES[1]);
+    machines.check(&SIZES);
+    machines.wait_for_copies(6, 3);
+    machines.refuses("drain b", "move_loses_quorum");
+
+    wipe(machines, 'a');
+    start(machines, "a", &quote(OPERATE, "systemctl enable"));
+    machines.wait_for_copies(9, 0);
+    // Only the copies that the repair has made are left. The other nodes run on, and have to get theirs again.
+    for copies in ["b/var/lib/roost/blobs/node-2", "c/var/lib/roost/blobs/node-3"] {
+        fs::remove_dir_all(machines.folder.join(copies)).expect("it is ours");
+    }
+    machines.check(&SIZES);
+}
+
+fn grow_and_drain(machines: &mut Machines) {
+    let load = Load::new(vec![url('a'), url('b')]);
+    start(machines, "d", &quote(OPERATE, "--advertise d:7400"));
+    machines.refuses("remove c", "node_not_empty");
+    machines.refuses("drain x", "node_unknown");
+    let drained = run(machines, 'a', &quote(OPERATE, "sudo roost drain"));
+    assert!(drained.contains("c is empty"), "{drained}");
+    load.check();
+    assert!(!is_ready('c'));
+    machines.refuses("move 0 c", "node_takes_nothing");
+    machines.refuses("remove c", "node_running");
+
+    stop(machines, 'c');
+    run(machines, 'a', &quote(OPERATE, "sudo roost remove"));
+    machines.wait_for_copies(9, 0);
+    machines.check(&SIZES);
+    machines.launch('c', shell('c', &quote(OPERATE, "systemctl enable")));
+    wait_until("c is refused", || machines.log('c').contains("node_removed"));
+    machines.kill('c');
+}
+
+fn back_up_and_restore(machines: &mut Machines) {
+    run(machines, 'a', &quote(BACKUP, "sudo roost backup"));
+    for name in "abd".chars() {
+        machines.kill(name);
+    }
+    for name in "abcd".chars() {
+        wipe(machines, name);
+    }
+    start(machines, "abc", &quote(BACKUP, "--restore"));
+    for name in ['a', 'b', 'c'] {
+        run(machines, name, "kill -s INT $(cat /roost.pid)");
+        machines.stop(name);
+        start(machines, &name.to_string(), &quote(OPERATE, "systemctl enable"));
+    }
+    machines.wait_for_copies(9, 0);
+    // With the session from before the backup.
+    machines.check(&SIZES);
+}
+
+/// Makes a machine as it is when the package has been installed.
+fn unpack(machines: &Machines, name: char) {
+    let root = machines.folder.join(name.to_string());
+    for folder in ["etc/roost", "mnt/backup/roost", "tmp", "var/lib/roost"] {
+        fs::create_dir_all(root.join(folder)).expect("it is ours");
+    }
+    fs::hard_link(env!("CARGO_BIN_EXE_roost"), root.join("roost")).expect("it is ours");
+    fs::copy(format!("{ROOT}/node/tools/package/roost.service"), root.join("roost.service"))
+        .expect("it is ours");
+    let hosts = ['a', 'b', 'c', 'd'].map(|it| format!("{} {it}\n", host(it))).concat();
+    // A user namespace has only one user.
+    let users = "roost:x:0:0::/:/bin/false\n";
+    let files = [("hosts", &*hosts), ("nsswitch.conf", "hosts: files\n"), ("passwd", users)];
+    for (file, text) in files {
+        fs::write(root.join("etc").join(file), text).expect("it is ours");
+    }
+}
+
+fn wipe(machines: &Machines, name: char) {
+    let data = machines.folder.join(format!("{name}/var/lib/roost"));
+    fs::remove_dir_all(&data).expect("it is ours");
+    fs::create_dir(&data).expect("it is ours");
+}
+
+/// Starts nodes with a command, and waits until they are ready.
+fn start(machines: &mut Machines, names: &str, command: &str) {
+    for name in names.chars() {
+        machines.launch(name, shell(name, command));
+    }
+    for name in names.chars() {
+        wait_until(&format!("{name} is ready"), || is_ready(name));
+    }
+}
+
+fn stop(machines: &mut Machines, name: char) {
+    run(machines, name, &quote(OPERATE, "sudo systemctl stop"));
+    machines.stop(name);
+}
+
+/// Runs a command that has to succeed. Returns what it prints.
+fn run(machines: &Machines, name: char, command: &str) -> String {
+    let output = shell(name, command).current_dir(&machines.folder).output().expect("it starts");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{name}: {command}\n{errors}");
+    String::from_utf8(output.stdout).expect("it is UTF-8")
+}
+
+fn shell(name: char, command: &str) -> Command {
+    let within = wires::within(number(name));
+    let mut shell = Command::new(&within[0]);
+    shell.args(&within[1..]).args(["unshare", "--mount", "--uts", "sh", "-c", ENTER]);
+    shell.args([name.to_string(), format!("{SHELL}{command}")]).env_remove("TMPDIR");
+    shell
+}
+
+/// The first line of code on a page, in a block or in the text, that contains these words.
+fn quote(page: &str, words: &str) -> String {
+    let text = fs::read_to_string(format!("{ROOT}/{page}")).expect("it is ours");
+    // A fence has three backticks, so every second piece is code as well.
+    let mut code = text.split('`').skip(1).step_by(2).flat_map(str::lines);
+    let line = code.find(|it| it.contains(words));
+    line.unwrap_or_else(|| panic!("{page} has no command with `{words}`")).to_owned()
+}
+
+/// The first settings that the manual shows.
+fn settings() -> String {
+    let text = fs::read_to_string(format!("{ROOT}/{OPERATE}")).expect("it is ours");
+    let (_, block) = text.split_once("```toml\n").expect("there are settings");
+    block.split_once("```").expect("a block ends").0.to_owned()
+}
