@@ -149,7 +149,7 @@ fn site(request: &AdapterRequest, region: String) -> Site {
     let is_secure = peer.is_secure || headers("x-forwarded-proto").is_some_and(|it| it == "https");
     let scheme = if is_secure { "https" } else { "http" };
     let origin = format!("{scheme}://{}", headers("host").unwrap_or_default());
-    Site { origin, region }
+    Site { origin, region, release: request.gateway.client.router().roster().release() }
 }
 
 /// The value of a header; several are one with commas.

@@ -103,7 +103,7 @@ impl ReceiveMessage {
         attributes.retain(|name, _| self.message_attribute_names.iter().any(|it| fits(name, it)));
         compact(json!({
             "MessageId": message_id(job.lease.job),
-            "ReceiptHandle": receipt(queue, job.lease),
+            "ReceiptHandle": receipt(queue, job.lease, site.release),
             "Body": content.body,
             "MD5OfBody": body_digest(content.body),
             "Attributes": (!known.is_empty()).then_some(known),

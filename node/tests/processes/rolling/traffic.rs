@@ -58,7 +58,7 @@ impl Traffic {
     pub(super) fn new(machines: &Machines, users: usize) -> Self {
         let picture = machines.folder.join("picture.jpg");
         // Too long to be stored in a row.
-        let comment = testkit::jpeg_segment(0xfe, &[b'-'; 20_000]);
+        let comment = testkit::jpeg_segment(0xfe, &vec![b'-'; 20_000]);
         fs::write(&picture, flat_jpeg((64, 64), &[(1, 128)], Scans::One, &comment)).expect("ours");
         let (balancer, is_over, threads) = Default::default();
         let mut traffic =
