@@ -15,6 +15,7 @@ use entity::{Release, Time};
 
 use super::backup::ShardCopy;
 use super::clients::Pending;
+use super::cuts::LinkHistory;
 use super::event::{Agenda, Event, Fault, Parcel};
 use super::plan::{Faults, Plan};
 use super::sabotage::Sabotage;
@@ -59,6 +60,7 @@ pub struct World {
     pub(super) shards: Vec<Shard>,
     /// The last copy of all shards; empty until there is one.
     pub(super) backup: Vec<ShardCopy>,
+    pub(super) links: LinkHistory,
     /// No executor begins before that.
     pub(super) stopped_until: Time,
     pub(super) gateways: Vec<Sender>,
@@ -122,6 +124,7 @@ impl World {
             agenda: Agenda::default(),
             shards,
             backup: Vec::new(),
+            links: LinkHistory::default(),
             stopped_until: BEGINNING,
             gateways: Vec::new(),
             crews,
@@ -319,9 +322,12 @@ impl World {
 
     /// Takes in what has committed.
     pub(super) fn look(&mut self, shard: usize) {
-        let judged = self.shards[shard].look();
-        self.judge(judged);
         let to = shard_id(shard);
+        for record in self.shards[shard].memory.take_history() {
+            let judged = self.shards[shard].watch.record(&record);
+            self.judge(judged);
+            self.links.add(to, record);
+        }
         for arrival in self.shards[shard].watch.take_arrivals() {
             let sender = &self.shards[arrival.from.0 as usize].watch;
             let sent_at = sender.sent_at(to, arrival.number);

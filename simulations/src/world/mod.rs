@@ -11,6 +11,7 @@
 //! - [`cluster`]: all of it, event by event
 //! - [`faults`]: what goes wrong while the seed says so
 //! - `backup`: copies of all shards, and their restore
+//! - `cuts`: backups that are taken while it runs, and what they restore
 //! - [`traffic`]: requests, answers and envelopes on their way
 //! - [`clients`]: the client side: names, repeats, what is learned
 //! - [`trace`]: a hash over everything that happened
@@ -20,6 +21,7 @@
 mod backup;
 pub mod clients;
 pub mod cluster;
+mod cuts;
 pub mod desk;
 pub mod event;
 pub mod faults;

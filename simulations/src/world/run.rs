@@ -92,6 +92,10 @@ impl World {
             let checked = crew.workload.check(&mut View::of(self));
             self.judge(checked.map_err(|what| Oracle::Workload(crew.name).finds(what)));
         }
+        // A world that went back to a copy has more than one history.
+        if self.backup.is_empty() {
+            self.judge(self.links.check(self.plan.seed, self.plan.shards));
+        }
     }
 }
 

@@ -148,15 +148,6 @@ impl Shard {
         life.executor.input(Input::Request { ticket, request });
     }
 
-    /// Takes in the records that have committed since.
-    ///
-    /// # Errors
-    ///
-    /// What is wrong with them.
-    pub fn look(&mut self) -> Result<(), Finding> {
-        self.memory.take_history().iter().try_for_each(|record| self.watch.record(record))
-    }
-
     /// Notes what an executor says to a client.
     ///
     /// # Errors

@@ -52,8 +52,8 @@ pub struct Arrival {
 /// The layout of a [`Class::LinkIn`].
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
-struct LinkIn {
-    handled: u64,
+pub(super) struct LinkIn {
+    pub(super) handled: u64,
     messages: u64,
 }
 
