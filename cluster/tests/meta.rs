@@ -14,9 +14,10 @@ use cluster::meta::api::{
     INCARNATIONS_MAX, Join, NAME_BYTES_MAX, NODES_MAX, PinShard, RemoveNode, Resume, Retire,
     SHARDS_MAX, SetDrain, SetWeight, TakeIncarnations, WEIGHT_MAX,
 };
+use cluster::meta::backups::{BackupState, EndBackup, LeaseBackup, RestoreStage, SetRestore};
 use cluster::meta::refusals::{
-    AssignError, FinalizeError, FoundError, JoinError, LifeError, MetaError, MoveError,
-    ResumeError, RetireError,
+    AssignError, BackupError, FinalizeError, FoundError, JoinError, LifeError, MetaError,
+    MoveError, ResumeError, RetireError,
 };
 use cluster::meta::{Member, Meta, MetaKey, Metas, NodeRecord, Roster, Starts};
 use cluster::request::{Answer, Request, RequestId, Trace, Verb};
@@ -379,6 +380,35 @@ fn a_node_goes_on_with_the_folder_that_it_had() {
     assert_eq!(meta.call(&resume(&long)), Err(ResumeError::Starts));
     meta.caller = Caller::Account(Id(1));
     assert_eq!(meta.call(&resume(&starts)), Err(ResumeError::Forbidden));
+}
+
+#[test]
+fn one_node_at_a_time_makes_a_backup() {
+    let (mut meta, [a, b]) = (Alone::new(), [1, 2].map(NodeId));
+    assert_eq!(meta.call(&LeaseBackup { node: a }), Err(BackupError::NotFinalized));
+    let nodes = vec![NodeRecord { release: Release::NEWEST.0, ..node("a") }];
+    meta.call(&Found { nodes, ..found(&["a"]) }).unwrap();
+    let cluster = meta.call(&LeaseBackup { node: a }).unwrap();
+    meta.call(&EndBackup { node: b, reached: None }).unwrap();
+    assert_eq!(meta.call(&LeaseBackup { node: b }), Err(BackupError::Running));
+    meta.call(&EndBackup { node: a, reached: Some(Time(7)) }).unwrap();
+    assert_eq!(meta.call(&LeaseBackup { node: b }), Ok(cluster));
+    meta.call(&EndBackup { node: b, reached: None }).unwrap();
+    let state = BackupState { cluster, lease: None, newest: Some(Time(7)) };
+    assert_eq!(Roster::read(meta.rows()).backups, Some(state));
+}
+
+#[test]
+fn a_restore_begins_before_the_founding_and_never_goes_back() {
+    let set = |stage| SetRestore { incarnation: 9, stage };
+    assert_eq!(Alone::founded().call(&set(RestoreStage::Rows)), Ok(RestoreStage::Done));
+    let mut meta = Alone::new();
+    assert_eq!(meta.call(&set(RestoreStage::Rows)), Ok(RestoreStage::Rows));
+    meta.call(&found(&["a"])).unwrap();
+    assert_eq!(meta.call(&set(RestoreStage::Blobs)), Ok(RestoreStage::Blobs));
+    assert_eq!(meta.call(&set(RestoreStage::Rows)), Ok(RestoreStage::Blobs));
+    let roster = Roster::read(meta.rows());
+    assert_eq!((roster.incarnation(), roster.restore), (9, RestoreStage::Blobs));
 }
 
 /// Every row of a shard that has done a little of everything, as it is stored. `UPDATE_GOLDEN=1` writes

@@ -2,6 +2,7 @@
 
 use bench::Bench;
 use clap::{Parser, Subcommand};
+use client::operate::backup::Backup;
 use client::operate::blobs::Blobs;
 use client::operate::consumers::Consumers;
 use client::operate::files::Files;
@@ -32,6 +33,8 @@ Examples:
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    /// Makes a backup while the cluster serves, or shows the newest one.
+    Backup(Backup),
     /// Runs benchmarks on this machine or against a running cluster.
     Bench(Bench),
     /// Shows the copies of blobs on the nodes; moves blobs to another store.
@@ -68,6 +71,7 @@ impl Cli {
     /// A sentence that says what to do.
     pub async fn run(self) -> Result<(), Box<dyn std::error::Error>> {
         match self.command {
+            Command::Backup(backup) => backup.run().await?,
             Command::Bench(bench) => bench.run().await?,
             Command::Blobs(blobs) => blobs.run().await?,
             Command::Consumers(consumers) => consumers.run().await?,

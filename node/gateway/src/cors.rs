@@ -36,7 +36,7 @@ const KEPT_SECONDS: HeaderValue = HeaderValue::from_static("7200");
 
 /// Headers of answers that browsers would hide from pages of other origins.
 const EXPOSED: HeaderValue = HeaderValue::from_static(
-    "accept-ranges, content-range, etag, link, location, ratelimit, ratelimit-policy, retry-after, \
+    "accept-ranges, content-range, etag, link, location, ratelimit, ratelimit-policy, retry-after, roost-epoch, \
      tus-resumable, tus-version, upload-concat, upload-defer-length, upload-expires, upload-length, upload-metadata, \
      upload-offset, x-ratelimit-limit, x-ratelimit-remaining, x-ratelimit-reset, x-request-id",
 );

@@ -24,6 +24,9 @@ use crate::trace;
 /// Names the trace in every answer, as the logs of all nodes do.
 pub const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
+/// The header by which clients notice a restore: positions and cursors from before it are void.
+const EPOCH: HeaderName = HeaderName::from_static("roost-epoch");
+
 /// `Content-Security-Policy` of uploaded bytes: as a page they have an origin of their own, run no script and load nothing.
 pub const SANDBOX: HeaderValue =
     HeaderValue::from_static("default-src 'none'; style-src 'unsafe-inline'; sandbox");
@@ -113,6 +116,11 @@ pub async fn middleware(
     let trace = HeaderValue::from_str(&arrival.trace.to_string()).expect("digits are ASCII");
     let headers = response.headers_mut();
     headers.insert(REQUEST_ID, trace);
+    // 1 is that of every cluster that was not restored.
+    let incarnation = gateway.client.router().roster().incarnation();
+    if incarnation > 1 {
+        headers.insert(EPOCH, format!("{incarnation:x}").parse().expect("digits are ASCII"));
+    }
     gateway.limiter.write_headers(&visitor, headers);
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));

@@ -86,6 +86,8 @@ pub struct Opened {
     pub batcher: CommandBatcher,
     /// The workers of the parts, for the pool.
     pub workers: Vec<Worker>,
+    /// What the parts have provided.
+    pub provided: axum::http::Extensions,
 }
 
 impl Gateway {
@@ -133,7 +135,8 @@ impl Gateway {
             open(&mut node)?;
         }
 
-        let Mount { description, workers, fallback, routes, claims, host_claims, .. } = node;
+        let Mount { description, workers, fallback, routes, claims, host_claims, provided, .. } =
+            node;
         gateway
             .openapi
             .get_or_init(|| openapi::document(&endpoints, description).to_string().into());
@@ -148,7 +151,7 @@ impl Gateway {
             .layer(from_fn_with_state(Arc::clone(&gateway), cors))
             .with_state(());
         let app = host_claims.into_iter().fold(app, |it, claim| claim.in_front_of(it, &gateway));
-        Ok(Opened { router: app, batcher: gateway.driver.batcher.clone(), workers })
+        Ok(Opened { router: app, batcher: gateway.driver.batcher.clone(), workers, provided })
     }
 
     /// The `OpenAPI` document, as JSON.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use axum::Router;
 use config::Config;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{interval, sleep, timeout};
@@ -19,6 +19,10 @@ use crate::tls::{Greeted, Tls};
 
 /// Pause after a failed accept, which is nearly always a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Connections that may wait to be accepted; `net.core.somaxconn` caps it. The clients of a node that has died come all at
+/// once, and each that finds no room waits a second or more for TCP to try again.
+const BACKLOG: u32 = 16_384;
 
 /// Poll interval for a replaced TLS certificate for clients.
 const RENEW_PERIOD: Duration = Duration::from_secs(10);
@@ -66,18 +70,18 @@ impl Wire {
 }
 
 impl Server {
-    /// Listens where the configuration says.
+    /// Listens where the configuration says. Call it within a runtime.
     ///
     /// # Errors
     ///
     /// What the system says, with the address; or what is wrong with the files for TLS.
-    pub async fn bind(config: &Config) -> io::Result<Self> {
+    pub fn bind(config: &Config) -> io::Result<Self> {
         let tls = Tls::open(&config.tls_cert_file, &config.tls_key_file)?;
         let address = config.listen;
         let named = |error: io::Error| {
             io::Error::new(error.kind(), format!("cannot listen on {address}: {error}"))
         };
-        let listener = TcpListener::bind(address).await.map_err(named)?;
+        let listener = listen(address).map_err(named)?;
         let wire = Wire {
             connections: ConnectionTracker::new(config),
             tls,
@@ -122,6 +126,13 @@ impl Server {
         let held = self.wire.connections.enter().await;
         (accept(&self.listener).await, held)
     }
+}
+
+fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
 }
 
 /// Accepts a connection, and tries again until that works.

@@ -12,11 +12,12 @@ use std::time::Duration;
 use actors::moderation::registration::{
     RegisterClosed, RegisterForApproval, RegisterInvited, restrict,
 };
+use backup::{RestoreRequest, Restorer};
 use boot::assembly::{
     Founding, Line, Plan, Room, Running, Stamp, StampError, StartError, die, over_quic,
 };
 use boot::bootstrap::{
-    Announcement, Meeting, MeetingError, Presence, Reception, Stage, announce, meet,
+    Announcement, Meeting, MeetingError, PrepareRestore, Presence, Reception, Stage, announce, meet,
 };
 use boot::open_files::Files;
 use boot::probe::{self, Probe};
@@ -37,7 +38,7 @@ use gateway::part::{OpenError, Part, PartType};
 use gateway::site::{Registration, Site};
 use gateway::{CommandBatcher, Gateway, Opened, Ports, Setup};
 use pool::Pool;
-use quic::identity::{Authority, IdentityError};
+use quic::identity::IdentityError;
 use raft::timing::Timing;
 use runtime::client::Client;
 use tokio::time::sleep;
@@ -62,6 +63,15 @@ pub struct Serving {
     nodes: usize,
     /// Held as long as the folder is used.
     _lock: File,
+}
+
+/// How a node begins.
+#[derive(Clone, Copy)]
+pub struct Begin<'a> {
+    /// The backup that its cluster is to be founded from.
+    pub restore: Option<&'a RestoreRequest>,
+    /// Gets what the node waits for.
+    pub waits: &'a dyn Fn(&str),
 }
 
 /// Why a node does not start.
@@ -112,8 +122,7 @@ fn restrict_registration(services: &mut [Service], mode: Registration) {
 }
 
 impl Serving {
-    /// Founds or joins the cluster, and starts the services and the parts. `waits` gets what the node waits for. Blocks:
-    /// call it outside of every runtime.
+    /// Founds or joins the cluster, and starts the services and the parts. Blocks: call it outside of every runtime.
     ///
     /// # Errors
     ///
@@ -123,7 +132,7 @@ impl Serving {
         secret: &Secret,
         mut services: Vec<Service>,
         parts: &[PartType],
-        waits: &dyn Fn(&str),
+        begin: Begin<'_>,
     ) -> Result<Self, LaunchError> {
         restrict_registration(&mut services, Site::read(config)?.registration);
         services.push(operators());
@@ -133,47 +142,24 @@ impl Serving {
         senders::Notifications::read(config)?.inform(&mut registry.settings);
         let limits = gateway::limits(config)?;
         let parts = parts.iter().map(|it| (it.read)(config)).collect::<Result<_, _>>()?;
-        let authority = Arc::new(Authority::of(&config.cluster, secret.bytes())?);
-        let (socket, name) = (bind(config)?, name(config)?);
-        let mut stamp = Stamp::check(&config.data, &config.cluster, &name, world::disk())?;
-        let lock = lock(&config.data)?;
-        let me = presence(config, name.clone(), &stamp, &socket)?;
-        let number = meet(Meeting {
-            folder: &config.data,
-            stamp: &mut stamp,
-            me: me.clone(),
-            advertise: &config.advertise,
-            authority: &authority,
-            socket: clone(&socket)?,
-            waits,
-        })?;
-        let reception = Reception::new(me.clone(), stamp.founding.clone());
-        let line = Line {
-            authority,
-            node: number,
-            socket,
-            addresses: reception.addresses(),
-            answer: reception.answer(),
-        };
-        let founders = stamp.founding.as_ref().map(members).unwrap_or_default();
-        let running =
-            Running::start(plan(config, number, name, founders, Arc::new(registry), line))?;
-        reception.open(running.node().router().clone());
-        let nodes = stamp.founding.as_ref().map_or(0, |it| it.founders.len());
-        let announcement = Announcement {
-            number,
-            me: me.at(&config.advertise),
-            cluster: config.cluster.clone(),
-            folder: (config.data.clone(), stamp),
-        };
-        let entered = running.handle().enter();
-        let router = running.node().router().clone();
-        running.context().spawn(async { die(&announce(router, announcement).await) });
+        let restorer = Restorer::new(config, begin.restore, begin.waits)?;
+        let Joined { running, number, founding, lock } =
+            join_cluster(config, secret, registry, begin, &restorer)?;
+        let (client, handle) = (running.client(), running.handle());
+        let restoring = founding.as_ref().and_then(|it| it.restore.as_ref());
+        if let Some(restoring) = restoring {
+            handle.block_on(restorer.rows(&client, restoring)).map_err(MeetingError::Restore)?;
+        }
 
-        let setup =
-            Setup { services, parts, limits, client: running.client(), ports: Ports::machine() };
-        let Opened { router, batcher, workers } = Gateway::open(setup, config, secret)?;
+        let entered = handle.enter();
+        let setup = Setup { services, parts, limits, client, ports: Ports::machine() };
+        let Opened { router, batcher, workers, provided } = Gateway::open(setup, config, secret)?;
         drop(entered);
+        if let Some(restoring) = restoring {
+            let objects = provided.get().expect("a node that restores has a blob store");
+            handle.block_on(restorer.blobs(objects, restoring)).map_err(MeetingError::Restore)?;
+        }
+        let nodes = founding.map_or(0, |it| it.founders.len());
         let workers = Pool::start(&running.client(), workers);
         let workers = workers.map_err(|error| LaunchError::Io("threads".to_owned(), error))?;
         let operator = OperatorToken::of(secret);
@@ -223,6 +209,62 @@ impl Serving {
         self.workers.stop();
         self.running.stop();
     }
+}
+
+/// A node that runs as a member of its cluster, and serves no client yet.
+struct Joined {
+    running: Running,
+    number: NodeId,
+    founding: Option<Founding>,
+    lock: File,
+}
+
+/// Opens the data folder, founds or joins the cluster, and starts the node's replicas.
+fn join_cluster(
+    config: &Config,
+    secret: &Secret,
+    registry: Registry,
+    begin: Begin<'_>,
+    restorer: &Restorer<'_>,
+) -> Result<Joined, LaunchError> {
+    let authority = Arc::new(secret.authority(&config.cluster)?);
+    let (socket, name) = (bind(config)?, name(config)?);
+    let mut stamp = Stamp::check(&config.data, &config.cluster, &name, world::disk())?;
+    let lock = lock(&config.data)?;
+    if begin.restore.is_some_and(|it| !it.fits(&stamp)) {
+        let why = format!("{} has the data of a cluster", config.data.display());
+        return Err(MeetingError::ClusterExists(why).into());
+    }
+    let me = presence(config, name.clone(), &stamp, &socket)?;
+    let prepare: PrepareRestore<'_> = &|founding| restorer.prepare(founding);
+    let number = meet(Meeting {
+        folder: &config.data,
+        stamp: &mut stamp,
+        me: me.clone(),
+        advertise: &config.advertise,
+        authority: &authority,
+        socket: clone(&socket)?,
+        waits: begin.waits,
+        restore: begin.restore.and(Some(prepare)),
+    })?;
+    let founding = stamp.founding.clone();
+    let reception = Reception::new(me.clone(), founding.clone());
+    let (addresses, answer) = (reception.addresses(), reception.answer());
+    let line = Line { authority, node: number, socket, addresses, answer };
+    let founders = founding.as_ref().map(members).unwrap_or_default();
+    let running = Running::start(plan(config, number, name, founders, Arc::new(registry), line))?;
+    let router = running.node().router().clone();
+    reception.open(router.clone());
+    let announcement = Announcement {
+        number,
+        me: me.at(&config.advertise),
+        cluster: config.cluster.clone(),
+        folder: (config.data.clone(), stamp),
+    };
+    let entered = running.handle().enter();
+    running.context().spawn(async { die(&announce(router, announcement).await) });
+    drop(entered);
+    Ok(Joined { running, number, founding, lock })
 }
 
 fn bind(config: &Config) -> Result<UdpSocket, LaunchError> {

@@ -129,6 +129,10 @@ fn back_up_and_restore(machines: &mut Machines) {
     }
     for name in "abcd".chars() {
         wipe(machines, name);
+        let settings =
+            settings().replace(&quote(OPERATE, "cluster = "), &quote(BACKUP, "cluster = "));
+        fs::write(machines.folder.join(format!("{name}/etc/roost/roost.toml")), settings)
+            .expect("it is ours");
     }
     start(machines, "abc", &quote(BACKUP, "--restore"));
     for name in ['a', 'b', 'c'] {

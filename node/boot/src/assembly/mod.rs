@@ -15,4 +15,4 @@ mod stamp;
 pub use line::{Line, over_quic, say_nothing};
 pub use plan::{Connect, LogFolder, OnFailure, Plan, Room, StartError};
 pub use running::{Running, die};
-pub use stamp::{FORMAT, Founder, Founding, Stamp, StampError};
+pub use stamp::{FORMAT, Founder, Founding, Restoring, Stamp, StampError};

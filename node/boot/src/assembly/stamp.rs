@@ -6,6 +6,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use cluster::meta::Starts;
+use entity::Time;
 use entity::digest::{hex, sha256};
 use serde::{Deserialize, Serialize};
 
@@ -37,6 +38,9 @@ pub struct Stamp {
     /// Starts of the node on this folder.
     #[serde(default, skip_serializing_if = "is_unused")]
     pub starts: Starts,
+    /// Whether the node was started for a restore, and has no number yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_restore: bool,
     /// Checksum of the other fields.
     checksum: String,
 }
@@ -50,6 +54,22 @@ pub struct Founding {
     pub copies: u8,
     /// The founders, in the order of their numbers.
     pub founders: Vec<Founder>,
+    /// The backup that the cluster begins with.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restore: Option<Restoring>,
+}
+
+/// A restore from a backup.
+#[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
+pub struct Restoring {
+    /// Where the first founder finds the backup.
+    pub target: String,
+    /// The latest moment that was asked for.
+    pub until: Option<Time>,
+    /// The moment that is restored.
+    pub at: Time,
+    /// The incarnation of the new cluster.
+    pub incarnation: u64,
 }
 
 /// A founder of a cluster.
@@ -191,8 +211,18 @@ impl Stamp {
         let (disk, checksum) = (format!("{disk:032x}"), String::new());
         let (number, founding) = (None, None);
         let starts = Starts::default();
-        let format = FORMAT;
-        let mut stamp = Self { format, cluster, node, disk, number, founding, starts, checksum };
+        let (format, awaits_restore) = (FORMAT, false);
+        let mut stamp = Self {
+            format,
+            cluster,
+            node,
+            disk,
+            number,
+            founding,
+            starts,
+            awaits_restore,
+            checksum,
+        };
         stamp.put(folder)?;
         Ok(stamp)
     }
@@ -208,7 +238,17 @@ impl Stamp {
         number: u32,
         founding: Option<Founding>,
     ) -> Result<(), StampError> {
-        (self.number, self.founding) = (Some(number), founding);
+        (self.number, self.founding, self.awaits_restore) = (Some(number), founding, false);
+        self.put(folder)
+    }
+
+    /// Stores whether the node waits for a restore.
+    ///
+    /// # Errors
+    ///
+    /// [`StampError::Io`]
+    pub fn await_restore(&mut self, folder: &Path, awaits: bool) -> Result<(), StampError> {
+        self.awaits_restore = awaits;
         self.put(folder)
     }
 
@@ -314,7 +354,7 @@ mod tests {
             address: "localhost:7400".to_owned(),
             release: 1,
         };
-        let founding = Founding { shards: 8, copies: 3, founders: vec![founder] };
+        let founding = Founding { shards: 8, copies: 3, founders: vec![founder], restore: None };
         stamp.settle(&folder.0, 3, Some(founding)).unwrap();
         assert_eq!(Stamp::check(&folder.0, "home", "n1", 8).unwrap(), stamp);
     }

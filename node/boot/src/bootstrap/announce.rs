@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cluster::meta::NodeRecord;
 use cluster::meta::api::{Found, Join, JoinError, Resume};
+use cluster::meta::backups::{RestoreStage, SetRestore};
 use cluster::transport::NodeId;
 use entity::Refusal;
 use runtime::meta::{self, MetaError};
@@ -63,9 +64,17 @@ async fn found(router: &Router, said: &Announcement) {
         let nodes = it.founders.iter().map(record).collect();
         Found { name: said.cluster.clone(), shards: it.shards, copies: it.copies, nodes }
     });
+    let restore = said.folder.1.founding.as_ref().and_then(|it| it.restore.as_ref());
+    let attempt = async |found: &Found| {
+        if let Some(it) = restore {
+            let begin = SetRestore { incarnation: it.incarnation, stage: RestoreStage::Rows };
+            meta::once(router, "restore", &begin).await.map_err(|error| error.to_string())?;
+        }
+        meta::once(router, "found", found).await.map_err(|error| error.to_string())
+    };
     while router.roster().cluster.incarnation == 0 {
         if let Some(found) = &found
-            && let Err(error) = meta::once(router, "found", found).await
+            && let Err(error) = attempt(found).await
         {
             tracing::info!(%error, "founding the cluster failed; retrying");
         }

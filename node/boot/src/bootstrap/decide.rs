@@ -94,7 +94,7 @@ fn found(me: &Presence, said: &[Said]) -> Decision {
         }
         founders.push(it.at(address));
     }
-    let founding = Founding { shards: me.shards, copies: me.copies, founders };
+    let founding = Founding { shards: me.shards, copies: me.copies, founders, restore: None };
     Decision::Begin { number: 1, founding }
 }
 
@@ -128,7 +128,7 @@ mod tests {
 
     fn founding() -> Founding {
         let founders = ["a", "b", "c"].map(|it| node(it).at(it)).to_vec();
-        Founding { shards: 8, copies: 3, founders }
+        Founding { shards: 8, copies: 3, founders, restore: None }
     }
 
     fn wait(decision: Decision) -> String {

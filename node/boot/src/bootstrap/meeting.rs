@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::transport::NodeId;
+use entity::Problem;
 use futures::future::join_all;
 use quic::endpoint::{Quic, Setup, system_socket};
 use quic::identity::{Authority, Identity, IdentityError, UNASSIGNED};
@@ -52,7 +53,12 @@ pub struct Meeting<'a> {
     pub socket: UdpSocket,
     /// Notified of what the node waits for, whenever that changes.
     pub waits: &'a dyn Fn(&str),
+    /// Set if the cluster is to be restored: the first peer calls it to add the backup to its founding.
+    pub restore: Option<PrepareRestore<'a>>,
 }
+
+/// Adds a backup to a founding, or says why it cannot be restored.
+pub type PrepareRestore<'a> = &'a dyn Fn(&mut Founding) -> Result<(), Problem>;
 
 /// Why founding or joining a cluster failed.
 #[derive(Debug, thiserror::Error)]
@@ -72,6 +78,21 @@ pub enum MeetingError {
     /// The restart check has refused the data folder.
     #[error(transparent)]
     Return(#[from] ReturnError),
+    /// The backup cannot be restored.
+    #[error("{}: {}", .0.class.code, .0.detail)]
+    Restore(Problem),
+    /// A restore would meet a cluster that exists, or is founded without one.
+    #[error(
+        "restore_cluster_exists: {0}. A restore founds a new cluster: stop all nodes, and start all with empty data \
+         folders and --restore. To go on with this cluster, leave --restore out."
+    )]
+    ClusterExists(String),
+    /// The node was started for a restore, and then without one: it would found an empty cluster.
+    #[error(
+        "restore_not_begun: the last start of this node was with --restore, and has not founded the cluster. Start it \
+         with --restore again, or empty its data folder to do without."
+    )]
+    RestoreNotBegun,
 }
 
 /// Runs peer discovery until this node has a number. A folder that has one already needs no peer, but peers
@@ -81,7 +102,7 @@ pub enum MeetingError {
 ///
 /// [`MeetingError`]. Waiting is no error: it is reported, and goes on.
 pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
-    let Meeting { folder, stamp, me, advertise, authority, socket, waits } = meeting;
+    let Meeting { folder, stamp, me, advertise, authority, socket, waits, restore } = meeting;
     let identity = authority.issue(stamp.number.map_or(UNASSIGNED, NodeId), world::wall())?;
     let way = DiscoveryEndpoint { identity, socket, here: encode(&Answer::Here(me.clone())) };
     if let Some(number) = stamp.number {
@@ -96,10 +117,31 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
         }
         return Ok(NodeId(number));
     }
+    match (restore.is_some(), stamp.awaits_restore) {
+        (true, false) => stamp.await_restore(folder, true)?,
+        (false, true) => return Err(MeetingError::RestoreNotBegun),
+        (true, true) | (false, false) => {}
+    }
     let meet = async |quic: &Quic, context: &NodeContext| {
-        ask_until_clear(quic, context, &me, advertise, waits).await
+        let join = Some(advertise).filter(|_| restore.is_none());
+        ask_until_clear(quic, context, &me, join, waits).await
     };
-    let (number, founding) = way.open(meet)?;
+    let decided = way.open(meet)?.and_then(|(number, mut founding)| {
+        if let (Some(prepare), Some(founding @ Founding { restore: None, .. })) =
+            (restore, &mut founding)
+        {
+            if number != 1 {
+                let why = "the first peer was started without --restore";
+                return Err(MeetingError::ClusterExists(why.to_owned()));
+            }
+            prepare(founding).map_err(MeetingError::Restore)?;
+        }
+        Ok((number, founding))
+    });
+    if matches!(decided, Err(MeetingError::ClusterExists(_))) {
+        stamp.await_restore(folder, false)?;
+    }
+    let (number, founding) = decided?;
     stamp.settle(folder, number, founding)?;
     stamp.start(folder, world::chance())?;
     Ok(NodeId(number))
@@ -150,22 +192,30 @@ fn answer(question: &[u8], here: Bytes) -> Bytes {
     }
 }
 
+/// Without `advertise` the node may only found a cluster, and joins none.
 async fn ask_until_clear(
     quic: &Quic,
     context: &NodeContext,
     me: &Presence,
-    advertise: &str,
+    advertise: Option<&str>,
     waits: &dyn Fn(&str),
-) -> (u32, Option<Founding>) {
+) -> Result<(u32, Option<Founding>), MeetingError> {
     let (mut reported, mut at) = (String::new(), context.now());
     loop {
         let said = join_all(me.peers.iter().map(|peer| who(quic, peer))).await;
         let why = match decide(me, &said) {
-            Decision::Begin { number, founding } => return (number, Some(founding)),
-            Decision::Join(address) => match join(quic, &address, me, advertise, &said).await {
-                Ok(number) => return (number, None),
-                Err(why) => format!("the node at {address} refuses this node: {why}"),
-            },
+            Decision::Begin { number, founding } => return Ok((number, Some(founding))),
+            Decision::Join(address) => {
+                let exists = || {
+                    MeetingError::ClusterExists(format!(
+                        "the node at {address} belongs to a cluster"
+                    ))
+                };
+                match join(quic, &address, me, advertise.ok_or_else(exists)?, &said).await {
+                    Ok(number) => return Ok((number, None)),
+                    Err(why) => format!("the node at {address} refuses this node: {why}"),
+                }
+            }
             Decision::Wait(why) => why,
         };
         if why != reported || context.now() - at >= REPORT_INTERVAL {

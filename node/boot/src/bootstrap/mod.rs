@@ -16,7 +16,7 @@ mod returning;
 
 pub use announce::{Announcement, announce};
 pub use decide::{Decision, decide};
-pub use meeting::{Meeting, MeetingError, meet};
+pub use meeting::{Meeting, MeetingError, PrepareRestore, meet};
 pub use presence::{Presence, Stage};
 pub use reception::Reception;
 pub use returning::ReturnError;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::meta::api::{Join, Resume, ResumeError};
+use cluster::meta::backups::RestoreStage;
 use cluster::meta::{NodeRecord, Starts};
 use cluster::transport::NodeId;
 use quic::endpoint::{Addresses, Answer as Answering, Requester};
@@ -79,7 +80,9 @@ impl Inner {
     }
 
     fn presence(&self) -> Presence {
-        let is_founded = self.router().is_some_and(|it| it.roster().cluster.incarnation > 0);
+        // No node joins a cluster that is being restored.
+        let roster = self.router().map(|it| it.roster()).unwrap_or_default();
+        let is_founded = roster.cluster.incarnation > 0 && roster.restore == RestoreStage::Done;
         let founding = self.founding.clone().filter(|_| !is_founded);
         let stage = founding.map_or(Stage::Founded, Stage::Founding);
         Presence { stage, ..self.me.clone() }

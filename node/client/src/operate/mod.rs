@@ -15,6 +15,7 @@
 //! - `table`: text tables
 
 pub mod asking;
+pub mod backup;
 pub mod blobs;
 pub mod consumers;
 pub mod files;

@@ -23,7 +23,7 @@ const FAILURES_MAX: u32 = 60;
 pub(super) struct Waiting {
     #[command(flatten)]
     pub(super) asking: Asking,
-    /// Returns once the move has begun. It goes on by itself, also after Ctrl-C.
+    /// Returns once the work has begun. It goes on by itself, also after Ctrl-C.
     #[arg(long)]
     no_wait: bool,
 }

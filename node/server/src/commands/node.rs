@@ -8,12 +8,15 @@ use std::sync::Arc;
 use std::thread::Builder;
 use std::time::Duration;
 
+use backup::RestoreRequest;
 use boot::open_files::Files;
 use boot::secret::Secret;
 use boot::world;
 use clap::Args;
+use client::operate::backup::absolute;
 use client::operate::status::TWO_NODES;
 use config::Config;
+use entity::Time;
 use tokio::sync::{oneshot, watch};
 use tokio::task::spawn_blocking;
 
@@ -21,7 +24,7 @@ use super::error::CommandError;
 use super::lag::APPLIED;
 use super::log::log;
 use super::process::{check, stop_signal};
-use crate::launch::{self, Serving};
+use crate::launch::{self, Begin, Serving};
 use crate::parts::{PARTS, sections};
 use gateway::Server;
 use operator::waiting;
@@ -72,6 +75,15 @@ pub struct Node {
     /// Configuration file; see config/roost.toml for all settings.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
+    /// Founds the cluster from a backup: a folder on the first peer, or `s3://bucket/prefix`. All data folders must be empty.
+    #[arg(long, value_name = "TARGET")]
+    restore: Option<String>,
+    /// Restores the latest moment up to this one, such as 2027-01-31T12:00:00Z [default: the newest]
+    #[arg(long, value_name = "TIME", requires = "restore")]
+    until: Option<Time>,
+    /// Restores without the blobs that are damaged or missing in the backup.
+    #[arg(long, requires = "restore")]
+    skip_lost_blobs: bool,
     /// Ends when the standard input does: the parent process is gone then.
     #[arg(long, hide = true)]
     leashed: bool,
@@ -85,6 +97,7 @@ Examples:
   roost node --secret-file secret --data /var/lib/roost
   roost node --peers a:7400,b:7400,c:7400 --cluster home --secret-file secret --data /var/lib/roost
   roost node --secret-file secret --listen 0.0.0.0:443 --tls-cert chain.pem --tls-key key.pem
+  roost node --config roost.toml --cluster home-2 --restore /mnt/backup/roost --until 2027-01-31T12:00:00Z
   ROOST_PEERS=a:7400,b:7400,c:7400 roost node --config roost.toml --listen 0.0.0.0:8080";
 
 impl Node {
@@ -107,7 +120,11 @@ impl Node {
         if config.secret_file.as_os_str().is_empty() {
             return Err(CommandError::NoSecret);
         }
-        let secret = Secret::read(&config.secret_file)?;
+        let mut secret = Secret::read(&config.secret_file)?;
+        if !config.second_secret_file.as_os_str().is_empty() {
+            secret = secret.accepting(Secret::read(&config.second_secret_file)?);
+            tracing::warn!("two secrets are accepted; remove second_secret_file to end one");
+        }
         let (stop, leash) = (stop_signal()?, leash(&self));
         let stop = async move {
             tokio::select! {
@@ -117,7 +134,10 @@ impl Node {
                 },
             }
         };
-        serve(config, secret, stop).await
+        let Self { restore, until, skip_lost_blobs, .. } = self.clone();
+        let restore =
+            restore.map(|it| RestoreRequest { target: absolute(it), until, skip_lost_blobs });
+        serve(config, secret, restore, stop).await
     }
 
     /// The configuration, with what the command line says.
@@ -174,10 +194,11 @@ async fn leash(node: &Node) -> io::Result<()> {
 async fn serve(
     config: Config,
     secret: Secret,
+    restore: Option<RestoreRequest>,
     stop: impl Future<Output = ()>,
 ) -> Result<(), CommandError> {
     // Before anything else is done: another process may have the port already.
-    let server = Server::bind(&config).await?;
+    let server = Server::bind(&config)?;
     let address = server.address()?;
     let (why, waits) = watch::channel("the node is starting".to_owned());
     let (pages, shown) = watch::channel(waiting(waits));
@@ -186,10 +207,11 @@ async fn serve(
     let launched = Arc::clone(&config);
     let starting = spawn_blocking(move || {
         let waits = |what: &str| {
-            tracing::warn!(what, "waiting to join the cluster");
+            tracing::warn!(what, "not serving yet");
             why.send_replace(what.to_owned());
         };
-        Serving::start(&launched, &secret, actors::services(), PARTS, &waits)
+        let begin = Begin { restore: restore.as_ref(), waits: &waits };
+        Serving::start(&launched, &secret, actors::services(), PARTS, begin)
     });
     let serving = tokio::select! {
         started = starting => started.map_err(io::Error::other)??,

@@ -2,6 +2,7 @@
 
 use gateway::part::{Part, PartType};
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::{Builder, JoinHandle};
 
@@ -36,6 +37,7 @@ pub(crate) struct Rig {
     pub(crate) operator: String,
     /// Calls entities without the gateway.
     pub(crate) client: Client,
+    pub(crate) data: PathBuf,
     /// Dropped, it stops the node.
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
@@ -95,7 +97,9 @@ impl Rig {
         let mut stamp = Stamp::check(&data, &cluster, &name, 1).expect("the folder is new");
         let (disk, address) = (stamp.disk.clone(), config.bind.to_string());
         let founders = vec![Founder { name, disk, zone, weight, address, release: 2 }];
-        stamp.settle(&data, 1, Some(Founding { shards, copies, founders })).expect("it is ours");
+        stamp
+            .settle(&data, 1, Some(Founding { shards, copies, founders, restore: None }))
+            .expect("it is ours");
         Self::in_folder(config, actors::services(), PARTS.to_vec()).await
     }
 
@@ -105,11 +109,11 @@ impl Rig {
 
     async fn in_folder(config: Config, services: Vec<Service>, parts: Vec<PartType>) -> Self {
         let ((stop, stopped), (started, starting)) = (oneshot::channel(), oneshot::channel());
-        let thread = Builder::new().name("rig".to_owned());
+        let (thread, data) = (Builder::new().name("rig".to_owned()), config.data.clone());
         let thread = thread.spawn(move || run(&config, services, &parts, started, stopped));
         let thread = thread.expect("the system has threads");
         let (address, operator, client) = starting.await.expect("it starts");
-        Self { address, operator, client, stop: Some(stop), thread: Some(thread) }
+        Self { address, operator, client, data, stop: Some(stop), thread: Some(thread) }
     }
 
     /// Tells the node to stop, and waits until it has.
@@ -208,10 +212,10 @@ fn run(
 ) {
     let runtime = runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
     let runtime = runtime.expect("the system has threads");
-    let server = runtime.block_on(Server::bind(config)).expect("it listens");
+    let server = runtime.block_on(async { Server::bind(config) }).expect("it listens");
     let address = server.address().expect("it is bound");
-    let serving =
-        Serving::start(config, &Secret::random(), services, parts, &|what| panic!("{what}"));
+    let begin = server::launch::Begin { restore: None, waits: &|what| panic!("{what}") };
+    let serving = Serving::start(config, &Secret::random(), services, parts, begin);
     let serving = serving.expect("it starts");
     runtime.block_on(async {
         serving.ready().await;

@@ -1,0 +1,159 @@
+//! `roost backup`: makes a backup, or shows the newest one.
+
+use std::path;
+
+use axum::http::Method;
+use clap::Args;
+use serde::Deserialize;
+use serde_json::json;
+
+use super::asking::OperateError;
+use super::progress::{Waiting, print, read};
+use super::table::bytes;
+
+const PATH: &str = "backups";
+
+/// Makes a backup of rows and blobs while the cluster serves. Without a target it shows the newest one, and the schedule.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = EXAMPLES)]
+pub struct Backup {
+    /// A folder on the machine of the node that is asked, or `s3://bucket/prefix`. Only what is not there yet is written.
+    target: Option<String>,
+    /// Reads all of the target first, and writes again what is damaged.
+    #[arg(long, requires = "target")]
+    verify: bool,
+    /// Removes the backups in the target that are older than this.
+    #[arg(long, value_name = "DAYS", requires = "target")]
+    keep_days: Option<u32>,
+    #[command(flatten)]
+    waiting: Waiting,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  roost backup /mnt/backup/roost
+  roost backup s3://backups/roost --verify --keep-days 30
+  roost backup";
+
+#[derive(Deserialize)]
+struct View {
+    running: bool,
+    written_bytes: u64,
+    last: Option<Report>,
+    failure: Option<Failure>,
+    newest: Option<String>,
+    schedule: Option<Schedule>,
+}
+
+#[derive(Deserialize)]
+struct Schedule {
+    node: String,
+    target: String,
+    last: Option<Report>,
+    failure: Option<Failure>,
+}
+
+#[derive(Deserialize)]
+struct Report {
+    until: String,
+    oldest: String,
+    written_bytes: u64,
+    damaged: u64,
+    lost_blobs: u64,
+}
+
+#[derive(Deserialize)]
+struct Failure {
+    code: String,
+    detail: String,
+}
+
+impl Backup {
+    /// Does what the command says.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        let Self { target, verify, keep_days, waiting } = self;
+        let Some(target) = target else {
+            let answer = waiting.asking.send(Method::GET, PATH, None).await?;
+            print(&waiting.asking, &answer, &read::<View>(&answer)?.overview());
+            return Ok(());
+        };
+        let order = json!({ "target": absolute(target), "verify": verify, "keep_days": keep_days });
+        let begun = waiting.asking.send(Method::POST, PATH, Some(order)).await?;
+        let (answer, _) = waiting.follow(PATH, begun, View::progress).await?;
+        let text = read::<View>(&answer)?
+            .last
+            .map_or("The backup goes on; see `roost backup`.".to_owned(), |it| it.text());
+        print(&waiting.asking, &answer, &text);
+        Ok(())
+    }
+}
+
+/// A target as it is meant in any working directory. What begins like a URL stays as it is.
+pub fn absolute(target: String) -> String {
+    let folder = Some(&target)
+        .filter(|it| !it.split('/').next().is_some_and(|first| first.contains(':')))
+        .and_then(|it| path::absolute(it).ok());
+    folder.map_or(target, |it| it.display().to_string())
+}
+
+impl View {
+    fn progress(&self) -> Result<Option<String>, OperateError> {
+        match (self.running, &self.failure, &self.last) {
+            (true, ..) => Ok(Some(format!("Backing up: {} written.", bytes(self.written_bytes)))),
+            (false, Some(failure), _) => Err(OperateError::Refused(failure.text())),
+            (false, None, Some(_)) => Ok(None),
+            (false, None, None) => Err(OperateError::Refused(
+                "backup_interrupted: the node has restarted. Repeat the command; what is written is not written again.".to_owned(),
+            )),
+        }
+    }
+
+    fn overview(&self) -> String {
+        let newest = self.newest.as_ref().map(|it| format!("The newest backup is of {it}."));
+        let mut lines = vec![newest.unwrap_or("This cluster has no backup.".to_owned())];
+        if self.running {
+            lines.extend(self.progress().into_iter().flatten());
+        }
+        lines.extend(
+            self.failure
+                .iter()
+                .map(|it| format!("The last one started on this node has failed: {}", it.text())),
+        );
+        if let Some(Schedule { node, target, last, failure }) = &self.schedule {
+            lines.push(format!("{node} backs up to {target} by schedule."));
+            lines.extend(last.iter().map(Report::text));
+            lines
+                .extend(failure.iter().map(|it| format!("The last one has failed: {}", it.text())));
+        }
+        lines.join("\n")
+    }
+}
+
+impl Report {
+    fn text(&self) -> String {
+        let Self { until, oldest, written_bytes, damaged, lost_blobs } = self;
+        let written = bytes(*written_bytes);
+        let mut lines = vec![format!(
+            "Backed up as of {until}: {written} written. The target reaches back to {oldest}."
+        )];
+        if *damaged > 0 {
+            lines.push(format!("Damaged objects in the target: {damaged}. This backup needs none of them, earlier ones may."));
+        }
+        if *lost_blobs > 0 {
+            lines.push(format!(
+                "Blobs that the cluster has lost: {lost_blobs}. A restore needs --skip-lost-blobs."
+            ));
+        }
+        lines.join("\n")
+    }
+}
+
+impl Failure {
+    fn text(&self) -> String {
+        format!("{}: {}", self.code, self.detail)
+    }
+}

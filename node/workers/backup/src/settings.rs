@@ -1,0 +1,64 @@
+//! Settings of backups: the section `[backup]` of the configuration.
+
+use std::num::NonZero;
+use std::path::Path;
+
+use blobs::settings::Place;
+use config::{Config, Section, SettingError};
+use serde::Deserialize;
+
+pub(crate) const SECTION: Section = Section::table("backup");
+
+/// What an operator may set. `config/roost.toml` explains each.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Settings {
+    pub(crate) target: String,
+    pub(crate) every_seconds: NonZero<u32>,
+    pub(crate) keep_days: u32,
+    pub(crate) mib_per_second: NonZero<u32>,
+    endpoint: String,
+    region: String,
+    access_key_id: String,
+    secret_access_key_file: String,
+}
+
+impl Default for Settings {
+    fn default() -> Self {
+        let (target, endpoint, region, access_key_id, secret_access_key_file) = Default::default();
+        Self {
+            target,
+            every_seconds: NonZero::new(60).expect("not zero"),
+            keep_days: 7,
+            mib_per_second: NonZero::new(50).expect("not zero"),
+            endpoint,
+            region,
+            access_key_id,
+            secret_access_key_file,
+        }
+    }
+}
+
+impl Settings {
+    pub(crate) fn read(config: &Config) -> Result<Self, SettingError> {
+        let it: Self = SECTION.read(config)?;
+        if !it.target.is_empty() {
+            check_target(&it.target).map_err(|why| SECTION.refuse(format!("target: {why}")))?;
+        }
+        Ok(it)
+    }
+
+    /// A target, with the S3 service of these settings.
+    pub(crate) fn place(&self, target: &str) -> Place {
+        let Self { endpoint, region, access_key_id, secret_access_key_file, .. } = self.clone();
+        Place { place: target.to_owned(), endpoint, region, access_key_id, secret_access_key_file }
+    }
+}
+
+/// Checks that a target means the same wherever the node was started.
+pub(crate) fn check_target(target: &str) -> Result<(), &'static str> {
+    let is_bucket =
+        target.strip_prefix("s3://").is_some_and(|it| !it.is_empty() && !it.starts_with('/'));
+    let is_sound = is_bucket || Path::new(target).is_absolute();
+    is_sound.then_some(()).ok_or("name an absolute folder, or s3://bucket/prefix")
+}
