@@ -105,6 +105,34 @@ async fn epoch(node: char) -> Option<String> {
     Some(head.headers.get("roost-epoch")?.to_str().expect("digits").to_owned())
 }
 
+/// Makes two backups while authors publish, and kills `c` in the first. Returns how many posts the second must have.
+fn back_up_under_load(machines: &mut Machines, runtime: &Runtime, authors: &[Author]) -> usize {
+    let (is_over, count) = (AtomicBool::new(false), AtomicUsize::new(0));
+    let publish =
+        || runtime.block_on(join_all(authors.iter().map(|it| it.publish_until(&is_over, &count))));
+    let back_up = || {
+        wait_until("posts are published", || count.load(Relaxed) > 40);
+        machines.roost("backup target --no-wait").expect("it begins");
+        machines.kill('c');
+        wait_until("the backup ends", || machines.operator("backups")["running"] == false);
+        assert_eq!(machines.operator("backups")["failure"], Value::Null);
+        let acknowledged = count.load(Relaxed);
+        let second = machines.json("backup target");
+        assert!(
+            second["last"]["written_bytes"].as_u64() < Some(1_000_000),
+            "blobs are written once: {second}"
+        );
+        acknowledged
+    };
+    thread::scope(|scope| {
+        scope.spawn(publish);
+        // On a thread, so that the authors end also if it panics.
+        let acknowledged = scope.spawn(back_up).join();
+        is_over.store(true, Relaxed);
+        acknowledged.expect("the backups succeed")
+    })
+}
+
 #[test]
 fn a_backup_under_load_founds_a_cluster_of_another_size() {
     let (runtime, mut machines) = (Runtime::new().unwrap(), Machines::without_nodes("backed-up"));
@@ -123,31 +151,7 @@ fn a_backup_under_load_founds_a_cluster_of_another_size() {
     }
     assert_eq!(runtime.block_on(epoch('a')), None);
 
-    let (is_over, count) = (AtomicBool::new(false), AtomicUsize::new(0));
-    let acknowledged = thread::scope(|scope| {
-        scope.spawn(|| {
-            runtime.block_on(join_all(authors.iter().map(|it| it.publish_until(&is_over, &count))))
-        });
-        // The authors end also if this panics.
-        let backups = thread::scope(|scope| {
-            let backups = scope.spawn(|| {
-                wait_until("posts are published", || count.load(Relaxed) > 40);
-                machines.roost("backup target --no-wait").unwrap();
-                machines.kill('c');
-                let acknowledged = count.load(Relaxed);
-                wait_until("the backup ends", || machines.operator("backups")["running"] == false);
-                assert_eq!(machines.operator("backups")["failure"], Value::Null);
-                (acknowledged, machines.roost("backup target --json").unwrap())
-            });
-            backups.join()
-        });
-        is_over.store(true, Relaxed);
-        let (acknowledged, second) = backups.unwrap();
-        let written =
-            serde_json::from_str::<Value>(&second).unwrap()["last"]["written_bytes"].as_u64();
-        assert!(written.unwrap() < 1_000_000, "blobs are written once: {second}");
-        acknowledged
-    });
+    let acknowledged = back_up_under_load(&mut machines, &runtime, &authors);
 
     fs::remove_dir_all(machines.folder.join("c")).unwrap();
     assert_refused(&mut machines, 'c', "--restore target", "restore_cluster_exists");
