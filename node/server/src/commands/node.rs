@@ -97,7 +97,7 @@ Examples:
   roost node --secret-file secret --data /var/lib/roost
   roost node --peers a:7400,b:7400,c:7400 --cluster home --secret-file secret --data /var/lib/roost
   roost node --secret-file secret --listen 0.0.0.0:443 --tls-cert chain.pem --tls-key key.pem
-  roost node --config roost.toml --cluster home-2 --restore /mnt/backup/roost --until 2027-01-31T12:00:00Z
+  roost node --config roost.toml --restore /mnt/backup --until 2027-01-31T12:00:00Z
   ROOST_PEERS=a:7400,b:7400,c:7400 roost node --config roost.toml --listen 0.0.0.0:8080";
 
 impl Node {
