@@ -81,7 +81,7 @@ fn a_node_that_dies_while_it_drains_completes_the_drain_when_it_is_back() {
     assert_eq!(machines.json("drain c --no-wait")["is_empty"], false);
     machines.kill('c');
     machines.spawn('c');
-    // Nobody repeats the command. Only the node itself can report that it has no blobs left.
+    // The command is not repeated. Only the node itself can report that it has no blobs left.
     wait_until("c is empty", || {
         let node = machines.operator("nodes/c");
         node["is_empty"] == true && node["blobs"] == 0

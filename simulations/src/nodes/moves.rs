@@ -202,7 +202,7 @@ impl World {
         true
     }
 
-    /// Stops a node and removes it. Half of the time somebody starts it again, and it is refused.
+    /// Stops a node and removes it. Half of the time it is started again, and refused.
     async fn remove(self: &Rc<Self>, node: NodeId, chance: &mut Chance) {
         let Some(machine) = self.take_away(node).await else { return };
         self.moves.removed.borrow_mut().insert(node);
