@@ -1,0 +1,154 @@
+//! Bytecode: made by Lua's compiler, read into [`Code`], and cached for each thread. Scripts cannot supply bytecode.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::rc::Rc;
+
+use mlua::chunk::ChunkMode;
+use mlua::{Lua, LuaOptions, StdLib};
+
+use crate::value::{Text, Value};
+
+/// Longest source. The compiler cannot be interrupted, and is quadratic in constants that collide.
+const SOURCE_BYTES_MAX: usize = 256 << 10;
+/// Most names and numbers in a source: each name is compared with all locals in scope.
+const WORDS_MAX: usize = 30_000;
+/// Most of `and`, `or`, `elseif` and `break` in a source: each walks the list of those before it.
+const JUMPS_MAX: usize = 5_000;
+/// Most bytecode in the cache of a thread. Decoded, it takes about four times as much.
+const CACHE_BYTES_MAX: usize = 4 << 20;
+/// What an entry of the cache takes besides its bytecode.
+const ENTRY_BYTES: usize = 128;
+
+/// A compiled function.
+pub(crate) struct Code {
+    pub(crate) parameter_count: usize,
+    pub(crate) register_count: usize,
+    pub(crate) upvalue_count: usize,
+    pub(crate) is_variadic: bool,
+    /// It takes `...` as the table `arg`, as in Lua 5.0.
+    pub(crate) needs_arg: bool,
+    pub(crate) instructions: Vec<u32>,
+    pub(crate) constants: Vec<Value>,
+    pub(crate) children: Vec<Rc<Self>>,
+    /// For each instruction.
+    pub(crate) lines: Vec<u32>,
+    /// Names, and the instructions for which they hold.
+    pub(crate) locals: Vec<(Text, Range<usize>)>,
+    pub(crate) upvalue_names: Vec<Text>,
+}
+
+#[derive(Default)]
+struct Cache {
+    entries: BTreeMap<(&'static str, String), Rc<Code>>,
+    bytes: usize,
+}
+
+thread_local! {
+    static CACHE: RefCell<Cache> = RefCell::default();
+}
+
+/// What compiling costs. A run pays it also if the cache has the code, or its steps would depend on earlier runs.
+pub(crate) fn steps(source: &[u8]) -> usize {
+    2 * source.len().min(SOURCE_BYTES_MAX)
+}
+
+/// Compiles a source unless the cache has it. A full cache is emptied.
+pub(crate) fn cached(sha1: &str, chunk: &'static str, source: &[u8]) -> Result<Rc<Code>, String> {
+    CACHE.with_borrow_mut(|cache| {
+        let key = (chunk, sha1.to_owned());
+        if let Some(code) = cache.entries.get(&key) {
+            return Ok(Rc::clone(code));
+        }
+        let (code, bytes) = compile(chunk, source)?;
+        if cache.bytes + bytes > CACHE_BYTES_MAX {
+            *cache = Cache::default();
+        }
+        cache.bytes += bytes + ENTRY_BYTES;
+        cache.entries.insert(key, Rc::clone(&code));
+        Ok(code)
+    })
+}
+
+/// Compiles a source, and tells the size of its bytecode.
+pub(crate) fn compile(chunk: &str, source: &[u8]) -> Result<(Rc<Code>, usize), String> {
+    const HEADER_BYTES: usize = 12;
+    check_size(source)?;
+    let lua = Lua::new_with(StdLib::NONE, LuaOptions::new()).expect("no unsafe library");
+    let loaded = lua.load(source).set_name(format!("@{chunk}")).set_mode(ChunkMode::Text);
+    let function = loaded.into_function().map_err(|error| match error {
+        mlua::Error::SyntaxError { message, .. } => message,
+        other => other.to_string(),
+    })?;
+    let bytecode = function.dump(false);
+    Ok((Reader(&bytecode[HEADER_BYTES..]).code(), bytecode.len()))
+}
+
+fn check_size(source: &[u8]) -> Result<(), String> {
+    if source.len() > SOURCE_BYTES_MAX {
+        return Err(format!("source is longer than {SOURCE_BYTES_MAX} bytes"));
+    }
+    let words = source.split(|it| !it.is_ascii_alphanumeric() && *it != b'_');
+    let words = words.filter(|it| !it.is_empty());
+    if words.clone().count() > WORDS_MAX {
+        return Err(format!("source has more than {WORDS_MAX} words"));
+    }
+    if words.filter(|it| matches!(*it, b"and" | b"or" | b"elseif" | b"break")).count() > JUMPS_MAX {
+        return Err(format!("source has more than {JUMPS_MAX} of and, or, elseif and break"));
+    }
+    Ok(())
+}
+
+/// What the compiler of this process has just written: well-formed, in the machine's byte order.
+struct Reader<'a>(&'a [u8]);
+
+impl Reader<'_> {
+    fn code(&mut self) -> Rc<Code> {
+        let (_source, _first_line, _last_line) = (self.text(), self.word(), self.word());
+        let [upvalues, parameters, variadic, registers] = self.take();
+        Rc::new(Code {
+            parameter_count: parameters.into(),
+            register_count: registers.into(),
+            upvalue_count: upvalues.into(),
+            is_variadic: variadic != 0,
+            needs_arg: variadic & 4 != 0,
+            instructions: self.list(Self::word),
+            constants: self.list(Self::constant),
+            children: self.list(Self::code),
+            lines: self.list(Self::word),
+            locals: self.list(|it| (it.text(), it.word() as usize..it.word() as usize)),
+            upvalue_names: self.list(Self::text),
+        })
+    }
+
+    fn constant(&mut self) -> Value {
+        match self.take() {
+            [0] => Value::Nil,
+            [1] => Value::Boolean(self.take() != [0]),
+            [3] => Value::Number(f64::from_ne_bytes(self.take())),
+            _ => Value::Text(self.text()),
+        }
+    }
+
+    fn list<T>(&mut self, item: impl Fn(&mut Self) -> T) -> Vec<T> {
+        (0..self.word()).map(|_| item(self)).collect()
+    }
+
+    fn text(&mut self) -> Text {
+        let length = usize::from_ne_bytes(self.take());
+        let (with_zero, rest) = self.0.split_at(length);
+        self.0 = rest;
+        Text::constant(&with_zero[..length.saturating_sub(1)])
+    }
+
+    fn word(&mut self) -> u32 {
+        u32::from_ne_bytes(self.take())
+    }
+
+    fn take<const N: usize>(&mut self) -> [u8; N] {
+        let (bytes, rest) = self.0.split_first_chunk().expect("bytecode is complete");
+        self.0 = rest;
+        *bytes
+    }
+}

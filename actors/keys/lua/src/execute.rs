@@ -1,0 +1,360 @@
+//! The instructions of Lua 5.1's register machine. A call of a Lua function takes none of the thread's stack.
+
+use std::rc::Rc;
+
+use crate::compile::Code;
+use crate::library::globals;
+use crate::machine::{Closure, Fault, Frame, Machine, Outcome, Upvalue};
+use crate::operators::Arithmetic;
+use crate::value::Value;
+
+const MOVE: u32 = 0;
+const LOAD_CONSTANT: u32 = 1;
+const LOAD_BOOLEAN: u32 = 2;
+const LOAD_NIL: u32 = 3;
+const GET_UPVALUE: u32 = 4;
+const GET_GLOBAL: u32 = 5;
+const GET_TABLE: u32 = 6;
+const SET_GLOBAL: u32 = 7;
+const SET_UPVALUE: u32 = 8;
+const SET_TABLE: u32 = 9;
+const NEW_TABLE: u32 = 10;
+const METHOD: u32 = 11;
+/// The first of those in [`Arithmetic::ALL`].
+const ADD: u32 = 12;
+const NEGATE: u32 = 18;
+const NOT: u32 = 19;
+const LENGTH: u32 = 20;
+const CONCAT: u32 = 21;
+const JUMP: u32 = 22;
+const EQUAL: u32 = 23;
+const LESS: u32 = 24;
+const LESS_OR_EQUAL: u32 = 25;
+const TEST: u32 = 26;
+const TEST_SET: u32 = 27;
+const CALL: u32 = 28;
+const TAIL_CALL: u32 = 29;
+const RETURN: u32 = 30;
+const FOR_LOOP: u32 = 31;
+const FOR_PREPARE: u32 = 32;
+const ITERATE: u32 = 33;
+const SET_LIST: u32 = 34;
+const CLOSE: u32 = 35;
+const CLOSURE: u32 = 36;
+const VARARG: u32 = 37;
+
+/// An operand from this on names a constant.
+const FIRST_CONSTANT: usize = 256;
+/// How many items of a constructor one [`SET_LIST`] stores.
+const LIST_BATCH: usize = 50;
+/// How many instructions an error looks back for the name of a value.
+const LOOK_BACK_MAX: usize = 64;
+
+/// From the lowest bit: 6 of operation, 8 of A, 9 of C, 9 of B.
+#[derive(Clone, Copy)]
+struct Instruction(u32);
+
+impl Instruction {
+    fn operation(self) -> u32 {
+        self.0 & 63
+    }
+
+    fn a(self) -> usize {
+        (self.0 >> 6 & 255) as usize
+    }
+
+    fn b(self) -> usize {
+        (self.0 >> 23) as usize
+    }
+
+    fn c(self) -> usize {
+        (self.0 >> 14 & 511) as usize
+    }
+
+    /// B and C as one number.
+    fn wide(self) -> usize {
+        (self.0 >> 14) as usize
+    }
+
+    fn target(self, next: usize) -> usize {
+        next + self.wide() - ((1 << 17) - 1)
+    }
+}
+
+impl Machine<'_> {
+    /// Runs until only `floor` frames are left.
+    pub(crate) fn execute(&mut self, floor: usize) -> Outcome<()> {
+        while self.frames.len() > floor {
+            let (code, base) = (Rc::clone(&self.frame().code), self.frame().base);
+            let it = self.run_to_call(&code, base)?;
+            let place = base + it.a();
+            if it.b() > 0 {
+                // The locals above may be captured, so close them before they go.
+                if it.operation() == RETURN {
+                    self.close_upvalues(base);
+                }
+                self.stack.truncate(place + it.b() - usize::from(it.operation() == RETURN));
+            }
+            match it.operation() {
+                CALL => self.enter(place, it.c().checked_sub(1))?,
+                TAIL_CALL if !matches!(self.stack[place], Value::Closure(_)) => {
+                    self.enter(place, None)?;
+                }
+                operation => {
+                    self.meter.spend(3 + (self.stack.len() - place) / 2);
+                    self.close_upvalues(base);
+                    let frame = self.frames.pop().expect("a function is running");
+                    self.stack.drain(frame.place..place);
+                    if operation == RETURN {
+                        self.adjust_results(frame.place, frame.wanted);
+                    } else {
+                        self.enter(frame.place, frame.wanted)?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs the innermost function up to a call or a return, and yields that.
+    fn run_to_call(&mut self, code: &Code, base: usize) -> Outcome<Instruction> {
+        let mut next = self.frame().next;
+        loop {
+            self.meter.charge(1)?;
+            let it = Instruction(code.instructions[next]);
+            next += 1;
+            self.frame_mut().next = next;
+            let a = base + it.a();
+            match it.operation() {
+                CALL | TAIL_CALL | RETURN => return Ok(it),
+                MOVE => self.stack[a] = self.stack[base + it.b()].clone(),
+                LOAD_CONSTANT => self.stack[a] = code.constants[it.wide()].clone(),
+                LOAD_BOOLEAN => {
+                    self.stack[a] = Value::Boolean(it.b() != 0);
+                    next += usize::from(it.c() != 0);
+                }
+                ADD..=NEGATE => self.stack[a] = self.calculate(it, code, base)?,
+                JUMP => next = it.target(next),
+                EQUAL..=LESS_OR_EQUAL => {
+                    next += usize::from(self.compare(it, code, base)? != (it.a() != 0));
+                }
+                TEST => next += usize::from(self.stack[a].is_true() != (it.c() != 0)),
+                TEST_SET if self.stack[base + it.b()].is_true() == (it.c() != 0) => {
+                    self.stack[a] = self.stack[base + it.b()].clone();
+                }
+                TEST_SET => next += 1,
+                FOR_PREPARE => {
+                    self.prepare_loop(a)?;
+                    next = it.target(next);
+                }
+                FOR_LOOP if self.advance_loop(a) => next = it.target(next),
+                FOR_LOOP => {}
+                ITERATE => next += usize::from(!self.iterate(a, it.c())?),
+                SET_LIST => {
+                    let batch = if it.c() == 0 { code.instructions[next] as usize } else { it.c() };
+                    next += usize::from(it.c() == 0);
+                    self.store_list(a, it.b(), batch)?;
+                }
+                CLOSURE => {
+                    let child = &code.children[it.wide()];
+                    let captures = &code.instructions[next..next + child.upvalue_count];
+                    next += captures.len();
+                    self.stack[a] = self.capture(child, captures)?;
+                }
+                _ => self.transfer(it, code, base)?,
+            }
+        }
+    }
+
+    /// Runs an instruction that does not branch.
+    fn transfer(&mut self, it: Instruction, code: &Code, base: usize) -> Outcome<()> {
+        let (a, b) = (base + it.a(), base + it.b());
+        self.meter.spend(1);
+        match it.operation() {
+            LOAD_NIL => {
+                self.meter.spend((b - a) / 2);
+                self.stack[a..=b].fill(Value::Nil);
+            }
+            GET_UPVALUE => self.stack[a] = self.upvalue(it.b()).clone(),
+            SET_UPVALUE => *self.upvalue(it.b()) = self.stack[a].clone(),
+            GET_GLOBAL => self.stack[a] = globals::get(self, &code.constants[it.wide()])?,
+            SET_GLOBAL => self.check_writable(self.globals)?,
+            GET_TABLE | METHOD => {
+                let (object, key) = (self.stack[b].clone(), self.operand(it.c(), code, base));
+                if it.operation() == METHOD {
+                    self.stack[a + 1] = object.clone();
+                }
+                self.stack[a] = self.index(object, &key, Some(b))?;
+            }
+            SET_TABLE => {
+                let key = self.operand(it.b(), code, base);
+                self.assign(a, key, self.operand(it.c(), code, base))?;
+            }
+            NEW_TABLE => self.stack[a] = self.new_table()?.into(),
+            NOT => self.stack[a] = Value::Boolean(!self.stack[b].is_true()),
+            LENGTH => {
+                self.stack[a] = match &self.stack[b] {
+                    Value::Text(text) => text.len().into(),
+                    Value::Table(table) => self.table(*table).array().len().into(),
+                    other => return Err(self.type_error("get length of", other, Some(b))),
+                };
+            }
+            CONCAT => self.stack[a] = self.concatenate(b, base + it.c())?,
+            CLOSE => self.close_upvalues(a),
+            VARARG => {
+                let extra = self.frame().place + 1 + code.parameter_count..base;
+                self.meter.spend(2 + extra.len());
+                self.stack.truncate(a);
+                self.stack.extend_from_within(extra);
+                self.adjust_results(a, it.b().checked_sub(1));
+            }
+            operation => unreachable!("Lua 5.1 has no operation {operation}"),
+        }
+        Ok(())
+    }
+
+    fn calculate(&mut self, it: Instruction, code: &Code, base: usize) -> Outcome<Value> {
+        let operator = Arithmetic::ALL[(it.operation() - ADD) as usize];
+        let operands = [it.b(), if it.operation() == NEGATE { it.b() } else { it.c() }];
+        match operands.map(|it| self.operand(it, code, base)) {
+            [Value::Number(x), Value::Number(y)] => Ok(operator.apply(x, y, &self.meter).into()),
+            values => {
+                let places = operands.map(|it| (it < FIRST_CONSTANT).then_some(base + it));
+                self.coerce_and_calculate(operator, &values, places)
+            }
+        }
+    }
+
+    fn compare(&mut self, it: Instruction, code: &Code, base: usize) -> Outcome<bool> {
+        let (left, right) = (self.operand(it.b(), code, base), self.operand(it.c(), code, base));
+        self.meter.spend(1);
+        match it.operation() {
+            EQUAL => self.is_equal(&left, &right),
+            LESS => self.is_less(&left, &right),
+            _ => self.is_less_or_equal(&left, &right),
+        }
+    }
+
+    fn prepare_loop(&mut self, a: usize) -> Outcome<()> {
+        let number = |offset: usize, name| {
+            let number = self.to_number(&self.stack[a + offset]);
+            number.ok_or_else(|| self.error(format!("'for' {name} must be a number")))
+        };
+        let (start, limit) = (number(0, "initial value")?, number(1, "limit")?);
+        let step = number(2, "step")?;
+        self.stack[a..a + 3].clone_from_slice(&[start - step, limit, step].map(Value::Number));
+        Ok(())
+    }
+
+    fn advance_loop(&mut self, a: usize) -> bool {
+        let [Value::Number(index), Value::Number(limit), Value::Number(step), visible] =
+            &mut self.stack[a..a + 4]
+        else {
+            unreachable!("the loop was prepared")
+        };
+        *index += *step;
+        *visible = Value::Number(*index);
+        if *step > 0.0 { index <= limit } else { index >= limit }
+    }
+
+    /// Calls the iterator of a generic `for`, and tells whether the loop goes on.
+    fn iterate(&mut self, a: usize, count: usize) -> Outcome<bool> {
+        let [function, state, control] = [0, 1, 2].map(|it| self.stack[a + it].clone());
+        let mut results = self.call(&function, [state, control])?.into_iter();
+        self.meter.spend(count);
+        self.stack[a + 3..a + 3 + count].fill_with(|| results.next().unwrap_or_default());
+        self.stack[a + 2] = self.stack[a + 3].clone();
+        Ok(!self.stack[a + 2].is_nil())
+    }
+
+    fn store_list(&mut self, a: usize, count: usize, batch: usize) -> Outcome<()> {
+        let Value::Table(table) = self.stack[a] else { unreachable!("a constructor has a table") };
+        if count > 0 {
+            self.stack.truncate(a + 1 + count);
+        }
+        let values = self.stack.split_off(a + 1);
+        self.meter.spend(8);
+        self.adjust_results(a, Some(1));
+        self.edit(table, |it, meter| it.set_list((batch - 1) * LIST_BATCH, values, meter))
+    }
+
+    /// Makes a closure. Each capture names a register or an upvalue of the running function.
+    fn capture(&mut self, code: &Rc<Code>, captures: &[u32]) -> Outcome<Value> {
+        self.meter.reserve(captures.len() * (size_of::<usize>() + size_of::<Upvalue>()))?;
+        let upvalues = captures.iter().map(|it| Instruction(*it)).map(|it| {
+            if it.operation() == GET_UPVALUE {
+                return self.frame().upvalues[it.b()];
+            }
+            let place = self.frame().base + it.b();
+            let at = self.open_upvalues.partition_point(|(open, _)| *open < place);
+            if self.open_upvalues.get(at).is_none_or(|(open, _)| *open != place) {
+                self.open_upvalues.insert(at, (place, self.upvalues.len()));
+                self.upvalues.push(Upvalue::Open(place));
+            }
+            self.open_upvalues[at].1
+        });
+        let closure = Closure::Lua(Rc::clone(code), upvalues.collect());
+        self.closure(closure)
+    }
+
+    fn upvalue(&mut self, index: usize) -> &mut Value {
+        let id = self.frame().upvalues[index];
+        match &mut self.upvalues[id] {
+            Upvalue::Open(place) => &mut self.stack[*place],
+            Upvalue::Closed(value) => value,
+        }
+    }
+
+    fn operand(&self, operand: usize, code: &Code, base: usize) -> Value {
+        match operand.checked_sub(FIRST_CONSTANT) {
+            Some(index) => code.constants[index].clone(),
+            None => self.stack[base + operand].clone(),
+        }
+    }
+
+    fn frame(&self) -> &Frame {
+        self.frames.last().expect("a function is running")
+    }
+
+    fn frame_mut(&mut self) -> &mut Frame {
+        self.frames.last_mut().expect("a function is running")
+    }
+
+    /// The error for a value of the wrong type, with its name if it is in a register at `place`.
+    pub(crate) fn type_error(&self, verb: &str, value: &Value, place: Option<usize>) -> Fault {
+        let kind = value.type_name();
+        self.error(match place.and_then(|it| self.name_of(it)) {
+            Some(name) => format!("attempt to {verb} {name} (a {kind} value)"),
+            None => format!("attempt to {verb} a {kind} value"),
+        })
+    }
+
+    fn name_of(&self, place: usize) -> Option<String> {
+        let Frame { code, base, next, .. } = self.frames.last()?;
+        let (register, now) = (place.checked_sub(*base)?, next - 1);
+        self.meter.spend(LOOK_BACK_MAX + code.locals.len());
+        let local = |register| {
+            let (name, _) = code.locals.iter().filter(|it| it.1.contains(&now)).nth(register)?;
+            Some(format!("local '{}'", name.quote()))
+        };
+        let constant =
+            |kind, index: Option<usize>| match index.and_then(|it| code.constants.get(it)) {
+                Some(Value::Text(name)) => Some(format!("{kind} '{}'", name.quote())),
+                _ => Some(format!("{kind} '?'")),
+            };
+        local(register).or_else(|| {
+            let before = code.instructions[..now].iter().rev().take(LOOK_BACK_MAX);
+            let it = before.map(|it| Instruction(*it)).find(|it| it.a() == register)?;
+            match it.operation() {
+                MOVE => local(it.b()),
+                GET_UPVALUE => {
+                    Some(format!("upvalue '{}'", code.upvalue_names.get(it.b())?.quote()))
+                }
+                GET_GLOBAL => constant("global", Some(it.wide())),
+                GET_TABLE => constant("field", it.c().checked_sub(FIRST_CONSTANT)),
+                METHOD => constant("method", it.c().checked_sub(FIRST_CONSTANT)),
+                _ => None,
+            }
+        })
+    }
+}

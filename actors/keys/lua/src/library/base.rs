@@ -1,0 +1,182 @@
+//! Lua's basic functions, without those for files, environments and the collector.
+
+use std::iter;
+
+use super::arguments::{Arguments, RESULTS_MAX, Results, one};
+use crate::machine::{Fault, Machine};
+use crate::value::{Native, TableId, Value};
+use crate::{compile, number};
+
+/// What it costs to set up the compiler.
+const COMPILER_STEPS: usize = 20_000;
+
+pub(super) static FUNCTIONS: &[Native] = &[
+    ("assert", assert),
+    ("error", error),
+    ("getmetatable", get_metatable),
+    ("ipairs", |vm, it| Ok(vec![Value::Native(&NEXT_ITEM), it.table(vm, 0)?.into(), 0.0.into()])),
+    ("loadstring", load_string),
+    ("next", next),
+    ("pairs", |vm, it| Ok(vec![Value::Native(&NEXT), it.table(vm, 0)?.into(), Value::Nil])),
+    ("pcall", pcall),
+    ("rawequal", |vm, it| one(it.any(vm, 0)?.is(&it.any(vm, 1)?, &vm.meter))),
+    ("rawget", |vm, it| one(vm.get(it.table(vm, 0)?, it.any(vm, 1)?))),
+    ("rawset", |vm, it| {
+        vm.set(it.table(vm, 0)?, it.any(vm, 1)?, it.any(vm, 2)?)?;
+        one(it.get(0))
+    }),
+    ("select", select),
+    ("setmetatable", set_metatable),
+    ("tonumber", to_number),
+    ("tostring", to_string),
+    ("type", |vm, it| one(vm.string(it.any(vm, 0)?.type_name())?)),
+    ("unpack", unpack),
+    ("xpcall", xpcall),
+];
+static NEXT: Native = ("next", next);
+static NEXT_ITEM: Native = ("ipairs", |vm, it| {
+    let index = it.integer(vm, 1)? + 1;
+    let value = vm.get(it.table(vm, 0)?, index);
+    Ok(if value.is_nil() { Vec::new() } else { vec![index.into(), value] })
+});
+
+fn assert(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    match (it.any(vm, 0)?.is_true(), it.get(1)) {
+        (true, _) => Ok(it.values.clone()),
+        (false, Value::Nil) => Err(vm.error("assertion failed!")),
+        (false, _) => Err(vm.error(&*it.text(vm, 1)?)),
+    }
+}
+
+fn error(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    Err(match (vm.to_text(&it.get(0))?, it.integer_or(vm, 1, 1)?) {
+        (Some(message), level @ 1..) => vm.error_at(level as usize, &message),
+        _ => Fault::Error(it.get(0)),
+    })
+}
+
+/// As in Redis, the error of a command arrives as its text.
+fn pcall(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    Ok(match vm.try_call(&it.any(vm, 0)?, &it.values[1..])? {
+        Ok(results) => iter::once(true.into()).chain(results).collect(),
+        Err(Value::Table(table)) if matches!(vm.field(table, "err"), Value::Text(_)) => {
+            vec![false.into(), vm.field(table, "err")]
+        }
+        Err(error) => vec![false.into(), error],
+    })
+}
+
+fn xpcall(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    let handler = it.any(vm, 1)?;
+    let error = match vm.try_call(&it.get(0), &[])? {
+        Ok(results) => return Ok(iter::once(true.into()).chain(results).collect()),
+        Err(error) => error,
+    };
+    let outcome = match vm.try_call(&handler, &[error])? {
+        Ok(results) => results.into_iter().next().unwrap_or_default(),
+        Err(_) => vm.string("error in error handling")?,
+    };
+    Ok(vec![false.into(), outcome])
+}
+
+fn get_metatable(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    let Some(metatable) = vm.metatable(&it.any(vm, 0)?)? else { return one(Value::Nil) };
+    match vm.field(metatable, "__metatable") {
+        Value::Nil => one(metatable),
+        substitute => one(substitute),
+    }
+}
+
+fn set_metatable(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    let table = it.table(vm, 0)?;
+    let metatable = match it.values.get(1) {
+        Some(Value::Nil) => None,
+        Some(Value::Table(metatable)) => Some(*metatable),
+        _ => return Err(it.bad(vm, 1, "nil or table expected")),
+    };
+    if !vm.metamethod(&table.into(), "__metatable")?.is_nil() {
+        return Err(vm.error("cannot change a protected metatable"));
+    }
+    vm.check_writable(table)?;
+    vm.edit(table, |it, _| it.metatable = metatable)?;
+    one(table)
+}
+
+/// Takes source only. The compiler cannot be interrupted, so its worst case is paid beforehand.
+fn load_string(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    let source = it.text(vm, 0)?;
+    vm.meter.charge(COMPILER_STEPS + source.len() * (16 + source.len() / 128))?;
+    match compile::compile("loadstring", &source) {
+        Ok((code, bytes)) => {
+            vm.meter.reserve(4 * bytes)?;
+            one(vm.main(code)?)
+        }
+        Err(error) => Ok(vec![Value::Nil, vm.string(error)?]),
+    }
+}
+
+fn next(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    let table = it.table(vm, 0)?;
+    let position = vm.table(table).position_after(&it.get(1), &vm.meter);
+    let mut position = position.ok_or_else(|| vm.error("invalid key to 'next'"))?;
+    Ok(vm.pair(table, &mut position)?.map_or_else(|| vec![Value::Nil], |it| vec![it.0, it.1]))
+}
+
+fn select(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    if matches!(it.get(0), Value::Text(text) if text.starts_with(b"#")) {
+        return one(it.values.len() - 1);
+    }
+    let (index, count) = (it.integer(vm, 0)?, it.values.len() as i64);
+    match if index < 0 { count + index } else { index.min(count) } {
+        first @ 1.. => Ok(it.values[first as usize..].to_vec()),
+        _ => Err(it.bad(vm, 0, "index out of range")),
+    }
+}
+
+fn to_number(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    let number = match it.integer_or(vm, 1, 10)? {
+        10 => vm.to_number(&it.any(vm, 0)?),
+        base @ 2..=36 => {
+            let text = it.text(vm, 0)?;
+            vm.meter.charge(text.len())?;
+            str::from_utf8(text.trim_ascii()).ok().and_then(|text| {
+                let (sign, digits) = number::split_sign(text);
+                let digits = digits.strip_prefix("0x").filter(|_| base == 16).unwrap_or(digits);
+                Some(sign * number::parse_digits(digits, base as u32)?)
+            })
+        }
+        _ => return Err(it.bad(vm, 1, "base out of range")),
+    };
+    one(number.map_or(Value::Nil, Value::Number))
+}
+
+/// A table or a function shows its number within the run, where Lua shows an address.
+fn to_string(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    let value = it.any(vm, 0)?;
+    if let Some(text) = vm.to_text(&value)? {
+        return one(Value::Text(text));
+    }
+    let handler = vm.metamethod(&value, "__tostring")?;
+    if !handler.is_nil() {
+        return one(vm.call_for_one(&handler, [value])?);
+    }
+    vm.meter.spend(10);
+    one(vm.string(match value {
+        Value::Boolean(is) => is.to_string(),
+        Value::Table(TableId(id)) | Value::Closure(id) => {
+            format!("{}: {id:#010x}", value.type_name())
+        }
+        Value::Native((name, _)) => format!("function: builtin {name}"),
+        Value::Null => "userdata: (nil)".to_owned(),
+        _ => "nil".to_owned(),
+    })?)
+}
+
+fn unpack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    let (table, first) = (it.table(vm, 0)?, it.integer_or(vm, 1, 1)?);
+    let last = it.integer_or(vm, 2, vm.table(table).array().len() as i64)?;
+    if last - first >= RESULTS_MAX as i64 {
+        return Err(vm.error("too many results to unpack"));
+    }
+    (first..=last).map(|index| Ok(vm.meter.charge(1).map(|()| vm.get(table, index))?)).collect()
+}

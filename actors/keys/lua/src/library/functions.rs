@@ -1,0 +1,119 @@
+//! The body of a library. It sees no global but `redis`, and that only to register functions and to log.
+
+use super::arguments::{Arguments, Results};
+use super::globals;
+use super::redis::{self, refuse};
+use crate::api::Function;
+use crate::machine::{Machine, Outcome};
+use crate::shebang;
+use crate::value::{Native, TableId, Text, Value};
+
+static FUNCTIONS: &[Native] = &[("log", redis::log), ("register_function", register)];
+
+/// What `redis.register_function` is given.
+#[derive(Default)]
+struct Registration {
+    name: Option<Text>,
+    callback: Option<Value>,
+    description: Option<Text>,
+    flags: Vec<String>,
+}
+
+/// Runs the body, and then gives its functions the usual globals.
+pub(crate) fn load(vm: &mut Machine<'_>, body: &Value) -> Outcome<()> {
+    vm.redis.is_loading = true;
+    vm.call(body, [])?;
+    vm.redis.is_loading = false;
+    if vm.redis.functions.is_empty() {
+        return Err(refuse(vm, "No functions registered"));
+    }
+    vm.define(vm.globals, "redis", Value::Nil)
+}
+
+pub(super) fn library(vm: &mut Machine<'_>) -> Outcome<TableId> {
+    let table = redis::library(vm, FUNCTIONS)?;
+    globals::guard(vm, table)?;
+    Ok(table)
+}
+
+fn register(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    if !vm.redis.is_loading {
+        let message = "redis.register_function can only be called on FUNCTION LOAD command";
+        return Err(refuse(vm, message));
+    }
+    let given = match &it.values[..] {
+        [Value::Table(table)] => named(vm, *table)?,
+        [_] => {
+            let message = "calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).";
+            return Err(refuse(vm, message));
+        }
+        [name, callback] => Registration {
+            name: Some(text(vm, name, "first argument")?),
+            callback: Some(function(vm, callback, "second argument")?),
+            ..Registration::default()
+        },
+        _ => return Err(refuse(vm, "wrong number of arguments to redis.register_function")),
+    };
+    let mut missing =
+        |what| refuse(vm, &format!("redis.register_function must get a {what} argument"));
+    let name = given.name.ok_or_else(|| missing("function name"))?;
+    let callback = given.callback.ok_or_else(|| missing("callback"))?;
+    vm.meter.charge((1 + vm.redis.functions.len()) * (1 + name.len() / 4))?;
+    if !shebang::is_name(&name) {
+        return Err(vm.error_reply(shebang::NAME_INVALID));
+    }
+    if vm.redis.functions.iter().any(|(it, _)| it.name.as_bytes().eq_ignore_ascii_case(&name)) {
+        return Err(refuse(vm, "Function already exists in the library"));
+    }
+    let description = given.description.map(|it| it.quote().into_owned());
+    vm.meter.reserve(256 + name.len() + description.as_ref().map_or(0, String::len))?;
+    let name = String::from_utf8_lossy(&name).into_owned();
+    vm.redis.functions.push((Function { name, description, flags: given.flags }, callback));
+    Ok(Vec::new())
+}
+
+fn named(vm: &mut Machine<'_>, table: TableId) -> Outcome<Registration> {
+    let (mut given, mut position) = (Registration::default(), 0);
+    while let Some((key, value)) = vm.pair(table, &mut position)? {
+        match &*text(vm, &key, "named argument key given")? {
+            b"function_name" => {
+                given.name = Some(text(vm, &value, "function_name argument given")?);
+            }
+            b"callback" => given.callback = Some(function(vm, &value, "callback argument given")?),
+            b"description" => {
+                given.description = Some(text(vm, &value, "description argument given")?);
+            }
+            b"flags" => given.flags = flags(vm, &value)?,
+            _ => return Err(refuse(vm, "unknown argument given to redis.register_function")),
+        }
+    }
+    Ok(given)
+}
+
+/// Each flag once, in the order of [`shebang::FLAGS`].
+fn flags(vm: &mut Machine<'_>, list: &Value) -> Outcome<Vec<String>> {
+    let Value::Table(list) = list else {
+        let message =
+            "flags argument to redis.register_function must be a table representing function flags";
+        return Err(refuse(vm, message));
+    };
+    let given = vm.table(*list).array();
+    vm.meter.charge(10 * given.len())?;
+    let is = |value: &Value, flag: &str| matches!(value, Value::Text(it) if it.eq_ignore_ascii_case(flag.as_bytes()));
+    if !given.iter().all(|it| shebang::FLAGS.iter().any(|flag| is(it, flag))) {
+        return Err(refuse(vm, "unknown flag given"));
+    }
+    let flags = shebang::FLAGS.into_iter().filter(|flag| given.iter().any(|it| is(it, flag)));
+    Ok(flags.map(str::to_owned).collect())
+}
+
+fn text(vm: &mut Machine<'_>, value: &Value, what: &str) -> Outcome<Text> {
+    vm.to_text(value)?
+        .ok_or_else(|| refuse(vm, &format!("{what} to redis.register_function must be a string")))
+}
+
+fn function(vm: &mut Machine<'_>, value: &Value, what: &str) -> Outcome<Value> {
+    Some(value.clone())
+        .filter(Value::is_function)
+        .ok_or_else(|| refuse(vm, &format!("{what} to redis.register_function must be a function")))
+}

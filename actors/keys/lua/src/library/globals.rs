@@ -1,0 +1,102 @@
+//! The global variables. They are read-only, and each is made at its first use, so that a short script starts fast.
+
+use std::f64::consts::PI;
+
+use super::arguments::{Arguments, Results};
+use super::{base, functions, json, math, msgpack, redis, strings, structs, tables};
+use crate::machine::{Fault, Machine, Outcome};
+use crate::value::{Native, TableId, Value};
+
+/// The globals besides the functions of [`base`], and `KEYS` and `ARGV`.
+const NAMES: [&str; 9] =
+    ["_VERSION", "bit", "cjson", "cmsgpack", "math", "redis", "string", "struct", "table"];
+
+static GUARD: [Native; 1] = [("__index", refuse)];
+
+/// Reads a global. One that does not exist is an error.
+pub(crate) fn get(vm: &mut Machine<'_>, name: &Value) -> Outcome<Value> {
+    match vm.table(vm.globals).get(name, &vm.meter) {
+        Value::Nil => {
+            let value = match name {
+                Value::Text(name) => make(vm, name)?,
+                _ => None,
+            };
+            let value = value.ok_or_else(|| nonexistent(vm, name))?;
+            vm.edit(vm.globals, |it, meter| it.set(name.clone(), value.clone(), meter))?;
+            Ok(value)
+        }
+        value => Ok(value),
+    }
+}
+
+pub(crate) fn string_metatable(vm: &mut Machine<'_>) -> Outcome<TableId> {
+    if let Some(metatable) = vm.string_metatable {
+        return Ok(metatable);
+    }
+    let (metatable, methods) = (library(vm, &[])?, library(vm, strings::FUNCTIONS)?);
+    vm.define(metatable, "__index", methods)?;
+    vm.string_metatable = Some(metatable);
+    Ok(metatable)
+}
+
+/// A read-only table of functions.
+pub(super) fn library(vm: &mut Machine<'_>, functions: &'static [Native]) -> Outcome<TableId> {
+    let table = vm.new_table()?;
+    vm.edit(table, |it, _| it.is_readonly = true)?;
+    functions.iter().try_for_each(|it| vm.define(table, it.0, Value::Native(it)))?;
+    Ok(table)
+}
+
+/// Makes reading a missing field an error.
+pub(super) fn guard(vm: &mut Machine<'_>, table: TableId) -> Outcome<()> {
+    let metatable = library(vm, &GUARD)?;
+    vm.edit(table, |it, _| it.metatable = Some(metatable))
+}
+
+fn make(vm: &mut Machine<'_>, name: &[u8]) -> Outcome<Option<Value>> {
+    if vm.redis.is_loading {
+        return (name == b"redis").then(|| functions::library(vm).map(Value::Table)).transpose();
+    }
+    let table = match name {
+        b"_G" => all(vm)?,
+        b"_VERSION" => return vm.string("Lua 5.1").map(Some),
+        b"bit" => library(vm, math::BIT_FUNCTIONS)?,
+        b"cjson" => json::library(vm)?,
+        b"cmsgpack" => library(vm, msgpack::FUNCTIONS)?,
+        b"math" => {
+            let table = library(vm, math::FUNCTIONS)?;
+            vm.define(table, "huge", f64::INFINITY)?;
+            vm.define(table, "pi", PI)?;
+            table
+        }
+        b"redis" => redis::library(vm, redis::FUNCTIONS)?,
+        b"string" => return string_metatable(vm).map(|it| Some(vm.field(it, "__index"))),
+        b"struct" => library(vm, structs::FUNCTIONS)?,
+        b"table" => library(vm, tables::FUNCTIONS)?,
+        _ => {
+            return Ok(base::FUNCTIONS
+                .iter()
+                .find(|it| it.0.as_bytes() == name)
+                .map(Value::Native));
+        }
+    };
+    Ok(Some(table.into()))
+}
+
+/// `_G`, which a script can traverse.
+fn all(vm: &mut Machine<'_>) -> Outcome<TableId> {
+    for name in base::FUNCTIONS.iter().map(|it| it.0).chain(NAMES) {
+        get(vm, &vm.string(name)?)?;
+    }
+    guard(vm, vm.globals)?;
+    Ok(vm.globals)
+}
+
+fn refuse(vm: &mut Machine<'_>, arguments: &Arguments) -> Results {
+    Err(nonexistent(vm, &Value::Text(arguments.text(vm, 1)?)))
+}
+
+fn nonexistent(vm: &Machine<'_>, name: &Value) -> Fault {
+    let name = if let Value::Text(name) = name { name.quote() } else { "?".into() };
+    vm.error(format!("Script attempted to access nonexistent global variable '{name}'"))
+}

@@ -1,0 +1,147 @@
+//! The library `redis`.
+
+use resp::{Protocol, Reply};
+
+use super::arguments::{Arguments, Results, one};
+use super::{convert, globals};
+use crate::api::{Function, sha1_hex};
+use crate::machine::{Fault, Machine, Outcome};
+use crate::meter::STEP_BYTES;
+use crate::number;
+use crate::value::{Native, TableId, Value};
+
+/// What a command costs, besides its words and its reply.
+const COMMAND_STEPS: usize = 80;
+/// Significant digits of a number in a command: all that a double has.
+const DIGITS: usize = 17;
+
+const CONSTANTS: [(&str, i64); 10] = [
+    ("LOG_DEBUG", 0),
+    ("LOG_VERBOSE", 1),
+    ("LOG_NOTICE", 2),
+    ("LOG_WARNING", 3),
+    ("REDIS_VERSION_NUM", 0x07_00_0f),
+    ("REPL_NONE", 0),
+    ("REPL_AOF", 1),
+    ("REPL_REPLICA", 2),
+    ("REPL_SLAVE", 2),
+    ("REPL_ALL", 3),
+];
+
+pub(super) static FUNCTIONS: &[Native] = &[
+    ("call", |vm, it| match command(vm, it)? {
+        Reply::Error(text) => Err(vm.error_reply(&text)),
+        reply => one(convert::from_reply(vm, reply)?),
+    }),
+    ("error_reply", error_reply),
+    ("log", log),
+    ("pcall", |vm, it| {
+        let reply = command(vm, it)?;
+        one(convert::from_reply(vm, reply)?)
+    }),
+    ("replicate_commands", |_, _| one(true)),
+    ("set_repl", set_replication),
+    ("setresp", set_protocol),
+    ("sha1hex", sha1),
+    ("status_reply", |vm, it| match &it.values[..] {
+        [text @ Value::Text(_)] => one(vm.tagged("ok", text.clone())?),
+        _ => misused(vm),
+    }),
+];
+
+#[derive(Default)]
+pub(crate) struct State {
+    /// That of `redis.setresp`.
+    pub(crate) protocol: Protocol,
+    /// The body of a library is running.
+    pub(crate) is_loading: bool,
+    /// What it has registered, with the callbacks.
+    pub(crate) functions: Vec<(Function, Value)>,
+}
+
+pub(super) fn library(vm: &mut Machine<'_>, functions: &'static [Native]) -> Outcome<TableId> {
+    let table = globals::library(vm, functions)?;
+    CONSTANTS.iter().try_for_each(|(name, value)| vm.define(table, name, *value))?;
+    vm.define(table, "REDIS_VERSION", vm.string("7.0.15")?)?;
+    Ok(table)
+}
+
+fn command(vm: &mut Machine<'_>, it: &Arguments) -> Outcome<Reply> {
+    let refusal = |text: &str| Ok(Reply::Error(text.to_owned()));
+    if it.values.is_empty() {
+        return refusal("ERR Please specify at least one argument for this redis lib call");
+    }
+    let mut texts = Vec::with_capacity(it.values.len());
+    for value in &it.values {
+        texts.push(match value {
+            Value::Text(text) => text.clone(),
+            Value::Number(it) => vm.text(number::general(*it, DIGITS, &vm.meter))?,
+            _ => return refusal("ERR Lua redis lib command arguments must be strings or integers"),
+        });
+    }
+    let words: Vec<&[u8]> = texts.iter().map(|it| &**it).collect();
+    vm.meter
+        .charge(COMMAND_STEPS + words.iter().map(|it| 2 + it.len() / STEP_BYTES).sum::<usize>())?;
+    let host = vm.host.as_mut().expect("the body of a library cannot reach this");
+    Ok(host.call(&words, vm.redis.protocol))
+}
+
+/// A message of one word gets the code `ERR`.
+fn error_reply(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    let [Value::Text(text)] = &it.values[..] else { return misused(vm) };
+    let text = text.quote();
+    vm.meter.charge(10 + text.len() / 2)?;
+    let text = text.strip_prefix('-').unwrap_or(&text);
+    let (code, message) = text.split_once(' ').unwrap_or(("ERR", text));
+    let text = vm.string(format!("{code} {}", message.trim_matches(['\r', '\n'])))?;
+    one(vm.tagged("err", text)?)
+}
+
+fn misused(vm: &mut Machine<'_>) -> Results {
+    one(vm.tagged("err", vm.string("ERR wrong number or type of arguments")?)?)
+}
+
+/// Checks its arguments, and writes nothing.
+pub(super) fn log(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    match vm.to_number(&it.get(0)).map(|it| it as i64) {
+        _ if it.values.len() < 2 => Err(refuse(vm, "redis.log() requires two arguments or more.")),
+        None => Err(refuse(vm, "First argument must be a number (log level).")),
+        Some(0..=3) => Ok(Vec::new()),
+        Some(_) => Err(refuse(vm, "Invalid debug level.")),
+    }
+}
+
+/// Checks its argument. Every write is replicated.
+fn set_replication(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    const INVALID: &str =
+        "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.";
+    match vm.to_number(&it.get(0)).map(|it| it as i64) {
+        _ if it.values.len() != 1 => Err(refuse(vm, "redis.set_repl() requires two arguments.")),
+        None | Some(0..=3) => Ok(Vec::new()),
+        Some(_) => Err(refuse(vm, INVALID)),
+    }
+}
+
+fn set_protocol(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    vm.redis.protocol = match vm.to_number(&it.get(0)).map(|it| it as i64) {
+        _ if it.values.len() != 1 => {
+            return Err(refuse(vm, "redis.setresp() requires one argument."));
+        }
+        Some(2) => Protocol::Resp2,
+        Some(3) => Protocol::Resp3,
+        _ => return Err(refuse(vm, "RESP version must be 2 or 3.")),
+    };
+    Ok(Vec::new())
+}
+
+fn sha1(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+    let [value] = &it.values[..] else { return Err(refuse(vm, "wrong number of arguments")) };
+    let text = vm.to_text(value)?;
+    let bytes = text.as_deref().unwrap_or_default();
+    vm.meter.charge(100 + bytes.len() / 4)?;
+    one(vm.string(sha1_hex(bytes))?)
+}
+
+pub(super) fn refuse(vm: &mut Machine<'_>, message: &str) -> Fault {
+    vm.error_reply(&format!("ERR {message}"))
+}

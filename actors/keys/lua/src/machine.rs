@@ -1,0 +1,380 @@
+//! The state of one run: its stack, its tables and closures, calls and errors.
+
+use std::mem;
+use std::rc::Rc;
+
+use crate::api::{Host, Stop};
+use crate::compile::Code;
+use crate::library::arguments::Arguments;
+use crate::library::{json, redis, search};
+use crate::meter::{Buffer, Meter};
+use crate::table::Table;
+use crate::value::{TableId, Text, Value};
+
+/// Most calls of Lua functions that are under way.
+const FRAMES_MAX: usize = 20_000;
+/// Most values on the stack: 4 MiB.
+const STACK_VALUES_MAX: usize = 1 << 18;
+/// Most calls through Rust that are under way (`pcall`, metamethods, comparators). Bounds the thread's stack.
+const NESTING_MAX: usize = 100;
+/// What it costs to hand arguments to a function of a library, and to take its results.
+const NATIVE_STEPS: usize = 10;
+/// What it costs to put the text of an error together.
+const ERROR_STEPS: usize = 60;
+
+/// Why a computation ends early.
+pub(crate) enum Fault {
+    /// `pcall` catches this.
+    Error(Value),
+    /// Nothing catches this.
+    Stop(Stop),
+}
+
+pub(crate) type Outcome<T> = Result<T, Fault>;
+
+pub(crate) struct Machine<'a> {
+    pub(crate) meter: Rc<Meter>,
+    pub(crate) host: Option<&'a mut dyn Host>,
+    /// Ends with the registers of the running function, or with the results of a call if their number is open.
+    pub(crate) stack: Vec<Value>,
+    /// An error leaves them in place until it is caught, so that its line is known.
+    pub(crate) frames: Vec<Frame>,
+    pub(crate) closures: Vec<Closure>,
+    pub(crate) upvalues: Vec<Upvalue>,
+    /// Places on the stack, in ascending order, with the upvalues that stand for them.
+    pub(crate) open_upvalues: Vec<(usize, usize)>,
+    pub(crate) globals: TableId,
+    pub(crate) string_metatable: Option<TableId>,
+    pub(crate) random: u64,
+    pub(crate) redis: redis::State,
+    pub(crate) json: json::Settings,
+    tables: Vec<Table>,
+    chunk: &'static str,
+    nesting: usize,
+    /// How many frames there were at the innermost call from Rust.
+    floor: usize,
+}
+
+/// A call of a Lua function.
+pub(crate) struct Frame {
+    pub(crate) code: Rc<Code>,
+    pub(crate) upvalues: Rc<[usize]>,
+    /// The place of the function on the stack, and of its results. Then comes `...`, then the registers.
+    pub(crate) place: usize,
+    pub(crate) base: usize,
+    /// The next instruction.
+    pub(crate) next: usize,
+    /// How many results the caller takes. None: all.
+    pub(crate) wanted: Option<usize>,
+}
+
+pub(crate) enum Closure {
+    Lua(Rc<Code>, Rc<[usize]>),
+    /// The iterator of `string.gmatch`.
+    Matches {
+        subject: Text,
+        pattern: Text,
+        start: usize,
+    },
+}
+
+pub(crate) enum Upvalue {
+    Open(usize),
+    Closed(Value),
+}
+
+impl From<Stop> for Fault {
+    fn from(stop: Stop) -> Self {
+        Self::Stop(stop)
+    }
+}
+
+impl<'a> Machine<'a> {
+    pub(crate) fn new(
+        chunk: &'static str,
+        steps: u64,
+        seed: u64,
+        host: Option<&'a mut dyn Host>,
+    ) -> Self {
+        let mut globals = Table::default();
+        globals.is_readonly = true;
+        Self {
+            meter: Meter::new(steps),
+            host,
+            stack: Vec::with_capacity(64),
+            frames: Vec::new(),
+            closures: Vec::new(),
+            upvalues: Vec::new(),
+            open_upvalues: Vec::new(),
+            globals: TableId(0),
+            string_metatable: None,
+            random: seed,
+            redis: redis::State::default(),
+            json: json::Settings::default(),
+            tables: vec![globals],
+            chunk,
+            nesting: 0,
+            floor: 0,
+        }
+    }
+}
+
+/// Calls.
+impl Machine<'_> {
+    pub(crate) fn call(
+        &mut self,
+        function: &Value,
+        arguments: impl IntoIterator<Item = Value>,
+    ) -> Outcome<Vec<Value>> {
+        if self.nesting == NESTING_MAX {
+            return Err(self.error("C stack overflow"));
+        }
+        let place = self.stack.len();
+        self.stack.push(function.clone());
+        self.stack.extend(arguments);
+        self.meter.charge(6 + self.stack.len() - place)?;
+        let floor = self.frames.len();
+        let outer = mem::replace(&mut self.floor, floor);
+        self.nesting += 1;
+        let outcome = self.enter(place, None).and_then(|()| self.execute(floor));
+        self.nesting -= 1;
+        self.floor = outer;
+        outcome.map(|()| self.stack.split_off(place))
+    }
+
+    pub(crate) fn call_for_one<const N: usize>(
+        &mut self,
+        function: &Value,
+        arguments: [Value; N],
+    ) -> Outcome<Value> {
+        Ok(self.call(function, arguments)?.into_iter().next().unwrap_or_default())
+    }
+
+    /// Calls a function, and catches its error.
+    pub(crate) fn try_call(
+        &mut self,
+        function: &Value,
+        arguments: &[Value],
+    ) -> Result<Result<Vec<Value>, Value>, Stop> {
+        let (place, frame_count) = (self.stack.len(), self.frames.len());
+        match self.call(function, arguments.iter().cloned()) {
+            Ok(results) => Ok(Ok(results)),
+            Err(Fault::Stop(stop)) => Err(stop),
+            Err(Fault::Error(error)) => {
+                self.close_upvalues(place);
+                self.stack.truncate(place);
+                self.frames.truncate(frame_count);
+                Ok(Err(error))
+            }
+        }
+    }
+
+    /// Calls the value at `place` with all above it. A Lua function gets a frame; any other has run on return.
+    pub(crate) fn enter(&mut self, place: usize, wanted: Option<usize>) -> Outcome<()> {
+        self.meter.charge(3 + self.stack.len() - place)?;
+        if !self.stack[place].is_function() {
+            let callee = self.stack[place].clone();
+            let handler = self.metamethod(&callee, "__call")?;
+            if !handler.is_function() {
+                let is_from_lua = self.frames.len() > self.floor;
+                return Err(self.type_error("call", &callee, is_from_lua.then_some(place)));
+            }
+            self.stack.insert(place, handler);
+        }
+        let results = match self.stack[place] {
+            Value::Native((name, function)) => {
+                let values = self.stack.split_off(place + 1);
+                function(self, &Arguments { name, values })?
+            }
+            Value::Closure(id) => match &self.closures[id] {
+                Closure::Lua(code, upvalues) => {
+                    let (code, upvalues) = (Rc::clone(code), Rc::clone(upvalues));
+                    let base = place + 1;
+                    return self.push_frame(Frame { code, upvalues, place, base, next: 0, wanted });
+                }
+                Closure::Matches { .. } => search::next_match(self, id)?,
+            },
+            _ => unreachable!("a function has taken the place"),
+        };
+        self.meter.charge(NATIVE_STEPS + results.len())?;
+        self.stack.truncate(place);
+        self.stack.extend(results);
+        self.adjust_results(place, wanted);
+        Ok(())
+    }
+
+    fn push_frame(&mut self, mut frame: Frame) -> Outcome<()> {
+        if self.frames.len() == FRAMES_MAX || self.stack.len() > STACK_VALUES_MAX {
+            return Err(self.error("stack overflow"));
+        }
+        let (code, first) = (&frame.code, frame.place + 1);
+        let fixed_end = first + code.parameter_count;
+        if code.is_variadic {
+            self.stack.resize(self.stack.len().max(fixed_end), Value::Nil);
+            frame.base = self.stack.len();
+            self.stack.extend_from_within(first..fixed_end);
+        } else {
+            self.stack.truncate(fixed_end);
+        }
+        if code.needs_arg {
+            let arg = self.list(self.stack[fixed_end..frame.base].to_vec())?;
+            self.define(arg, "n", frame.base - fixed_end)?;
+            self.stack.push(arg.into());
+        }
+        self.meter.spend(code.register_count / 2);
+        self.stack.resize(frame.base + code.register_count, Value::Nil);
+        self.frames.push(frame);
+        Ok(())
+    }
+
+    /// Leaves `wanted` results at `place`, and gives the running function all its registers again.
+    pub(crate) fn adjust_results(&mut self, place: usize, wanted: Option<usize>) {
+        if let (Some(wanted), Some(frame)) = (wanted, self.frames.last()) {
+            let end = frame.base + frame.code.register_count;
+            self.meter.spend(end.saturating_sub(place) / 2);
+            self.stack.truncate(place + wanted);
+            self.stack.resize(end, Value::Nil);
+        }
+    }
+
+    /// Moves the locals from `place` on into the closures that have captured them.
+    pub(crate) fn close_upvalues(&mut self, place: usize) {
+        while let Some((at, id)) = self.open_upvalues.pop_if(|(at, _)| *at >= place) {
+            self.upvalues[id] = Upvalue::Closed(self.stack[at].clone());
+        }
+    }
+}
+
+/// Strings, tables and closures.
+impl Machine<'_> {
+    pub(crate) fn buffer(&self) -> Result<Buffer, Stop> {
+        Buffer::new(&self.meter)
+    }
+
+    pub(crate) fn text(&self, bytes: impl AsRef<[u8]>) -> Result<Text, Stop> {
+        let mut buffer = self.buffer()?;
+        buffer.push(bytes.as_ref())?;
+        Ok(buffer.into())
+    }
+
+    pub(crate) fn string(&self, bytes: impl AsRef<[u8]>) -> Outcome<Value> {
+        Ok(Value::Text(self.text(bytes)?))
+    }
+
+    pub(crate) fn strings(&mut self, all: &[&[u8]]) -> Outcome<Value> {
+        let values = all.iter().map(|it| self.string(it)).collect::<Outcome<_>>()?;
+        Ok(self.list(values)?.into())
+    }
+
+    pub(crate) fn main(&mut self, code: Rc<Code>) -> Outcome<Value> {
+        self.closure(Closure::Lua(code, Rc::default()))
+    }
+
+    pub(crate) fn closure(&mut self, closure: Closure) -> Outcome<Value> {
+        self.meter.reserve(3 * size_of::<Closure>())?;
+        self.closures.push(closure);
+        Ok(Value::Closure(self.closures.len() - 1))
+    }
+
+    pub(crate) fn new_table(&mut self) -> Outcome<TableId> {
+        self.meter.spend(4);
+        self.meter.reserve(size_of::<Table>())?;
+        self.tables.push(Table::default());
+        Ok(TableId(self.tables.len() - 1))
+    }
+
+    pub(crate) fn list(&mut self, values: Vec<Value>) -> Outcome<TableId> {
+        let table = self.new_table()?;
+        self.edit(table, |it, meter| it.set_list(0, values, meter))?;
+        Ok(table)
+    }
+
+    /// A table with one field.
+    pub(crate) fn tagged(&mut self, name: &str, value: impl Into<Value>) -> Outcome<Value> {
+        let table = self.new_table()?;
+        self.define(table, name, value)?;
+        Ok(table.into())
+    }
+
+    pub(crate) fn table(&self, table: TableId) -> &Table {
+        &self.tables[table.0]
+    }
+
+    pub(crate) fn get(&self, table: TableId, key: impl Into<Value>) -> Value {
+        self.table(table).get(&key.into(), &self.meter)
+    }
+
+    pub(crate) fn field(&self, table: TableId, name: &str) -> Value {
+        self.table(table).field(name, &self.meter)
+    }
+
+    /// The pair at or after `position`, which starts at 0.
+    pub(crate) fn pair(&self, table: TableId, at: &mut usize) -> Outcome<Option<(Value, Value)>> {
+        self.meter.charge(2)?;
+        Ok(self.table(table).pair_from(at, &self.meter))
+    }
+
+    /// Assigns for a script, without metamethods.
+    pub(crate) fn set(&mut self, table: TableId, key: Value, value: Value) -> Outcome<()> {
+        self.check_writable(table)?;
+        match key {
+            Value::Nil => Err(self.error("table index is nil")),
+            Value::Number(number) if number.is_nan() => Err(self.error("table index is NaN")),
+            _ => self.edit(table, |it, meter| it.set(key, value, meter)),
+        }
+    }
+
+    /// Sets a field, also in a read-only table.
+    pub(crate) fn define(&mut self, of: TableId, name: &str, to: impl Into<Value>) -> Outcome<()> {
+        let key = self.string(name)?;
+        self.edit(of, |it, meter| it.set(key, to.into(), meter))
+    }
+
+    pub(crate) fn check_writable(&self, table: TableId) -> Outcome<()> {
+        if self.table(table).is_readonly {
+            return Err(self.error("Attempt to modify a readonly table"));
+        }
+        Ok(())
+    }
+
+    /// Changes a table, and pays for its growth.
+    pub(crate) fn edit<T>(
+        &mut self,
+        table: TableId,
+        change: impl FnOnce(&mut Table, &Meter) -> T,
+    ) -> Outcome<T> {
+        let table = &mut self.tables[table.0];
+        let before = table.bytes();
+        let result = change(table, &self.meter);
+        self.meter.spend(2);
+        self.meter.release(before.saturating_sub(table.bytes()));
+        self.meter.reserve(table.bytes().saturating_sub(before))?;
+        Ok(result)
+    }
+}
+
+/// Errors.
+impl Machine<'_> {
+    /// The line at which the innermost Lua function is, for level 1; that of its caller for 2.
+    pub(crate) fn line(&self, level: usize) -> Option<u32> {
+        let frame = self.frames.get(self.frames.len().checked_sub(level)?)?;
+        frame.code.lines.get(frame.next.saturating_sub(1)).copied()
+    }
+
+    pub(crate) fn error(&self, message: impl AsRef<[u8]>) -> Fault {
+        self.error_at(1, message.as_ref())
+    }
+
+    /// The message gets the place of the function at `level`, unless that is one of a library.
+    pub(crate) fn error_at(&self, level: usize, message: &[u8]) -> Fault {
+        self.meter.spend(ERROR_STEPS);
+        let line = self.line(level).filter(|_| level <= self.frames.len() - self.floor);
+        let place = line.map(|line| format!("{}:{line}: ", self.chunk)).unwrap_or_default();
+        self.string([place.as_bytes(), message].concat()).map_or_else(|it| it, Fault::Error)
+    }
+
+    /// An error that has its code already: a table with the field `err`.
+    pub(crate) fn error_reply(&mut self, text: &str) -> Fault {
+        self.string(text).and_then(|it| self.tagged("err", it)).map_or_else(|it| it, Fault::Error)
+    }
+}
