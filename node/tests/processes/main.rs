@@ -46,6 +46,7 @@ mod restarts;
 mod restore;
 mod rolling;
 mod s3_blobs;
+mod shared_cache;
 mod status;
 mod tour;
 mod two_nodes;

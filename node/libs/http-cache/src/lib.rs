@@ -7,5 +7,6 @@ pub mod cache;
 pub mod rules;
 
 pub use cache::{
-    Body, BodyError, Cache, Counts, Disk, Origin, OriginError, Purge, Setup, Traffic, body, empty,
+    Body, BodyError, Cache, Counts, Disk, LocalOnly, Lookup, Origin, OriginError, Purge,
+    SecondTier, Setup, Traffic, WholeResponse, body, empty,
 };

@@ -15,12 +15,13 @@ use futures::FutureExt;
 use gateway::part::OpenError;
 use gateway::peer::Peer;
 use http_body_util::BodyExt;
-use http_cache::{Body, Cache, Counts, Disk, Origin, OriginError, Setup};
+use http_cache::{Body, Cache, Counts, Disk, Origin, OriginError, SecondTier, Setup};
 use runtime::client::Client;
 
 use crate::client::UpstreamClient;
 use crate::disk_space::keep_free;
 use crate::purges::follow;
+use crate::shared::{SharedCache, SharedCounts};
 use crate::upstreams::Upstreams;
 
 const FORWARDED: HeaderName = HeaderName::from_static("forwarded");
@@ -32,6 +33,7 @@ const FOLDER: &str = "cache";
 /// The edge cache of a node.
 pub struct EdgeCache {
     cache: Cache,
+    shared: Option<Arc<SharedCache>>,
     upstreams: Upstreams,
     /// The way to each upstream, by its host.
     origins: BTreeMap<String, Origin>,
@@ -43,6 +45,7 @@ impl EdgeCache {
         config: &Config,
         client: &Client,
         upstreams: Upstreams,
+        shared: Option<Arc<SharedCache>>,
     ) -> Result<Self, OpenError> {
         let context = client.router().peers().context().clone();
         let origins = UpstreamClient::new(&context).origins(&upstreams);
@@ -64,14 +67,20 @@ impl EdgeCache {
             keep_free(context.clone(), folder.clone(), free_bytes_min, freed.clone())
         });
         let (follower, purged, sites) = (client.clone(), cache.clone(), upstreams.clone());
-        let follow = move || follow(follower.clone(), purged.clone(), sites.clone());
+        let tier = shared.clone();
+        let follow = move || follow(follower.clone(), purged.clone(), tier.clone(), sites.clone());
         client.supervisor().keep("cache.purges", follow);
-        Ok(Self { cache, upstreams, origins })
+        Ok(Self { cache, shared, upstreams, origins })
     }
 
     /// What it has done, and has.
     pub(crate) fn counts(&self) -> Counts {
         self.cache.counts()
+    }
+
+    /// What it has done with the shared cache, if there is one.
+    pub(crate) fn shared_counts(&self) -> Option<SharedCounts> {
+        self.shared.as_ref().map(|it| it.counts())
     }
 
     /// Whether requests to a host are for an upstream.
@@ -93,7 +102,23 @@ impl EdgeCache {
     where
         F: Future<Output = Response> + Send + 'static,
     {
-        within(&self.cache, request, origin).await
+        within(&self.cache, None, request, origin).await
+    }
+
+    /// As [`EdgeCache::serve`], for responses that are expensive to make: nodes share them, if there is a shared cache.
+    ///
+    /// # Errors
+    ///
+    /// As [`EdgeCache::serve`].
+    pub async fn serve_shared<F>(
+        &self,
+        request: Request,
+        origin: impl Fn(Request) -> F + Send + Sync + 'static,
+    ) -> Result<Response, OriginError>
+    where
+        F: Future<Output = Response> + Send + 'static,
+    {
+        within(&self.cache, self.second_tier(), request, origin).await
     }
 
     /// Serves a request to the host of an upstream.
@@ -127,8 +152,13 @@ impl EdgeCache {
             }
         }
         let (site, origin) = (site(scheme, name), &self.origins[name]);
-        let response = self.cache.serve(&site, request.map(streaming), origin).await?;
-        Ok(response.map(AxumBody::new))
+        let served =
+            self.cache.serve_with(self.second_tier(), &site, request.map(streaming), origin);
+        Ok(served.await?.map(AxumBody::new))
+    }
+
+    fn second_tier(&self) -> Option<Arc<dyn SecondTier>> {
+        Some(self.shared.clone()?)
     }
 }
 
@@ -140,6 +170,7 @@ pub(crate) fn site(scheme: &str, host: &str) -> String {
 /// Serves a request out of a cache in front of a function.
 async fn within<F>(
     cache: &Cache,
+    second_tier: Option<Arc<dyn SecondTier>>,
     request: Request,
     origin: impl Fn(Request) -> F + Send + Sync + 'static,
 ) -> Result<Response, OriginError>
@@ -150,7 +181,7 @@ where
         let response = origin(request.map(AxumBody::new));
         response.map(|it| Ok(it.map(streaming))).boxed()
     });
-    let response = cache.serve("", request.map(streaming), &origin).await?;
+    let response = cache.serve_with(second_tier, "", request.map(streaming), &origin).await?;
     Ok(response.map(AxumBody::new))
 }
 
@@ -187,7 +218,7 @@ mod tests {
         };
         for expected in ["roost; fwd=uri-miss; stored", "roost; hit; ttl="] {
             let request = Request::get("/media/a").body(AxumBody::empty()).unwrap();
-            let response = within(&cache, request, origin).await.unwrap();
+            let response = within(&cache, None, request, origin).await.unwrap();
             let status = response.headers()["cache-status"].to_str().unwrap().to_owned();
             let body = response.into_body().collect().await.unwrap().to_bytes();
             assert!(status.starts_with(expected) && body == "/media/a", "{status}");

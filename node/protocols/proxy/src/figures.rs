@@ -3,12 +3,14 @@
 use gateway::metrics::{add, as_float};
 use http_cache::{Counts, Traffic};
 use prometheus::proto::MetricFamily;
-use prometheus::{GaugeVec, IntCounterVec, Opts, Registry};
+use prometheus::{GaugeVec, IntCounterVec, IntGauge, Opts, Registry};
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::shared::SharedCounts;
+
 /// What the cache has done and has, for Prometheus.
-pub(crate) fn metrics(counts: &Counts) -> Vec<MetricFamily> {
+pub(crate) fn metrics(counts: &Counts, shared: Option<SharedCounts>) -> Vec<MetricFamily> {
     let registry = Registry::new();
     let requests = "Requests to the edge cache by result.";
     let requests = Opts::new("roost_cache_requests_total", requests);
@@ -23,7 +25,26 @@ pub(crate) fn metrics(counts: &Counts) -> Vec<MetricFamily> {
         bytes.with_label_values(&[tier]).set(as_float(size));
     }
     add(&registry, bytes);
+    if let Some(shared) = shared {
+        add_shared(&registry, shared);
+    }
     registry.gather()
+}
+
+fn add_shared(registry: &Registry, counts: SharedCounts) {
+    let SharedCounts { is_up, hits, misses, writes, errors } = counts;
+    let operations = "Operations on the shared cache by result.";
+    let operations = Opts::new("roost_shared_cache_operations_total", operations);
+    let operations = IntCounterVec::new(operations, &["result"]).expect("sound names");
+    for (result, count) in [("hit", hits), ("miss", misses), ("written", writes), ("error", errors)]
+    {
+        operations.with_label_values(&[result]).inc_by(count);
+    }
+    add(registry, operations);
+    let up = IntGauge::new("roost_shared_cache_up", "Whether the node uses the shared cache.");
+    let up = up.expect("sound names");
+    up.set(is_up.into());
+    add(registry, up);
 }
 
 /// What the edge cache of a node has done since the node started, and has.
@@ -37,16 +58,20 @@ pub(crate) struct CacheLine {
     memory_bytes: u64,
     /// Bytes in files.
     disk_bytes: u64,
+    /// The shared cache, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    shared: Option<SharedCounts>,
 }
 
-impl From<Counts> for CacheLine {
-    fn from(counts: Counts) -> Self {
-        let sum = |all: [Traffic; 3]| all.into_iter().map(|it| counts.of(it)).sum();
+impl CacheLine {
+    pub(crate) fn of(counts: &Counts, shared: Option<SharedCounts>) -> Self {
+        let sum = |all: &[Traffic]| all.iter().map(|it| counts.of(*it)).sum();
         Self {
-            hits: sum([Traffic::Hit, Traffic::Stale, Traffic::Collapsed]),
-            misses: sum([Traffic::Miss, Traffic::Bypass, Traffic::Failed]),
+            hits: sum(&[Traffic::Hit, Traffic::Shared, Traffic::Stale, Traffic::Collapsed]),
+            misses: sum(&[Traffic::Miss, Traffic::Bypass, Traffic::Failed]),
             memory_bytes: counts.memory_bytes,
             disk_bytes: counts.disk_bytes,
+            shared,
         }
     }
 }

@@ -7,6 +7,7 @@
 //! | `client`       | HTTP client for upstreams                                   |
 //! | `part`         | the part: requests for upstreams do not reach the API       |
 //! | `purges`       | follower of the purges that operators order                 |
+//! | `shared`       | the shared cache: Redis or Valkey as a second tier          |
 //! | `disk_space`   | disk space monitor                                          |
 //! | `figures`      | metrics                                                     |
 
@@ -16,7 +17,9 @@ mod edge_cache;
 mod figures;
 mod part;
 mod purges;
+mod shared;
 mod upstreams;
 
 pub use edge_cache::EdgeCache;
+pub use http_cache::LocalOnly;
 pub use part::Proxy;

@@ -17,6 +17,7 @@ use http_cache::OriginError;
 
 use crate::edge_cache::EdgeCache;
 use crate::figures::{CacheLine, metrics};
+use crate::shared::{self, Server, SharedCache};
 use crate::upstreams::{SECTION, Upstreams};
 
 /// What metrics call requests to upstreams.
@@ -41,25 +42,33 @@ const UPSTREAM_LOOP: ProblemClass = ProblemClass { status: 508, code: "upstream_
 
 /// Caching reverse proxy. It provides the [`EdgeCache`].
 #[derive(Debug)]
-pub struct Proxy(Upstreams);
+pub struct Proxy {
+    upstreams: Upstreams,
+    /// That of the shared cache.
+    server: Option<Server>,
+}
 
 impl Part for Proxy {
-    const SECTIONS: &[Section] = &[SECTION];
+    const SECTIONS: &[Section] = &[SECTION, shared::SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        Upstreams::read(config).map(Self)
+        Ok(Self { upstreams: Upstreams::read(config)?, server: Server::read(config)? })
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
-        let has_upstreams = !self.0.is_empty();
-        let cache = Arc::new(EdgeCache::open(node.config, &node.gateway.client, self.0)?);
+        let has_upstreams = !self.upstreams.is_empty();
+        let client = &node.gateway.client;
+        let shared = self.server.map(|it| Arc::new(SharedCache::open(it, node.secret, client)));
+        let cache = Arc::new(EdgeCache::open(node.config, client, self.upstreams, shared)?);
         if has_upstreams {
             node.claim_hosts(ROUTE, EdgeCache::is_upstream, &cache, forward);
         }
         let (scraped, shown) = (Arc::clone(&cache), Arc::clone(&cache));
-        node.gateway.metrics.add_source(move || metrics(&scraped.counts()));
+        node.gateway
+            .metrics
+            .add_source(move || metrics(&scraped.counts(), scraped.shared_counts()));
         let about = "The edge cache of the node that says so.";
-        node.figures("cache", about, move || CacheLine::from(shown.counts()));
+        node.figures("cache", about, move || CacheLine::of(&shown.counts(), shown.shared_counts()));
         node.provide(cache);
         Ok(())
     }

@@ -1,24 +1,33 @@
 //! Follower of the purges that operators order: every node drops the responses as a purge arrives.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::Uri;
-use cluster::stream::StreamId;
+use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
 use entity::{Address, Data, Key, Kind, Offset, Stream};
 use files::purges::Purges;
-use files::purges::api::{Purge as Ordered, PurgeLogId, PurgeLogs, Target};
+use files::purges::api::{PURGES_MAX, Purge as Ordered, PurgeLogId, PurgeLogs, Target};
 use http_cache::{Cache, Purge};
 use runtime::client::Client;
 use runtime::follow::Event;
 
 use crate::edge_cache::site;
+use crate::shared::SharedCache;
 use crate::upstreams::Upstreams;
 
 /// Before the stream is followed again.
 const RETRY: Duration = Duration::from_millis(200);
 
 /// Drops what operators purge, until the node ends.
-pub(crate) async fn follow(client: Client, cache: Cache, upstreams: Upstreams) {
+///
+/// The shared cache learns of a purge first, or a request in between would bring the response back from there.
+pub(crate) async fn follow(
+    client: Client,
+    cache: Cache,
+    shared: Option<Arc<SharedCache>>,
+    upstreams: Upstreams,
+) {
     let context = client.router().peers().context().clone();
     let entity = Address { kind: PurgeLogs::TAG, key: PurgeLogId::ONLY.to_bytes() };
     let stream = StreamId { entity, stream: Purges::TAG };
@@ -30,15 +39,21 @@ pub(crate) async fn follow(client: Client, cache: Cache, upstreams: Upstreams) {
                 match event {
                     Event::Item(at, item) => {
                         known = Some(at);
-                        // What a later release has written may mean anything.
-                        let ordered = Ordered::decode(&item).map(|it| it.target);
-                        for purge in ordered.map_or(vec![Purge::All], |it| purges(it, &upstreams)) {
+                        let purges = purges(&item, &upstreams);
+                        if let Some(shared) = &shared {
+                            shared.invalidations.with(|it| it.purge(at, &purges));
+                        }
+                        for purge in purges {
                             cache.purge(purge);
                         }
                     }
                     // Purges may have been missed since the last one that is known.
                     Event::Begin(at) | Event::Gap(at) => {
                         if known != Some(at) {
+                            if let Some(shared) = &shared {
+                                let history = history(&client, &stream, at, &upstreams).await;
+                                shared.invalidations.with(|it| it.resume(at, &history));
+                            }
                             cache.purge(Purge::All);
                         }
                         known = Some(at);
@@ -51,11 +66,37 @@ pub(crate) async fn follow(client: Client, cache: Cache, upstreams: Upstreams) {
     }
 }
 
-fn purges(target: Target, upstreams: &Upstreams) -> Vec<Purge> {
-    match target {
-        Target::Url(url) => addresses(&url, upstreams).into_iter().map(Purge::Address).collect(),
-        Target::Tag(tag) => vec![Purge::Tag(tag)],
-        Target::All => vec![Purge::All],
+/// The purges up to `last` that the log still has. With them a node can use shared entries from before its start.
+async fn history(
+    client: &Client,
+    stream: &StreamId,
+    last: Offset,
+    upstreams: &Upstreams,
+) -> Vec<(Offset, Vec<Purge>)> {
+    let (mut history, mut from) = (Vec::new(), Offset(last.0.saturating_sub(PURGES_MAX) + 1));
+    while from <= last {
+        let page = client.follower().page(stream, from, PAGE_ITEMS_MAX).await;
+        let page = page.inspect_err(|failure| {
+            tracing::warn!(%failure, "reading the purge log failed; ignoring older shared cache entries");
+        });
+        let items = page.map(|it| it.items).unwrap_or_default();
+        let Some((end, _)) = items.last() else { break };
+        from = Offset(end.0 + 1);
+        let items = items.iter().filter(|(at, _)| *at <= last);
+        history.extend(items.map(|(at, item)| (*at, purges(item, upstreams))));
+    }
+    history
+}
+
+/// What an item of the log drops.
+fn purges(item: &[u8], upstreams: &Upstreams) -> Vec<Purge> {
+    match Ordered::decode(item).map(|it| it.target) {
+        Ok(Target::Url(url)) => {
+            addresses(&url, upstreams).into_iter().map(Purge::Address).collect()
+        }
+        Ok(Target::Tag(tag)) => vec![Purge::Tag(tag)],
+        // What a later release has written may mean anything.
+        Ok(Target::All) | Err(_) => vec![Purge::All],
     }
 }
 

@@ -24,6 +24,7 @@ use gateway::door::Pass;
 use gateway::problem::{INTERNAL, NOT_FOUND, SIGNATURE_INVALID, respond};
 use gateway::signer::Signer;
 use moderation::moderation::api::file_audience;
+use proxy::LocalOnly;
 use sizes::Output;
 use tokio::time::Instant;
 
@@ -71,6 +72,10 @@ pub(crate) async fn serve(
     }
 
     let cached = cached(&request.head, files.resizer.has_avif());
+    let may_be_rendered = match find.size {
+        AnySize::Custom(_) => true,
+        AnySize::Named(size) => size != Size::Original && takes(cached.headers(), AVIF),
+    };
     let origin = Arc::new((Arc::clone(&files), pass));
     let fetch = move |request: Request| {
         let origin = Arc::clone(&origin);
@@ -80,7 +85,11 @@ pub(crate) async fn serve(
             shown.unwrap_or_else(|problem| respond(&problem, pass.trace()))
         }
     };
-    let served = files.cache.serve(cached, fetch).await;
+    let served = if may_be_rendered {
+        files.cache.serve_shared(cached, fetch).await
+    } else {
+        files.cache.serve(cached, fetch).await
+    };
     let served =
         served.map_err(|error| INTERNAL.because(format!("The file was not read: {error}")));
     Ok(restrict(served?, audience, headers))
@@ -117,7 +126,17 @@ async fn attempt(
         // This also keeps it out of the edge cache, where other callers would find it.
         response.headers_mut().insert(header::CACHE_CONTROL, REVALIDATED);
     }
+    let is_avif = response.headers().get(header::CONTENT_TYPE).is_some_and(|it| it == AVIF);
+    if takes(headers, AVIF) && is_photo(&located) && !is_avif {
+        // Encoding has failed here, and may succeed on another node.
+        response.extensions_mut().insert(LocalOnly);
+    }
     Ok(response)
+}
+
+/// Whether a file is a picture that is offered as AVIF.
+fn is_photo(located: &Located) -> bool {
+    located.picture.as_ref().is_some_and(|it| it.is_opaque && !it.is_animated)
 }
 
 /// Finds the object of a file, and says whether it is an upload that could not be read. Only its owner finds that.
@@ -155,8 +174,7 @@ async fn open(
         // This also keeps it out of the edge cache, where other callers would find it.
         described.insert(header::CACHE_CONTROL, REVALIDATED);
     }
-    let is_photo = located.picture.as_ref().is_some_and(|it| it.is_opaque && !it.is_animated);
-    if takes_avif && is_photo && find.size != AnySize::Named(Size::Original) {
+    if takes_avif && is_photo(located) && find.size != AnySize::Named(Size::Original) {
         // The other half of the time is left for another format.
         let half = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
         match files.resizer.avif(storage.read(&found, 0..bytes), find.size, half).await {

@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub enum Traffic {
     /// With a fresh stored response.
     Hit,
+    /// With a fresh response of the second tier.
+    Shared,
     /// With a stale one.
     Stale,
     /// With the response that another request had fetched meanwhile.
@@ -21,13 +23,21 @@ pub enum Traffic {
 
 impl Traffic {
     /// All of them, in the order of the variants.
-    pub const ALL: [Self; 6] =
-        [Self::Hit, Self::Stale, Self::Collapsed, Self::Miss, Self::Bypass, Self::Failed];
+    pub const ALL: [Self; 7] = [
+        Self::Hit,
+        Self::Shared,
+        Self::Stale,
+        Self::Collapsed,
+        Self::Miss,
+        Self::Bypass,
+        Self::Failed,
+    ];
 
     /// Its name in metrics.
     pub fn name(self) -> &'static str {
         match self {
             Self::Hit => "hit",
+            Self::Shared => "shared",
             Self::Stale => "stale",
             Self::Collapsed => "collapsed",
             Self::Miss => "miss",

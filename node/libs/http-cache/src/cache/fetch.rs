@@ -11,11 +11,12 @@ use http::{HeaderMap, Method, Request, Response, StatusCode};
 use http_body::Body as _;
 use tokio::sync::{oneshot, watch};
 
-use super::body::{Body, empty};
+use super::body::{Body, body, empty};
 use super::entry::{ENTRY_BYTES, Entry};
 use super::flights::{Flight, Landing};
 use super::index::Tier;
 use super::recording::Recording;
+use super::second_tier::{LocalOnly, Lookup, SecondTier, WholeResponse};
 use super::serving::{Origin, Shared};
 use super::track::{Content, Track};
 use crate::rules::freshness::{Exchange, Freshness, OriginFailure};
@@ -31,6 +32,7 @@ pub(crate) struct Asked {
     pub(crate) key: Arc<str>,
     pub(crate) head: Parts,
     pub(crate) origin: Origin,
+    pub(crate) second_tier: Option<Arc<dyn SecondTier>>,
 }
 
 /// One fetch.
@@ -48,6 +50,8 @@ pub(crate) struct Fetch {
 pub(crate) enum Fetched {
     /// A response that others may read as well. The receiver keeps it arriving until the client reads it.
     Shared(Landing, Option<watch::Receiver<Content>>),
+    /// A response of the second tier, with a receiver as for `Shared`.
+    Adopted(Arc<Entry>, watch::Receiver<Content>),
     /// A response for this client only.
     Own(Response<Body>),
 }
@@ -56,6 +60,13 @@ pub(crate) enum Fetched {
 struct Storing {
     entry: Arc<Entry>,
     tier: Tier,
+}
+
+/// A response of the origin that was stored.
+struct Recorded {
+    head: ResponseParts,
+    exchange: Exchange,
+    track: Arc<Track>,
 }
 
 impl Asked {
@@ -72,6 +83,49 @@ impl Asked {
 impl Fetch {
     pub(crate) async fn run(mut self) {
         let purge_count = self.shared.store.index.with(|it| it.purge_count());
+        // A fetch without a flight is hardly ever of a response for others: it is spared the round trip.
+        let lookup = match self.asked.second_tier.take().filter(|_| self.flight.is_some()) {
+            Some(tier) => {
+                tier.look_up(Arc::clone(&self.asked.key), self.asked.head.headers.clone()).await
+            }
+            None => Lookup::Unavailable,
+        };
+        let share = match lookup {
+            Lookup::Hit(found) => match self.adopt(&found, purge_count) {
+                Some(recording) => return recording.run(body(found.body)).await,
+                None => None,
+            },
+            Lookup::Miss(share) => Some(share),
+            Lookup::Unavailable => None,
+        };
+        if let Some(Recorded { head, exchange, track }) = self.ask_origin(purge_count).await
+            && let Some(share) = share.filter(|_| head.extensions.get::<LocalOnly>().is_none())
+            && let Some(body) = track.whole()
+        {
+            share(WholeResponse { head, exchange, body }).await;
+        }
+    }
+
+    /// Stores a response of the second tier, and answers with it. None if it is stale or purged by now, or has no place.
+    fn adopt(&mut self, found: &WholeResponse, purge_count: u64) -> Option<Recording> {
+        let freshness = found.freshness().filter(|it| it.is_fresh((self.shared.clock)()))?;
+        let length = found.body.len() as u64;
+        let tier = self.shared.store.tier(length)?;
+        let ResponseParts { status, headers, .. } = &found.head;
+        let entry = Arc::new(self.entry(*status, headers, freshness, Track::new(Some(length)))?);
+        if !self.insert(&Storing { entry: Arc::clone(&entry), tier }, purge_count) {
+            return None;
+        }
+        let recording = Recording::new(&self.shared.store, &entry.body, entry.number);
+        if let Some(client) = self.client.take() {
+            client.send(Fetched::Adopted(Arc::clone(&entry), entry.body.content.subscribe())).ok();
+        }
+        self.land(Landing::Stored(entry), None);
+        Some(recording)
+    }
+
+    /// Asks the origin, and reads a response that may be stored to its end.
+    async fn ask_origin(mut self, purge_count: u64) -> Option<Recorded> {
         let mut request = self.asked.request();
         // It may be begun by a client that wants the headers only.
         *request.method_mut() = Method::GET;
@@ -85,7 +139,8 @@ impl Fetch {
             Ok(response) => response,
             Err(error) => {
                 let fallback = self.fallback(OriginFailure::Unreachable);
-                return self.land(fallback.unwrap_or(Landing::Failed(error)), None);
+                self.land(fallback.unwrap_or(Landing::Failed(error)), None);
+                return None;
             }
         };
         let exchange = Exchange { sent_at, received_at: (self.shared.clock)() };
@@ -99,19 +154,24 @@ impl Fetch {
         if matches!(head.status.as_u16(), 500 | 502 | 503 | 504)
             && let Some(fallback) = self.fallback(OriginFailure::ServerError)
         {
-            return self.land(fallback, None);
+            self.land(fallback, None);
+            return None;
         }
         if let Some(length) = body.size_hint().exact().filter(|it| *it > 0) {
             head.headers.entry(CONTENT_LENGTH).or_insert(length.into());
         }
         let storing = self.store(&head, exchange);
         let storing = storing.filter(|it| self.insert(it, purge_count));
-        let Some(Storing { entry, .. }) = storing else { return self.pass(head, body) };
+        let Some(Storing { entry, .. }) = storing else {
+            self.pass(head, body);
+            return None;
+        };
         let recording = Recording::new(&self.shared.store, &entry.body, entry.number);
-        let reading = entry.body.content.subscribe();
+        let (reading, track) = (entry.body.content.subscribe(), Arc::clone(&entry.body));
         self.shared.flights.set_shared(&entry.key);
         self.land(Landing::Stored(entry), Some(reading));
         recording.run(body).await;
+        Some(Recorded { head, exchange, track })
     }
 
     /// The stale response, if it may be served after this failure.
@@ -167,7 +227,13 @@ impl Fetch {
     }
 
     /// The origin says that the stale response is still valid.
-    fn refresh(mut self, stale: &Entry, news: &HeaderMap, exchange: Exchange, purge_count: u64) {
+    fn refresh(
+        mut self,
+        stale: &Entry,
+        news: &HeaderMap,
+        exchange: Exchange,
+        purge_count: u64,
+    ) -> Option<Recorded> {
         let headers = updated(&stale.headers, news);
         let mut response = Response::new(());
         (*response.status_mut(), *response.headers_mut()) = (stale.status, headers);
@@ -178,12 +244,14 @@ impl Fetch {
         let freshness = freshness.unwrap_or_else(|| stale.freshness.clone());
         let Some(entry) = self.entry(head.status, &head.headers, freshness, body) else {
             // Without space for its headers it is gone.
-            return self.land(Landing::Unshared, None);
+            self.land(Landing::Unshared, None);
+            return None;
         };
         let is_in_file = entry.body.content.borrow().file.is_some();
         let tier = if is_in_file { Tier::Disk } else { Tier::Memory };
         let storing = Storing { entry: Arc::new(entry), tier };
-        if !is_storable || !self.insert(&storing, purge_count) {
+        let is_stored = is_storable && self.insert(&storing, purge_count);
+        if !is_stored {
             self.shared.store.remove(stale);
         }
         if let Some(flight) = self.flight.take_if(|_| !is_storable) {
@@ -191,6 +259,7 @@ impl Fetch {
             flight.land(Landing::Unshared);
         }
         self.land(Landing::Stored(storing.entry), None);
+        is_stored.then(|| Recorded { head, exchange, track: Arc::clone(&stale.body) })
     }
 
     /// Gives a response that is not stored to the client that has begun the fetch.

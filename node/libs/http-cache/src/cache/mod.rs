@@ -9,6 +9,7 @@
 //! | `answer`    | responses out of stored ones: 304, ranges, `Age`                            |
 //! | `flights`   | single flight: one fetch for all requests that miss the same response       |
 //! | `fetch`     | a fetch: asks the origin, and decides what becomes of its response          |
+//! | `second_tier` | port to a store that is asked before the origin                           |
 //! | `recording` | writer of a body: memory, file, or a window of what is too large for both   |
 //! | `track`     | body that clients read while it arrives                                     |
 //! | `entry`     | a stored response                                                           |
@@ -34,11 +35,13 @@ mod index;
 mod locked;
 mod reading;
 mod recording;
+mod second_tier;
 mod store;
 mod track;
 
 pub use body::{Body, BodyError, body, empty};
 pub use counts::{Counts, Traffic};
 pub use index::Purge;
+pub use second_tier::{LocalOnly, Lookup, SecondTier, WholeResponse};
 pub use serving::{Cache, Origin, OriginError, Setup};
 pub use store::Disk;

@@ -147,6 +147,11 @@ impl Cache {
                 let handling = Handling::Forwarded { why, is_stored: true, is_collapsed: false };
                 self.answer(&entry, &asked, handling, Traffic::Miss).await
             }
+            Fetched::Adopted(entry, _reading) => {
+                let remaining = entry.freshness.remaining_seconds((self.0.clock)());
+                let handling = Handling::SharedHit { remaining };
+                self.answer(&entry, &asked, handling, Traffic::Shared).await
+            }
             Fetched::Shared(Landing::Fallback(entry), _) => self.hit(&entry, &asked).await,
             Fetched::Shared(Landing::Failed(error), _) => Err(error),
             // The whole response is not what it wants.

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use http::{Method, Request, Response};
 
 use super::body::Body;
@@ -13,6 +13,7 @@ use super::counts::{Counters, Counts, Traffic};
 use super::fetch::Asked;
 use super::flights::Flights;
 use super::index::{Purge, Tier};
+use super::second_tier::SecondTier;
 use super::store::{Disk, Store};
 use crate::rules::headers::remove_of_connection;
 use crate::rules::invalidation::{invalidates, named};
@@ -89,12 +90,28 @@ impl Cache {
         request: Request<Body>,
         origin: &Origin,
     ) -> Result<Response<Body>, OriginError> {
+        self.serve_with(None, site, request, origin).await
+    }
+
+    /// As [`Cache::serve`], but a second tier is asked before the origin, and gets what the origin responds.
+    ///
+    /// # Errors
+    ///
+    /// As [`Cache::serve`].
+    pub async fn serve_with(
+        &self,
+        second_tier: Option<Arc<dyn SecondTier>>,
+        site: &str,
+        request: Request<Body>,
+        origin: &Origin,
+    ) -> Result<Response<Body>, OriginError> {
         let key = address(site, request.uri().path_and_query().map_or("/", |it| it.as_str()));
         let response = if matches!(*request.method(), Method::GET | Method::HEAD) {
             let (head, _no_body) = request.into_parts();
-            self.read(Asked { key: key.into(), head, origin: Arc::clone(origin) }).await
+            self.read(Asked { key: key.into(), head, origin: Arc::clone(origin), second_tier })
+                .await
         } else {
-            self.change(site, key, request, origin).await
+            self.change(second_tier, site, key, request, origin).await
         };
         if response.is_err() {
             self.0.counters.count(Traffic::Failed);
@@ -126,6 +143,7 @@ impl Cache {
     /// Forwards a request that may change something, and drops what it makes invalid.
     async fn change(
         &self,
+        second_tier: Option<Arc<dyn SecondTier>>,
         site: &str,
         key: String,
         mut request: Request<Body>,
@@ -136,9 +154,13 @@ impl Cache {
         let response = origin(request).await?;
         if invalidates(&method, response.status()) {
             let named = named(&uri, site, response.headers());
+            let mut deletions = Vec::new();
             for key in named.iter().map(|it| address(site, it)).chain([key]) {
+                // The second tier first, or a request in between would bring the response back from there.
+                deletions.extend(second_tier.clone().map(|it| it.invalidate(&key)));
                 self.purge(Purge::Address(key));
             }
+            join_all(deletions).await;
         }
         Ok(self.forwarded(response, Forwarded::Method))
     }

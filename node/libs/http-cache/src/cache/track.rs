@@ -95,6 +95,11 @@ impl Track {
         self.content.borrow().arrived_bytes
     }
 
+    /// All of it, if it is complete and in memory.
+    pub(crate) fn whole(&self) -> Option<Bytes> {
+        self.content.borrow().in_memory(0, u64::MAX)
+    }
+
     /// All of it, or some of its bytes.
     pub(crate) fn read(self: &Arc<Self>, range: Option<Range<u64>>) -> Body {
         let Range { start, end } = range.unwrap_or(0..u64::MAX);

@@ -30,6 +30,11 @@ pub enum Handling {
         /// Seconds.
         remaining: i64,
     },
+    /// Answered from the second tier.
+    SharedHit {
+        /// Remaining freshness, in seconds.
+        remaining: i64,
+    },
     /// Forwarded to the origin.
     Forwarded {
         /// Why.
@@ -57,6 +62,9 @@ impl fmt::Display for Handling {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Hit { remaining } => write!(f, "roost; hit; ttl={remaining}"),
+            Self::SharedHit { remaining } => {
+                write!(f, "roost; hit; ttl={remaining}; detail=shared")
+            }
             Self::Forwarded { why, is_stored, is_collapsed } => {
                 let stored = if *is_stored { "; stored" } else { "" };
                 let collapsed = if *is_collapsed { "; collapsed" } else { "" };

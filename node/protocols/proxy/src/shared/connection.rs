@@ -1,0 +1,143 @@
+//! Connection to the server of the shared cache, with a timeout for each command and a circuit breaker.
+//!
+//! Only a background task connects, so no request waits for that. The `ConnectionManager` of the crate would keep a
+//! connection on which nothing is answered, and does not try again after a refused password.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use redis::aio::MultiplexedConnection;
+use redis::{AsyncConnectionConfig, Cmd, ErrorKind, FromRedisValue, RedisError, RedisResult};
+use rustls::crypto::ring::default_provider;
+use tasks::{NodeContext, Shared};
+use tokio::time::timeout;
+
+use super::settings::Server;
+
+/// Failed commands in a row that open the circuit breaker: the connection is closed, and nothing is sent.
+const FAILURES_MAX: u32 = 3;
+
+/// Interval of health checks, and of attempts to connect.
+const CHECK_PERIOD: Duration = Duration::from_secs(1);
+
+/// Timeout for connecting, with TLS and authentication.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The key that a health check reads. It does not exist.
+const CHECK_KEY: &str = "roost:check";
+
+/// One connection, which all requests of a node share.
+pub(super) struct Connection {
+    server: Server,
+    /// None while the circuit breaker is open.
+    link: Shared<Option<Link>>,
+    errors: AtomicU64,
+}
+
+struct Link {
+    connection: MultiplexedConnection,
+    /// Failed commands in a row.
+    failures: u32,
+    /// Whether an error was logged. A full server would fill the log too.
+    has_warned: bool,
+}
+
+impl Connection {
+    /// Not connected yet: see [`Connection::maintain`].
+    pub(super) fn new(server: Server) -> Self {
+        // The crate takes the provider of the process for TLS. This fails if there is one already.
+        default_provider().install_default().ok();
+        Self { server, link: Shared::new(None), errors: AtomicU64::new(0) }
+    }
+
+    /// Connects, and checks the connection, until the node ends.
+    pub(super) async fn maintain(self: Arc<Self>, context: NodeContext) {
+        let (server, mut has_warned) = (&self.server, false);
+        loop {
+            if self.is_up() {
+                self.run::<()>(&Cmd::get(CHECK_KEY)).await;
+            } else {
+                match self.connect().await {
+                    Ok(connection) => {
+                        tracing::info!(?server, "shared cache connected");
+                        has_warned = false;
+                        self.link
+                            .with(|it| *it = Some(Link { connection, failures: 0, has_warned }));
+                    }
+                    Err(error) => {
+                        self.errors.fetch_add(1, Ordering::Relaxed);
+                        if !std::mem::replace(&mut has_warned, true) {
+                            tracing::warn!(
+                                ?server,
+                                error = text(&error),
+                                "shared cache unreachable"
+                            );
+                        }
+                    }
+                }
+            }
+            context.sleep(CHECK_PERIOD).await;
+        }
+    }
+
+    /// Whether commands are sent.
+    pub(super) fn is_up(&self) -> bool {
+        self.link.with(|it| it.is_some())
+    }
+
+    /// Failed commands and attempts to connect.
+    pub(super) fn errors(&self) -> u64 {
+        self.errors.load(Ordering::Relaxed)
+    }
+
+    /// Sends a command. None if it has failed, which is counted and logged here, or the circuit breaker is open.
+    pub(super) async fn run<T: FromRedisValue>(&self, command: &Cmd) -> Option<T> {
+        let mut connection = self.link.with(|it| Some(it.as_ref()?.connection.clone()))?;
+        let reply = within(self.server.timeout, command.query_async(&mut connection)).await;
+        self.errors.fetch_add(reply.is_err().into(), Ordering::Relaxed);
+        self.link.with(|link| {
+            if link.take_if(|it| it.note(reply.as_ref().err()) >= FAILURES_MAX).is_some() {
+                tracing::warn!(server = ?self.server, "shared cache disconnected after failed commands");
+            }
+        });
+        reply.ok()
+    }
+
+    async fn connect(&self) -> RedisResult<MultiplexedConnection> {
+        let Server { client, timeout } = &self.server;
+        let config =
+            AsyncConnectionConfig::new().set_connection_timeout(None).set_response_timeout(None);
+        let connecting = client.get_multiplexed_async_connection_with_config(&config);
+        let mut connection = within(CONNECT_TIMEOUT, connecting).await?;
+        within(*timeout, Cmd::get(CHECK_KEY).exec_async(&mut connection)).await?;
+        Ok(connection)
+    }
+}
+
+impl Link {
+    /// Notes how a command has ended. Returns the failures in a row.
+    fn note(&mut self, error: Option<&RedisError>) -> u32 {
+        if let Some(error) = error
+            && !std::mem::replace(&mut self.has_warned, true)
+        {
+            tracing::warn!(error = text(error), "shared cache command failed");
+        }
+        // A full server still answers reads.
+        let has_failed = error.is_some_and(|it| it.code() != Some("OOM"));
+        self.failures = if has_failed { self.failures + 1 } else { 0 };
+        self.failures
+    }
+}
+
+async fn within<T>(limit: Duration, work: impl Future<Output = RedisResult<T>>) -> RedisResult<T> {
+    timeout(limit, work).await.map_err(std::io::Error::from)?
+}
+
+/// An error for the log. A server that does not know `AUTH` repeats the password in its reply.
+fn text(error: &RedisError) -> String {
+    if error.kind() == ErrorKind::AuthenticationFailed {
+        return "authentication failed".to_owned();
+    }
+    error.to_string()
+}

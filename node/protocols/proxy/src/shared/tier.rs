@@ -1,0 +1,253 @@
+//! The shared cache as the second tier of the edge cache: look-ups and writes of responses and their variants.
+//!
+//! The first response of an address is its *primary* entry. The slots of other variants (`Vary`) are derived from that
+//! entry, so one `DEL` drops them all, and a response without variants costs one `GET`.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use axum::http::{HeaderMap, Response};
+use boot::secret::Secret;
+use boot::world;
+use entity::{Data, Offset, Release, data};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use http_cache::rules::freshness::Exchange;
+use http_cache::rules::tags::tags;
+use http_cache::rules::vary::Selection;
+use http_cache::{Lookup, SecondTier, WholeResponse};
+use redis::{Cmd, cmd};
+use runtime::client::Client;
+use schemars::JsonSchema;
+use serde::Serialize;
+use tasks::Shared;
+use tokio::sync::Semaphore;
+
+use super::connection::Connection;
+use super::invalidations::Invalidations;
+use super::settings::Server;
+use super::slot::{Slot, Slots};
+
+/// Longest body of an entry, in bytes. A longer one would hold up the other commands of the connection.
+const BODY_BYTES_MAX: usize = 1 << 20;
+
+/// Longest life of an entry, in milliseconds: a day. So long the bytes of a purged response may stay on the server.
+const TTL_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
+
+/// Most writes of a node at once. More are dropped.
+const WRITES_MAX: usize = 16;
+
+/// How far the clock of another node may be ahead, in milliseconds. The cluster reports a clock that is off by 500.
+const CLOCK_SKEW_MS_MAX: u64 = 2_000;
+
+/// The shared cache, as one node uses it.
+pub(crate) struct SharedCache {
+    /// The follower of the purge log keeps them current.
+    pub(crate) invalidations: Shared<Invalidations>,
+    client: Client,
+    connection: Arc<Connection>,
+    slots: Slots,
+    writers: Semaphore,
+    hits: AtomicU64,
+    misses: AtomicU64,
+    writes: AtomicU64,
+}
+
+/// What a node has done with the shared cache since it started.
+#[derive(Clone, Copy, Debug, JsonSchema, Serialize)]
+pub(crate) struct SharedCounts {
+    /// Whether the node uses it now.
+    pub(crate) is_up: bool,
+    /// Look-ups that found a response.
+    pub(crate) hits: u64,
+    /// Look-ups that found none.
+    pub(crate) misses: u64,
+    /// Responses that were written.
+    pub(crate) writes: u64,
+    /// Failed commands and attempts to connect.
+    pub(crate) errors: u64,
+}
+
+/// An entry before it is encrypted. Times are since 1970.
+#[data]
+struct Record {
+    /// The last purge that the node knew before the fetch.
+    position: Offset,
+    sent_ms: u64,
+    received_ms: u64,
+    until_ms: u64,
+    /// The request headers that it depends on: see [`variant`].
+    variant: String,
+    status: u16,
+    headers: Vec<(String, Vec<u8>)>,
+    body: Vec<u8>,
+}
+
+/// What is in a slot, for one request.
+enum Content {
+    /// Nothing that is valid.
+    Nothing,
+    Response(Box<WholeResponse>),
+    /// A response to other requests, and the label of the variant for this one.
+    OtherVariant(String),
+}
+
+/// A request that has missed the cache of its node.
+struct Wanted {
+    address: Arc<str>,
+    request: HeaderMap,
+    /// Of the purge log, before the look-up.
+    position: Offset,
+}
+
+impl SecondTier for SharedCache {
+    fn look_up(
+        self: Arc<Self>,
+        address: Arc<str>,
+        request: HeaderMap,
+    ) -> BoxFuture<'static, Lookup> {
+        self.find(address, request).map(|it| it.unwrap_or(Lookup::Unavailable)).boxed()
+    }
+
+    fn invalidate(self: Arc<Self>, address: &str) -> BoxFuture<'static, ()> {
+        self.invalidations.with(|it| it.change(address, ms(world::wall())));
+        let delete = Cmd::del(self.primary(address).name);
+        async move { self.connection.run(&delete).await.unwrap_or(()) }.boxed()
+    }
+}
+
+impl SharedCache {
+    /// Begins to connect in the background. Call it within a runtime.
+    pub(crate) fn open(server: Server, secret: &Secret, client: &Client) -> Self {
+        let connection = Arc::new(Connection::new(server));
+        let (kept, context) = (Arc::clone(&connection), client.router().peers().context().clone());
+        client
+            .supervisor()
+            .keep("cache.shared", move || Arc::clone(&kept).maintain(context.clone()));
+        let (hits, misses, writes) = Default::default();
+        Self {
+            invalidations: Shared::new(Invalidations::new()),
+            client: client.clone(),
+            connection,
+            slots: Slots::of(secret),
+            writers: Semaphore::new(WRITES_MAX),
+            hits,
+            misses,
+            writes,
+        }
+    }
+
+    pub(crate) fn counts(&self) -> SharedCounts {
+        let [hits, misses, writes] =
+            [&self.hits, &self.misses, &self.writes].map(|it| it.load(Ordering::Relaxed));
+        let is_up =
+            self.connection.is_up() && self.invalidations.with(|it| it.position().is_some());
+        SharedCounts { is_up, hits, misses, writes, errors: self.connection.errors() }
+    }
+
+    /// None while the server does not answer, or the purge log is not known.
+    async fn find(self: Arc<Self>, address: Arc<str>, request: HeaderMap) -> Option<Lookup> {
+        let position = self.invalidations.with(|it| it.position())?;
+        let wanted = Wanted { address, request, position };
+        let mut slot = self.primary(&wanted.address);
+        let mut content = self.read(&slot, &wanted).await?;
+        if let Content::OtherVariant(label) = &content {
+            slot = self.slots.get(label);
+            content = self.read(&slot, &wanted).await?;
+        }
+        if let Content::Response(response) = content {
+            self.hits.fetch_add(1, Ordering::Relaxed);
+            return Some(Lookup::Hit(response));
+        }
+        self.misses.fetch_add(1, Ordering::Relaxed);
+        Some(Lookup::Miss(Box::new(|response| self.write(slot, wanted, response).boxed())))
+    }
+
+    async fn read(&self, slot: &Slot, wanted: &Wanted) -> Option<Content> {
+        let sealed: Option<Vec<u8>> = self.connection.run(&Cmd::get(&slot.name)).await?;
+        let record = sealed.and_then(|mut it| Record::decode(slot.open(&mut it)?).ok());
+        Some(record.and_then(|it| self.check(it, slot, wanted)).unwrap_or(Content::Nothing))
+    }
+
+    /// None if the entry is stale, purged or changed.
+    fn check(&self, record: Record, slot: &Slot, wanted: &Wanted) -> Option<Content> {
+        let Record { position, sent_ms, received_ms, until_ms, .. } = record;
+        let head = Response::builder().status(record.status);
+        let head = record.headers.into_iter().fold(head, |head, (name, it)| head.header(name, it));
+        let (head, ()) = head.body(()).ok()?.into_parts();
+        let tags = tags(&head.headers);
+        let is_invalid = self.invalidations.with(|it| {
+            it.is_purged(position, &wanted.address, &tags)
+                || it.is_changed(&wanted.address, sent_ms.saturating_sub(CLOCK_SKEW_MS_MAX))
+        });
+        if is_invalid || until_ms <= ms(world::wall()) {
+            return None;
+        }
+        let variant = variant(&wanted.request, &head.headers);
+        if variant != record.variant {
+            return Some(Content::OtherVariant(format!("{} {sent_ms} {variant}", slot.name)));
+        }
+        let [sent_at, received_at] =
+            [sent_ms, received_ms].map(|it| UNIX_EPOCH + Duration::from_millis(it));
+        let (exchange, body) = (Exchange { sent_at, received_at }, record.body.into());
+        Some(Content::Response(Box::new(WholeResponse { head, exchange, body })))
+    }
+
+    async fn write(self: Arc<Self>, slot: Slot, wanted: Wanted, response: WholeResponse) {
+        let Ok(_permit) = self.writers.try_acquire() else { return };
+        let Some(record) = Record::of(&response, &wanted) else { return };
+        let ttl_ms = record.until_ms.saturating_sub(ms(world::wall())).min(TTL_MS_MAX);
+        let is_changed =
+            self.invalidations.with(|it| it.is_changed(&wanted.address, record.sent_ms));
+        if ttl_ms == 0 || is_changed {
+            return;
+        }
+        let (mut value, mut set) = (Vec::new(), cmd("SET"));
+        record.encode(Release::NEWEST, &mut value);
+        set.arg(&slot.name).arg(slot.seal(value)).arg("PX").arg(ttl_ms);
+        if self.connection.run::<()>(&set).await.is_some() {
+            self.writes.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// The slot of the primary entry of an address.
+    fn primary(&self, address: &str) -> Slot {
+        // A cluster that is restored, or founded again with the same secret, has another purge log. The random id of the
+        // oldest node's disk tells such clusters apart.
+        let roster = self.client.router().roster();
+        let disk = roster.nodes.values().next().map(|it| &it.disk);
+        self.slots.get(&format!("{disk:?} {address}"))
+    }
+}
+
+impl Record {
+    /// None if the response is too long, or never fresh.
+    fn of(response: &WholeResponse, wanted: &Wanted) -> Option<Self> {
+        let WholeResponse { head, exchange, body } = response;
+        let until = response.fresh_until().filter(|_| body.len() <= BODY_BYTES_MAX)?;
+        let headers =
+            head.headers.iter().map(|(name, it)| (name.to_string(), it.as_bytes().into()));
+        Some(Self {
+            position: wanted.position,
+            sent_ms: ms(exchange.sent_at),
+            received_ms: ms(exchange.received_at),
+            until_ms: ms(until),
+            variant: variant(&wanted.request, &head.headers),
+            status: head.status.as_u16(),
+            headers: headers.collect(),
+            body: body.to_vec(),
+        })
+    }
+}
+
+/// The values of the request headers that a response depends on. It is only compared, never parsed.
+fn variant(request: &HeaderMap, response: &HeaderMap) -> String {
+    format!("{:?}", Selection::of(request, response))
+}
+
+/// Milliseconds since 1970.
+fn ms(time: SystemTime) -> u64 {
+    let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
+    since.as_millis().try_into().unwrap_or(u64::MAX)
+}
