@@ -201,16 +201,25 @@ impl Machine<'_> {
             }
             CONCAT => self.stack[a] = self.concatenate(b, base + it.c())?,
             CLOSE => self.close_upvalues(a),
-            VARARG => {
-                let extra = self.frame().place + 1 + code.parameter_count..base;
-                self.meter.spend(2 + extra.len());
-                self.stack.truncate(a);
-                self.stack.extend_from_within(extra);
-                self.adjust_results(a, it.b().checked_sub(1));
-            }
+            VARARG => self.copy_extra(a, it.b().checked_sub(1)),
             operation => unreachable!("Lua 5.1 has no operation {operation}"),
         }
         Ok(())
+    }
+
+    /// Copies `...` to `a`: as many values as are wanted, or all to the end of the stack.
+    fn copy_extra(&mut self, a: usize, wanted: Option<usize>) {
+        let Frame { code, place, base, .. } = self.frame();
+        let mut extra = place + 1 + code.parameter_count..*base;
+        self.meter.spend(wanted.unwrap_or(extra.len()));
+        if let Some(wanted) = wanted {
+            for to in a..a + wanted {
+                self.stack[to] = extra.next().map_or(Value::Nil, |it| self.stack[it].clone());
+            }
+        } else {
+            self.stack.truncate(a);
+            self.stack.extend_from_within(extra);
+        }
     }
 
     fn calculate(&mut self, it: Instruction, code: &Code, base: usize) -> Outcome<Value> {

@@ -367,8 +367,11 @@ impl Machine<'_> {
 
     /// The message gets the place of the function at `level`, unless that is one of a library.
     pub(crate) fn error_at(&self, level: usize, message: &[u8]) -> Fault {
+        self.error_on(self.line(level).filter(|_| level <= self.frames.len() - self.floor), message)
+    }
+
+    pub(crate) fn error_on(&self, line: Option<u32>, message: &[u8]) -> Fault {
         self.meter.spend(ERROR_STEPS);
-        let line = self.line(level).filter(|_| level <= self.frames.len() - self.floor);
         let place = line.map(|line| format!("{}:{line}: ", self.chunk)).unwrap_or_default();
         self.string([place.as_bytes(), message].concat()).map_or_else(|it| it, Fault::Error)
     }

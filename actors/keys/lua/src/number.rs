@@ -9,13 +9,18 @@ pub(crate) const DIGITS: usize = 14;
 
 /// Reads a decimal number or a hexadecimal integer, with space around it.
 pub(crate) fn parse(text: &[u8], meter: &Meter) -> Option<f64> {
-    // Rounding looks at up to 768 digits, and is slow if there are more than 19.
-    meter.spend(4 + text.len() / 2 + if text.len() > 19 { 2_000 } else { 0 });
+    meter.spend(4 + text.len() / 2);
     let text = str::from_utf8(text.trim_ascii()).ok()?;
     let (sign, digits) = split_sign(text);
     match digits.strip_prefix("0x").or_else(|| digits.strip_prefix("0X")) {
         Some(digits) => Some(sign * parse_digits(digits, 16)?),
-        None => text.parse().ok(),
+        None => text.parse().ok().inspect(|_| {
+            // Rounding can be slow if there are more significant digits than 64 bits hold.
+            let mantissa = digits.trim_start_matches(['0', '.']).bytes();
+            if mantissa.take_while(|it| *it <= b'9').filter(u8::is_ascii_digit).count() > 19 {
+                meter.spend(2_000);
+            }
+        }),
     }
 }
 

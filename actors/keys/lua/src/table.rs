@@ -48,7 +48,7 @@ impl Table {
                 self.array[index] = value;
                 self.trim();
             }
-            Some(index) if index == self.array.len() => {
+            Some(index) if index == self.array.len() && !value.is_nil() => {
                 self.array.push(value);
                 self.settle(meter);
             }

@@ -2,7 +2,6 @@
 
 use std::f64::consts::PI;
 
-use super::arguments::{Arguments, Results};
 use super::{base, functions, json, math, msgpack, redis, strings, structs, tables};
 use crate::machine::{Fault, Machine, Outcome};
 use crate::value::{Native, TableId, Value};
@@ -11,7 +10,7 @@ use crate::value::{Native, TableId, Value};
 const NAMES: [&str; 9] =
     ["_VERSION", "bit", "cjson", "cmsgpack", "math", "redis", "string", "struct", "table"];
 
-static GUARD: [Native; 1] = [("__index", refuse)];
+static GUARD: [Native; 1] = [("__index", |vm, it| Err(nonexistent(vm, &it.get(1))))];
 
 /// Reads a global. One that does not exist is an error.
 pub(crate) fn get(vm: &mut Machine<'_>, name: &Value) -> Outcome<Value> {
@@ -92,11 +91,8 @@ fn all(vm: &mut Machine<'_>) -> Outcome<TableId> {
     Ok(vm.globals)
 }
 
-fn refuse(vm: &mut Machine<'_>, arguments: &Arguments) -> Results {
-    Err(nonexistent(vm, &Value::Text(arguments.text(vm, 1)?)))
-}
-
 fn nonexistent(vm: &Machine<'_>, name: &Value) -> Fault {
     let name = if let Value::Text(name) = name { name.quote() } else { "?".into() };
-    vm.error(format!("Script attempted to access nonexistent global variable '{name}'"))
+    let message = format!("Script attempted to access nonexistent global variable '{name}'");
+    vm.error_on(vm.line(1), message.as_bytes())
 }
