@@ -5,10 +5,9 @@ use std::fmt::Write;
 use resp::{Protocol, Reply};
 use sha1::{Digest, Sha1};
 
-use crate::library::{convert, functions};
 use crate::machine::{Fault, Machine, Outcome};
 use crate::value::Value;
-use crate::{compile, shebang};
+use crate::{compile, convert, functions, shebang};
 
 /// What a script is part of.
 pub trait Host {

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use crate::compile::Code;
-use crate::library::globals;
+use crate::globals;
 use crate::machine::{Closure, Fault, Frame, Machine, Outcome, Upvalue};
 use crate::operators::Arithmetic;
 use crate::value::Value;

@@ -11,7 +11,10 @@
 //! - `value`, `number`, `table`: what scripts compute with
 //! - `machine`: the state of a run, calls and errors
 //! - `execute`, `operators`: instructions
-//! - `library`: the globals
+//! - `globals`, `arguments`: which libraries there are, and what their functions are given
+//! - `base`, `math`, `tables`, `strings`, `format`, `search`, `pattern`: Lua's own libraries
+//! - `redis`, `convert`, `functions`: commands, their replies, and the registration of functions
+//! - `json`, `json_decoder`, `msgpack`, `structs`: `cjson`, `cmsgpack` and `struct`
 
 #![expect(
     clippy::cast_possible_truncation,
@@ -27,15 +30,30 @@
 )]
 
 pub mod api;
+mod arguments;
+mod base;
 mod compile;
+mod convert;
 mod execute;
-mod library;
+mod format;
+mod functions;
+mod globals;
+mod json;
+mod json_decoder;
 mod machine;
+mod math;
 mod meter;
+mod msgpack;
 mod number;
 mod operators;
+mod pattern;
+mod redis;
+mod search;
 mod shebang;
+mod strings;
+mod structs;
 mod table;
+mod tables;
 #[cfg(test)]
 mod tests;
 mod value;

@@ -4,12 +4,12 @@ use std::mem;
 use std::rc::Rc;
 
 use crate::api::{Host, Stop};
+use crate::arguments::Arguments;
 use crate::compile::Code;
-use crate::library::arguments::Arguments;
-use crate::library::{json, redis, search};
 use crate::meter::{Buffer, Meter};
 use crate::table::Table;
 use crate::value::{TableId, Text, Value};
+use crate::{json, redis, search};
 
 /// Most calls of Lua functions that are under way.
 const FRAMES_MAX: usize = 20_000;

@@ -10,6 +10,8 @@ use crate::api::Stop;
 const MEMORY_BYTES_MAX: usize = 64 << 20;
 /// How much is copied, compared or hashed in a step.
 pub(crate) const STEP_BYTES: usize = 16;
+/// A block of this size comes from the operating system, and each of its pages faults.
+const FRESH_BYTES_MIN: usize = 1 << 20;
 /// What a string takes besides its bytes.
 const BUFFER_BYTES: usize = 64;
 /// What it costs to allocate and to free a string.
@@ -47,7 +49,7 @@ impl Meter {
             return Err(Stop::Memory);
         }
         self.bytes.set(self.bytes.get() + bytes);
-        self.charge(bytes / STEP_BYTES)
+        self.charge(bytes / STEP_BYTES * if bytes < FRESH_BYTES_MIN { 1 } else { 3 })
     }
 
     pub(crate) fn release(&self, bytes: usize) {

@@ -2,11 +2,10 @@
 
 use std::cmp::Ordering;
 
-use crate::library::globals;
 use crate::machine::{Machine, Outcome};
 use crate::meter::{Meter, STEP_BYTES};
-use crate::number;
 use crate::value::{TableId, Text, Value};
+use crate::{globals, number};
 
 /// Longest chain of tables behind `__index` or `__newindex`, as in Lua.
 const CHAIN_MAX: usize = 100;

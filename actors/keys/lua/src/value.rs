@@ -6,7 +6,7 @@ use std::ops::Deref;
 use std::ptr;
 use std::rc::Rc;
 
-use crate::library::arguments::Arguments;
+use crate::arguments::Arguments;
 use crate::machine::{Machine, Outcome};
 use crate::meter::{Buffer, Meter, STEP_BYTES};
 

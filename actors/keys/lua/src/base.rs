@@ -2,7 +2,7 @@
 
 use std::iter;
 
-use super::arguments::{Arguments, RESULTS_MAX, Results, one};
+use crate::arguments::{Arguments, RESULTS_MAX, Results, one};
 use crate::machine::{Fault, Machine};
 use crate::value::{Native, TableId, Value};
 use crate::{compile, number};
@@ -10,7 +10,7 @@ use crate::{compile, number};
 /// What it costs to set up the compiler.
 const COMPILER_STEPS: usize = 20_000;
 
-pub(super) static FUNCTIONS: &[Native] = &[
+pub(crate) static FUNCTIONS: &[Native] = &[
     ("assert", assert),
     ("error", error),
     ("getmetatable", get_metatable),
@@ -178,5 +178,5 @@ fn unpack(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     if last - first >= RESULTS_MAX as i64 {
         return Err(vm.error("too many results to unpack"));
     }
-    (first..=last).map(|index| Ok(vm.meter.charge(1).map(|()| vm.get(table, index))?)).collect()
+    (first..=last).map(|index| Ok(vm.meter.charge(4).map(|()| vm.get(table, index))?)).collect()
 }

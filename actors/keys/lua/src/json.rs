@@ -2,16 +2,15 @@
 
 use std::ops::RangeInclusive;
 
-use super::arguments::{Arguments, Results, one};
-use super::{globals, json_decoder};
+use crate::arguments::{Arguments, Results, one};
 use crate::machine::{Fault, Machine, Outcome};
 use crate::meter::Buffer;
-use crate::number;
 use crate::table::array_index;
 use crate::value::{Native, TableId, Value};
+use crate::{globals, json_decoder, number};
 
 /// Deepest nesting, whatever the settings say. Bounds the thread's stack. Redis has 1,000.
-pub(super) const DEPTH_MAX: i64 = 200;
+pub(crate) const DEPTH_MAX: i64 = 200;
 const ANY: RangeInclusive<i64> = 0..=i32::MAX as i64;
 const POSITIVE: RangeInclusive<i64> = 1..=i32::MAX as i64;
 
@@ -35,9 +34,9 @@ static FUNCTIONS: &[Native] = &[
 
 #[expect(clippy::struct_excessive_bools, reason = "cjson has these switches")]
 pub(crate) struct Settings {
-    pub(super) decode_depth: i64,
+    pub(crate) decode_depth: i64,
     /// Infinity, NaN, hexadecimal numbers and the like.
-    pub(super) decodes_invalid: bool,
+    pub(crate) decodes_invalid: bool,
     encode_depth: i64,
     encodes_invalid: bool,
     digits: i64,
@@ -66,7 +65,7 @@ impl Default for Settings {
     }
 }
 
-pub(super) fn library(vm: &mut Machine<'_>) -> Outcome<TableId> {
+pub(crate) fn library(vm: &mut Machine<'_>) -> Outcome<TableId> {
     let table = globals::library(vm, FUNCTIONS)?;
     vm.define(table, "null", Value::Null)?;
     Ok(table)
@@ -113,7 +112,7 @@ fn encode(vm: &mut Machine<'_>, it: &Arguments) -> Results {
 }
 
 fn write(vm: &Machine<'_>, value: &Value, depth: i64, out: &mut Buffer) -> Outcome<()> {
-    vm.meter.charge(2)?;
+    vm.meter.charge(4)?;
     match value {
         Value::Nil | Value::Null => Ok(out.push(b"null")?),
         Value::Boolean(is) => Ok(out.push(if *is { b"true" } else { b"false" })?),

@@ -1,13 +1,13 @@
 //! The library `struct`, with the sizes and the byte order of x86-64 on every machine.
 
-use super::arguments::{Arguments, RESULTS_MAX, Results, one};
+use crate::arguments::{Arguments, RESULTS_MAX, Results, one};
 use crate::machine::{Machine, Outcome};
 use crate::value::{Native, Value};
 
 /// Widest integer, as in Redis. Only its lowest eight bytes count.
 const INTEGER_BYTES_MAX: usize = 32;
 
-pub(super) static FUNCTIONS: &[Native] = &[("pack", pack), ("size", size), ("unpack", unpack)];
+pub(crate) static FUNCTIONS: &[Native] = &[("pack", pack), ("size", size), ("unpack", unpack)];
 
 /// The rest of a format, and what its options have set.
 struct Format<'a> {

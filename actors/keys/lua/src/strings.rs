@@ -1,11 +1,11 @@
 //! The library `string`.
 
-use super::arguments::{Arguments, RESULTS_MAX, Results, one};
-use super::{format, search};
+use crate::arguments::{Arguments, RESULTS_MAX, Results, one};
 use crate::machine::Machine;
 use crate::value::Native;
+use crate::{format, search};
 
-pub(super) static FUNCTIONS: &[Native] = &[
+pub(crate) static FUNCTIONS: &[Native] = &[
     ("byte", byte),
     ("char", char),
     // As in Redis, nothing loads bytecode. So its signature is all that is given out.
@@ -31,7 +31,7 @@ pub(super) static FUNCTIONS: &[Native] = &[
 ];
 
 /// How many bytes come before a position, which counts from 1, or from the end if it is negative.
-pub(super) fn offset(text: &[u8], position: i64) -> usize {
+pub(crate) fn offset(text: &[u8], position: i64) -> usize {
     let length = text.len() as i64;
     (if position < 0 { length + position } else { position - 1 }).clamp(0, length) as usize
 }

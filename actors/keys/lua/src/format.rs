@@ -1,6 +1,6 @@
 //! `string.format`
 
-use super::arguments::{Arguments, Results, one};
+use crate::arguments::{Arguments, Results, one};
 use crate::machine::{Machine, Outcome};
 use crate::meter::Buffer;
 use crate::number;
@@ -13,7 +13,7 @@ struct Directive<'a> {
     conversion: u8,
 }
 
-pub(super) fn format(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn format(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let (template, mut out, mut index) = (it.text(vm, 0)?, vm.buffer()?, 0);
     vm.meter.charge(template.len() / 4)?;
     let mut rest = &template[..];

@@ -11,7 +11,7 @@ use crate::value::{TableId, Text, Value};
 const DEPTH_MAX: usize = 100;
 
 /// What a script sees of the reply to a command.
-pub(super) fn from_reply(vm: &mut Machine<'_>, reply: Reply) -> Outcome<Value> {
+pub(crate) fn from_reply(vm: &mut Machine<'_>, reply: Reply) -> Outcome<Value> {
     vm.meter.charge(4)?;
     let is_resp3 = vm.redis.protocol == Protocol::Resp3;
     match reply {

@@ -1,13 +1,13 @@
 //! `cjson.decode`. Strings are bytes, and need not be UTF-8.
 
-use super::arguments::{Arguments, Results, one};
-use super::json::DEPTH_MAX;
+use crate::arguments::{Arguments, Results, one};
+use crate::json::DEPTH_MAX;
 use crate::machine::{Fault, Machine, Outcome};
 use crate::number;
 use crate::value::Value;
 
 /// The letter after a backslash, and the byte that it stands for.
-pub(super) const ESCAPES: [(u8, u8); 8] = [
+pub(crate) const ESCAPES: [(u8, u8); 8] = [
     (b'"', b'"'),
     (b'\\', b'\\'),
     (b'/', b'/'),
@@ -34,7 +34,7 @@ struct Decoder<'a, 'b> {
     token_at: usize,
 }
 
-pub(super) fn decode(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn decode(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     if it.values.len() != 1 {
         return Err(it.bad(vm, 0, "expected 1 argument"));
     }
@@ -92,7 +92,7 @@ impl Decoder<'_, '_> {
     }
 
     fn token(&mut self) -> Outcome<Token> {
-        self.vm.meter.charge(2)?;
+        self.vm.meter.charge(4)?;
         let rest = self.text[self.at..].trim_ascii_start();
         self.token_at = self.text.len() - rest.len();
         self.at = self.token_at + usize::from(!rest.is_empty());

@@ -1,10 +1,10 @@
 //! The library `table`.
 
-use super::arguments::{Arguments, Results, one};
+use crate::arguments::{Arguments, Results, one};
 use crate::machine::{Machine, Outcome};
 use crate::value::{Native, TableId, Value};
 
-pub(super) static FUNCTIONS: &[Native] = &[
+pub(crate) static FUNCTIONS: &[Native] = &[
     ("concat", concat),
     ("foreach", for_each),
     ("foreachi", for_each_item),

@@ -2,11 +2,11 @@
 
 use std::ops::Range;
 
-use super::arguments::{Arguments, Results, one};
-use super::pattern::{Capture, Pattern};
-use super::strings::offset;
+use crate::arguments::{Arguments, Results, one};
 use crate::machine::{Closure, Machine, Outcome};
-use crate::meter::{Buffer, STEP_BYTES};
+use crate::meter::Buffer;
+use crate::pattern::{Capture, Pattern};
+use crate::strings::offset;
 use crate::value::Value;
 
 /// A match, and what it was found in.
@@ -16,7 +16,7 @@ struct Found<'a> {
     captures: &'a [Capture],
 }
 
-pub(super) fn find(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn find(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let (text, needle) = (it.text(vm, 0)?, it.text(vm, 1)?);
     let start = offset(&text, it.integer_or(vm, 2, 1)?);
     vm.meter.charge(needle.len())?;
@@ -53,7 +53,7 @@ fn find_plain(
     }
 }
 
-pub(super) fn capture(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn capture(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let (text, pattern) = (it.text(vm, 0)?, it.text(vm, 1)?);
     let mut pattern = Pattern::parse(vm, &pattern)?;
     match pattern.find(vm, &text, offset(&text, it.integer_or(vm, 2, 1)?))? {
@@ -62,7 +62,7 @@ pub(super) fn capture(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     }
 }
 
-pub(super) fn iterate(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn iterate(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let (subject, mut pattern) = (it.text(vm, 0)?, it.text(vm, 1)?);
     // Here a caret is no anchor.
     if pattern.starts_with(b"^") {
@@ -85,7 +85,7 @@ pub(crate) fn next_match(vm: &mut Machine<'_>, id: usize) -> Results {
     values
 }
 
-pub(super) fn replace(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn replace(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     let (text, pattern) = (it.text(vm, 0)?, it.text(vm, 1)?);
     let replacement = vm.to_text(&it.get(2))?.map_or_else(|| it.get(2), Value::Text);
     if matches!(replacement, Value::Nil | Value::Boolean(_) | Value::Null) {
@@ -140,7 +140,7 @@ impl Found<'_> {
     }
 
     fn expand(&self, vm: &Machine<'_>, mut template: &[u8], out: &mut Buffer) -> Outcome<()> {
-        vm.meter.charge(template.len() / STEP_BYTES)?;
+        vm.meter.charge(template.len() / 8)?;
         while let Some(at) = template.iter().position(|it| *it == b'%') {
             out.push(&template[..at])?;
             match template.get(at + 1).copied().unwrap_or(0) {

@@ -1,10 +1,10 @@
 //! The libraries `math` and `bit`.
 
-use super::arguments::{Arguments, Results, one};
+use crate::arguments::{Arguments, Results, one};
 use crate::machine::{Machine, Outcome};
 use crate::value::{Native, Value, mix};
 
-pub(super) static FUNCTIONS: &[Native] = &[
+pub(crate) static FUNCTIONS: &[Native] = &[
     ("abs", |vm, it| one(it.number(vm, 0)?.abs())),
     ("acos", |vm, it| one(it.number(vm, 0)?.acos())),
     ("asin", |vm, it| one(it.number(vm, 0)?.asin())),
@@ -43,7 +43,7 @@ pub(super) static FUNCTIONS: &[Native] = &[
     ("tanh", |vm, it| one(it.number(vm, 0)?.tanh())),
 ];
 
-pub(super) static BIT_FUNCTIONS: &[Native] = &[
+pub(crate) static BIT_FUNCTIONS: &[Native] = &[
     ("arshift", |vm, it| shift(vm, it, i32::wrapping_shr)),
     ("band", |vm, it| combine(vm, it, |a, b| a & b)),
     ("bnot", |vm, it| one(f64::from(!bits(it.number(vm, 0)?)))),

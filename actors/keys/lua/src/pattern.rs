@@ -9,16 +9,16 @@ const PATTERN_BYTES_MAX: usize = 32 << 10;
 /// Most captures, as in Lua.
 const CAPTURES_MAX: usize = 32;
 
-pub(super) struct Pattern<'a> {
+pub(crate) struct Pattern<'a> {
     items: Vec<Item<'a>>,
-    pub(super) is_anchored: bool,
+    pub(crate) is_anchored: bool,
     /// Of the last match.
-    pub(super) captures: Vec<Capture>,
+    pub(crate) captures: Vec<Capture>,
     choices: Vec<Choice>,
 }
 
 #[derive(Clone)]
-pub(super) enum Capture {
+pub(crate) enum Capture {
     Text(Range<usize>),
     Position(usize),
 }
@@ -58,7 +58,7 @@ struct Choice {
 }
 
 impl<'a> Pattern<'a> {
-    pub(super) fn parse(vm: &Machine<'_>, text: &'a [u8]) -> Outcome<Self> {
+    pub(crate) fn parse(vm: &Machine<'_>, text: &'a [u8]) -> Outcome<Self> {
         if text.len() > PATTERN_BYTES_MAX {
             return Err(vm.error("pattern too complex"));
         }
@@ -118,7 +118,7 @@ impl<'a> Pattern<'a> {
     }
 
     /// The first match that begins at or after `start`.
-    pub(super) fn find(
+    pub(crate) fn find(
         &mut self,
         vm: &Machine<'_>,
         text: &[u8],

@@ -1,6 +1,6 @@
 //! The library `cmsgpack`. It has neither the binary nor the extension types.
 
-use super::arguments::{Arguments, RESULTS_MAX, Results, one};
+use crate::arguments::{Arguments, RESULTS_MAX, Results, one};
 use crate::machine::{Machine, Outcome};
 use crate::meter::Buffer;
 use crate::table::array_index;
@@ -11,7 +11,7 @@ const PACK_DEPTH_MAX: usize = 16;
 /// Deepest nesting that is unpacked. Bounds the thread's stack.
 const UNPACK_DEPTH_MAX: usize = 200;
 
-pub(super) static FUNCTIONS: &[Native] = &[
+pub(crate) static FUNCTIONS: &[Native] = &[
     ("pack", pack),
     ("unpack", |vm, it| Ok(unpack(vm, &it.text(vm, 0)?, usize::MAX)?.0)),
     ("unpack_limit", |vm, it| {

@@ -2,9 +2,9 @@
 
 use std::f64::consts::PI;
 
-use super::{base, functions, json, math, msgpack, redis, strings, structs, tables};
 use crate::machine::{Fault, Machine, Outcome};
 use crate::value::{Native, TableId, Value};
+use crate::{base, functions, json, math, msgpack, redis, strings, structs, tables};
 
 /// The globals besides the functions of [`base`], and `KEYS` and `ARGV`.
 const NAMES: [&str; 9] =
@@ -39,7 +39,7 @@ pub(crate) fn string_metatable(vm: &mut Machine<'_>) -> Outcome<TableId> {
 }
 
 /// A read-only table of functions.
-pub(super) fn library(vm: &mut Machine<'_>, functions: &'static [Native]) -> Outcome<TableId> {
+pub(crate) fn library(vm: &mut Machine<'_>, functions: &'static [Native]) -> Outcome<TableId> {
     let table = vm.new_table()?;
     vm.edit(table, |it, _| it.is_readonly = true)?;
     functions.iter().try_for_each(|it| vm.define(table, it.0, Value::Native(it)))?;
@@ -47,7 +47,7 @@ pub(super) fn library(vm: &mut Machine<'_>, functions: &'static [Native]) -> Out
 }
 
 /// Makes reading a missing field an error.
-pub(super) fn guard(vm: &mut Machine<'_>, table: TableId) -> Outcome<()> {
+pub(crate) fn guard(vm: &mut Machine<'_>, table: TableId) -> Outcome<()> {
     let metatable = library(vm, &GUARD)?;
     vm.edit(table, |it, _| it.metatable = Some(metatable))
 }

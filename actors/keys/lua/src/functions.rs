@@ -1,12 +1,11 @@
 //! The body of a library. It sees no global but `redis`, and that only to register functions and to log.
 
-use super::arguments::{Arguments, Results};
-use super::globals;
-use super::redis::{self, refuse};
 use crate::api::Function;
+use crate::arguments::{Arguments, Results};
 use crate::machine::{Machine, Outcome};
-use crate::shebang;
+use crate::redis::{self, refuse};
 use crate::value::{Native, TableId, Text, Value};
+use crate::{globals, shebang};
 
 static FUNCTIONS: &[Native] = &[("log", redis::log), ("register_function", register)];
 
@@ -30,7 +29,7 @@ pub(crate) fn load(vm: &mut Machine<'_>, body: &Value) -> Outcome<()> {
     vm.define(vm.globals, "redis", Value::Nil)
 }
 
-pub(super) fn library(vm: &mut Machine<'_>) -> Outcome<TableId> {
+pub(crate) fn library(vm: &mut Machine<'_>) -> Outcome<TableId> {
     let table = redis::library(vm, FUNCTIONS)?;
     globals::guard(vm, table)?;
     Ok(table)

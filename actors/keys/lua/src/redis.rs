@@ -2,13 +2,12 @@
 
 use resp::{Protocol, Reply};
 
-use super::arguments::{Arguments, Results, one};
-use super::{convert, globals};
 use crate::api::{Function, sha1_hex};
+use crate::arguments::{Arguments, Results, one};
 use crate::machine::{Fault, Machine, Outcome};
 use crate::meter::STEP_BYTES;
-use crate::number;
 use crate::value::{Native, TableId, Value};
+use crate::{convert, globals, number};
 
 /// What a command costs, besides its words and its reply.
 const COMMAND_STEPS: usize = 80;
@@ -28,7 +27,7 @@ const CONSTANTS: [(&str, i64); 10] = [
     ("REPL_ALL", 3),
 ];
 
-pub(super) static FUNCTIONS: &[Native] = &[
+pub(crate) static FUNCTIONS: &[Native] = &[
     ("call", |vm, it| match command(vm, it)? {
         Reply::Error(text) => Err(vm.error_reply(&text)),
         reply => one(convert::from_reply(vm, reply)?),
@@ -59,7 +58,7 @@ pub(crate) struct State {
     pub(crate) functions: Vec<(Function, Value)>,
 }
 
-pub(super) fn library(vm: &mut Machine<'_>, functions: &'static [Native]) -> Outcome<TableId> {
+pub(crate) fn library(vm: &mut Machine<'_>, functions: &'static [Native]) -> Outcome<TableId> {
     let table = globals::library(vm, functions)?;
     CONSTANTS.iter().try_for_each(|(name, value)| vm.define(table, name, *value))?;
     vm.define(table, "REDIS_VERSION", vm.string("7.0.15")?)?;
@@ -102,7 +101,7 @@ fn misused(vm: &mut Machine<'_>) -> Results {
 }
 
 /// Checks its arguments, and writes nothing.
-pub(super) fn log(vm: &mut Machine<'_>, it: &Arguments) -> Results {
+pub(crate) fn log(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     match vm.to_number(&it.get(0)).map(|it| it as i64) {
         _ if it.values.len() < 2 => Err(refuse(vm, "redis.log() requires two arguments or more.")),
         None => Err(refuse(vm, "First argument must be a number (log level).")),
@@ -142,6 +141,6 @@ fn sha1(vm: &mut Machine<'_>, it: &Arguments) -> Results {
     one(vm.string(sha1_hex(bytes))?)
 }
 
-pub(super) fn refuse(vm: &mut Machine<'_>, message: &str) -> Fault {
+pub(crate) fn refuse(vm: &mut Machine<'_>, message: &str) -> Fault {
     vm.error_reply(&format!("ERR {message}"))
 }
