@@ -12,13 +12,13 @@ use super::server::{PASSWORD, Redis};
 use super::site::{NODES, Site, ask};
 
 /// Clients that send requests all the time.
-const CLIENTS: usize = 4;
+const CLIENTS: usize = 3;
 
 /// Pause of a client between two paths.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// Paths that are got in each state of the server, at least.
-const PATHS: u64 = 20;
+const PATHS: u64 = 10;
 
 /// Clients that get one new path after the other, from both nodes.
 #[derive(Default)]

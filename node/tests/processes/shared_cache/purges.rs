@@ -5,7 +5,7 @@ use std::thread::scope;
 use actors::purges::api::PURGES_MAX;
 use redis::cmd;
 use serde_json::json;
-use testkit::wait_until;
+use testkit::{by_day_or_night, wait_until};
 
 use super::server::Redis;
 use super::site::Site;
@@ -77,8 +77,9 @@ fn purges_hold_after_a_restart(site: &mut Site) {
     site.fetch("n1", "/old/a");
     site.fetch("n1", "/kept/b");
     site.order(&json!({ "tag": "old" }));
-    // The log no longer has that purge after these.
-    let order = || (0..PURGES_MAX / OPERATORS).for_each(|_| site.order(&json!({ "tag": "other" })));
+    // At night so many follow that the log no longer has that purge.
+    let each = by_day_or_night(1, PURGES_MAX / OPERATORS);
+    let order = || (0..each).for_each(|_| site.order(&json!({ "tag": "other" })));
     scope(|scope| (0..OPERATORS).for_each(|_| drop(scope.spawn(order))));
     site.purge(&json!({ "tag": "other" }));
     assert_eq!(site.get("n2", "/kept/b").source(), "shared");

@@ -49,7 +49,6 @@ impl Site {
                 .env("ROOST_SHARED_CACHE", format!("{{{settings}}}"));
             configure(command);
         });
-        cluster.settle();
         Self { cluster, gate }
     }
 
