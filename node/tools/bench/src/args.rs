@@ -25,6 +25,7 @@ use super::served::failover::Failover;
 use super::served::feed::Feed;
 use super::served::files::Files;
 use super::served::jobs::Jobs;
+use super::served::keys::Keys;
 use super::served::limits::Limits;
 use super::served::restart::Restart;
 use super::served::rolling::Rolling;
@@ -62,6 +63,7 @@ Examples:
   roost bench failover --spawn 3
   roost bench feed --spawn 3 --follows follows.txt --people-max 1000
   roost bench jobs --spawn 3
+  roost bench keys --spawn 3
   roost bench limits --spawn 3
   roost bench push
   roost bench restart --spawn 3 --data 1024
@@ -125,6 +127,10 @@ enum What {
     /// Rate of small jobs, and time from enqueueing to start.
     #[command(after_help = OF_JOBS)]
     Jobs(Jobs),
+    /// Key-value stores over the Redis protocol, compared with `redis-server`: durable writes, a cache, keys with an
+    /// expiry, a list as a queue.
+    #[command(after_help = OF_KEYS)]
+    Keys(Keys),
     /// Accuracy of rate limits that all nodes share: sends more than a rule allows, and counts what passes.
     #[command(after_help = OF_LIMITS)]
     Limits(Limits),
@@ -215,6 +221,13 @@ const OF_JOBS: &str = "\
 Examples:
   roost bench jobs --spawn 3
   roost bench jobs --spawn 3 --count 1000000 --single 10";
+
+const OF_KEYS: &str = "\
+Examples:
+  roost bench keys --spawn 3
+  roost bench keys --spawn 3 --scenarios durable,volatile --layout sharded
+  roost bench keys --spawn 3 --scenarios queue --items 1000000 --backlog 100000";
+
 const OF_LIMITS: &str = "\
 Examples:
   roost bench limits --spawn 3
@@ -351,6 +364,7 @@ impl What {
             Self::Feed(feed) => feed.run(progress).boxed_local(),
             Self::Files(files) => files.run(progress).boxed_local(),
             Self::Jobs(jobs) => jobs.run(progress).boxed_local(),
+            Self::Keys(keys) => keys.run(progress).boxed_local(),
             Self::Limits(limits) => limits.run(progress).boxed_local(),
             Self::Restart(restart) => restart.run(progress).boxed_local(),
             Self::Rolling(rolling) => rolling.run(progress).boxed_local(),

@@ -9,6 +9,7 @@
 //! - [`feed`]: how quickly posts reach the sockets of all followers
 //! - [`files`]: how quickly it stores and reads objects
 //! - [`jobs`]: how many small jobs it runs, and how soon one begins
+//! - [`keys`]: how quick its key-value stores are, beside Redis
 //! - [`limits`]: how many requests pass a rate limit that all nodes share
 //! - [`restart`]: how long a node with much data takes to be back, and what clients notice
 //! - [`rolling`]: whether sockets miss anything while nodes restart, and how soon they resume
@@ -40,6 +41,7 @@ pub mod failover;
 pub mod feed;
 pub mod files;
 pub mod jobs;
+pub mod keys;
 pub mod limits;
 pub mod restart;
 pub mod rolling;

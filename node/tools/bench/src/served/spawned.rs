@@ -43,8 +43,13 @@ struct Places {
 }
 
 impl Spawned {
-    /// Starts `nodes` nodes, and waits until they serve.
-    pub(super) async fn start(program: PathBuf, nodes: u16, shards: u32) -> io::Result<Self> {
+    /// Starts `nodes` nodes with more environment variables, and waits until they serve.
+    pub(super) async fn start(
+        program: PathBuf,
+        nodes: u16,
+        shards: u32,
+        variables: &[(&str, &str)],
+    ) -> io::Result<Self> {
         let folder = Scratch::new()?;
         let mut dev = Command::new(&program)
             .args(["dev", "--listen", "127.0.0.1:0", "--data"])
@@ -52,6 +57,7 @@ impl Spawned {
             .args(["--nodes", &nodes.to_string(), "--shards", &shards.to_string()])
             // People are made to publish, not to be hard to impersonate.
             .envs([("ROOST_ARGON2_MEMORY_KIB", "8"), ("ROOST_ARGON2_ITERATIONS", "1")])
+            .envs(variables.iter().copied())
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .spawn()

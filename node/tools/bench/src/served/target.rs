@@ -39,6 +39,9 @@ pub(super) struct Target {
     /// The roost program that the temporary cluster runs, to compare builds [default: this one]
     #[arg(long, value_name = "FILE", requires = "spawn")]
     program: Option<PathBuf>,
+    /// Environment variables of the temporary cluster.
+    #[arg(skip)]
+    variables: Vec<(&'static str, &'static str)>,
 }
 
 /// A cluster that answers.
@@ -72,6 +75,13 @@ pub(crate) enum ServedError {
 }
 
 impl Target {
+    /// The same target, with one more environment variable if it is started.
+    pub(super) fn with_variable(&self, name: &'static str, value: &'static str) -> Self {
+        let mut target = self.clone();
+        target.variables.push((name, value));
+        target
+    }
+
     /// Starts an etcd cluster instead, if one is to be started, and yields where it serves.
     pub(super) async fn open_etcd(
         &self,
@@ -104,7 +114,7 @@ impl Target {
             Some(count) => {
                 progress.begin(format!("starting {}", nodes(count)));
                 let program = self.program.clone().map_or_else(std::env::current_exe, Ok)?;
-                Some(Spawned::start(program, count, self.shards).await?)
+                Some(Spawned::start(program, count, self.shards, &self.variables).await?)
             }
             None => None,
         };

@@ -1,0 +1,290 @@
+//! Scenarios of `roost bench keys`. Each has a cluster of its own.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, ValueEnum};
+use tokio::time::Instant;
+
+use super::connection::Endpoint;
+use super::load::{Clients, LIST, Load, Operation, Until};
+use super::redis::Redis;
+use super::stores::Stores;
+use crate::figure::{Figure, as_float};
+use crate::progress::Progress;
+use crate::served::latency::Sorted;
+use crate::served::target::{ServedError, Target};
+
+/// How long nothing is measured at the start of a round.
+const WARM_UP: Duration = Duration::from_millis(500);
+
+/// The step in which the CPU time of a process is counted.
+const CPU_TICK: Duration = Duration::from_millis(10);
+
+/// Measures stores through their Redis ports.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Keys {
+    #[command(flatten)]
+    target: Target,
+    /// What is measured.
+    #[arg(
+        long,
+        value_enum,
+        value_delimiter = ',',
+        default_value = "durable,volatile,expiry,queue"
+    )]
+    scenarios: Vec<Scenario>,
+    /// The Redis that `durable` and `volatile` compare with.
+    #[arg(long, value_name = "FILE", default_value = "redis-server")]
+    redis_server: PathBuf,
+    /// Layout of the stores.
+    #[arg(long, default_value = "single", value_parser = ["single", "sharded"])]
+    layout: String,
+    /// Connections, spread evenly over the nodes.
+    #[arg(long, value_name = "NUMBER", default_value_t = 50,
+          value_parser = clap::value_parser!(u16).range(1..=1_000))]
+    clients: u16,
+    /// Commands in a pipeline; `durable` sends one at a time.
+    #[arg(long, value_name = "NUMBER", default_value_t = 16,
+          value_parser = clap::value_parser!(u64).range(1..=256))]
+    pipeline: u64,
+    /// Size of a value in bytes.
+    #[arg(long, value_name = "BYTES", default_value_t = 64,
+          value_parser = clap::value_parser!(u16).range(1..=4096))]
+    value_bytes: u16,
+    /// Number of repetitions; figures are their medians.
+    #[arg(long, value_name = "NUMBER", default_value_t = 3,
+          value_parser = clap::value_parser!(u8).range(1..=100))]
+    rounds: u8,
+    /// Duration of a round, for each case.
+    #[arg(long, value_name = "SECONDS", default_value_t = 3,
+          value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    seconds: u64,
+    /// Number of keys of `durable` and `volatile`.
+    #[arg(long = "keys", value_name = "NUMBER", default_value_t = 100_000,
+          value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
+    key_count: u64,
+    /// Number of keys of `expiry`, in each of two stores.
+    #[arg(long, value_name = "NUMBER", default_value_t = 1_000_000,
+          value_parser = clap::value_parser!(u64).range(1..=100_000_000))]
+    expiring: u64,
+    /// How long `expiry` lets the cluster settle, and then measures it.
+    #[arg(long, value_name = "SECONDS", default_value_t = 10,
+          value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    idle_seconds: u64,
+    /// Number of items that pass through the list of `queue` before it is measured again.
+    #[arg(long, value_name = "NUMBER", default_value_t = 10_000_000,
+          value_parser = clap::value_parser!(u64).range(1..=1_000_000_000))]
+    items: u64,
+    /// Number of items that wait in that list when it is measured last.
+    #[arg(long, value_name = "NUMBER", default_value_t = 1_000_000,
+          value_parser = clap::value_parser!(u64).range(1..=1_000_000_000))]
+    backlog: u64,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Scenario {
+    /// SET in a durable store, in turn with a Redis primary and two replicas (appendfsync always, WAIT 1).
+    Durable,
+    /// Pipelined GET and SET in a volatile store, in turn with one Redis without persistence.
+    Volatile,
+    /// CPU time and commits of an idle cluster, without and with keys that expire in a day.
+    Expiry,
+    /// Pipelined LPUSH and RPOP on a durable list: at first, after many items, and with a backlog.
+    Queue,
+}
+
+/// A server under a load.
+struct Subject<'a> {
+    case: String,
+    endpoint: &'a Endpoint,
+    load: Load,
+    /// CPU time of all its processes.
+    cpu: &'a dyn Fn() -> Duration,
+}
+
+/// One measurement of a subject.
+struct Round {
+    rate: f64,
+    rate_per_cpu: f64,
+    errors: u64,
+    took: Sorted,
+}
+
+type Measured = Result<Vec<Figure>, ServedError>;
+
+impl Keys {
+    /// Measures each scenario.
+    pub(crate) async fn run(&self, progress: &Progress) -> Measured {
+        let mut figures = Vec::new();
+        for scenario in &self.scenarios {
+            let stores = Stores::start(&self.target, &self.layout, progress).await?;
+            figures.extend(match scenario {
+                Scenario::Durable => self.durable(&stores, progress).await?,
+                Scenario::Volatile => self.volatile(&stores, progress).await?,
+                Scenario::Expiry => self.expiry(&stores, progress).await?,
+                Scenario::Queue => self.queue(&stores, progress).await?,
+            });
+        }
+        Ok(figures)
+    }
+
+    async fn durable(&self, stores: &Stores, progress: &Progress) -> Measured {
+        let (redis, primary) = Redis::durable(&self.redis_server).await?;
+        let store = stores.durable().await?;
+        let load = |operation| Load { depth: 1, ..self.load(operation) };
+        let (of_roost, of_redis) = (|| stores.cpu(), || redis.cpu());
+        let pair = [
+            Subject::new("durable set roost", &store, load(Operation::Set), &of_roost),
+            Subject::new("durable set redis", &primary, load(Operation::SetAndWait), &of_redis),
+        ];
+        self.compare(pair, progress).await
+    }
+
+    async fn volatile(&self, stores: &Stores, progress: &Progress) -> Measured {
+        let (redis, server) = Redis::volatile(&self.redis_server).await?;
+        let store = stores.volatile().await?;
+        progress.begin(format!("writing {} keys", self.key_count));
+        for endpoint in [&store, &server] {
+            self.send(endpoint, self.load(Operation::Set), self.key_count).await?;
+        }
+        let (of_roost, of_redis) = (|| stores.cpu(), || redis.cpu());
+        let mut figures = Vec::new();
+        for (name, operation) in [("get", Operation::Get), ("set", Operation::Set)] {
+            let load = self.load(operation);
+            let pair = [
+                Subject::new(&format!("volatile {name} roost"), &store, load, &of_roost),
+                Subject::new(&format!("volatile {name} redis"), &server, load, &of_redis),
+            ];
+            figures.extend(self.compare(pair, progress).await?);
+        }
+        Ok(figures)
+    }
+
+    async fn expiry(&self, stores: &Stores, progress: &Progress) -> Measured {
+        let both = [("durable", stores.durable().await?), ("both", stores.volatile().await?)];
+        let mut figures = self.idle("expiry empty", stores, progress).await?;
+        for (name, store) in both {
+            progress.begin(format!("writing {} keys with an expiry", self.expiring));
+            let load = Load { key_count: self.expiring, ..self.load(Operation::SetExpiring) };
+            self.send(&store, load, self.expiring).await?;
+            let case = format!("expiry {name}");
+            figures.extend(self.idle(&case, stores, progress).await?);
+            figures.push(figure(&case, "keys", count(&store, &["DBSIZE"]).await?, "1"));
+        }
+        Ok(figures)
+    }
+
+    async fn queue(&self, stores: &Stores, progress: &Progress) -> Measured {
+        let (store, cpu) = (stores.durable().await?, || stores.cpu());
+        let load = Load { depth: self.pipeline.div_ceil(2), ..self.load(Operation::PushAndPop) };
+        let phases = [
+            ("queue new", load, 0),
+            ("queue used", load, self.items),
+            ("queue backlog", self.load(Operation::Push), self.backlog),
+        ];
+        let mut figures = Vec::new();
+        for (case, before, items) in phases {
+            progress.begin(format!("{case}: sending {items} items"));
+            self.send(&store, before, items).await?;
+            let (subject, mut rounds) = (Subject::new(case, &store, load, &cpu), Vec::new());
+            for _ in 0..self.rounds {
+                rounds.push(self.round(&subject, progress).await?);
+            }
+            figures.extend(medians(case, &rounds));
+            figures.push(figure(case, "length", count(&store, &["LLEN", LIST]).await?, "1"));
+        }
+        Ok(figures)
+    }
+
+    fn load(&self, operation: Operation) -> Load {
+        let (depth, key_count, value_bytes) = (self.pipeline, self.key_count, self.value_bytes);
+        Load { operation, depth, key_count, value_bytes }
+    }
+
+    /// Sends so many operations without measuring them.
+    async fn send(&self, to: &Endpoint, load: Load, count: u64) -> Result<(), ServedError> {
+        Clients::connect(to, self.clients).await?.run(load, Until::Sent(count)).await?;
+        Ok(())
+    }
+
+    /// Measures roost and Redis in turn. A share is the median of the ratios within each round.
+    async fn compare(&self, [roost, redis]: [Subject<'_>; 2], progress: &Progress) -> Measured {
+        let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+        for _ in 0..self.rounds {
+            ours.push(self.round(&roost, progress).await?);
+            theirs.push(self.round(&redis, progress).await?);
+        }
+        let share = |metric, of: fn(&Round) -> f64| {
+            let ratios = ours.iter().zip(&theirs).map(|(ours, theirs)| of(ours) / of(theirs));
+            figure(&roost.case, metric, 100.0 * median(ratios), "%")
+        };
+        let shares = [share("share", |it| it.rate), share("share_per_cpu", |it| it.rate_per_cpu)];
+        Ok([&medians(&roost.case, &ours)[..], &shares, &medians(&redis.case, &theirs)].concat())
+    }
+
+    async fn round(&self, of: &Subject<'_>, progress: &Progress) -> Result<Round, ServedError> {
+        progress.begin(format!("{}: measuring", of.case));
+        let mut clients = Clients::connect(of.endpoint, self.clients).await?;
+        let warm_up = clients.run(of.load, Until::Elapsed(WARM_UP)).await?;
+        let (began, before) = (Instant::now(), (of.cpu)());
+        let tally = clients.run(of.load, Until::Elapsed(Duration::from_secs(self.seconds))).await?;
+        let (elapsed, cpu) = (began.elapsed(), (of.cpu)().saturating_sub(before));
+        Ok(Round {
+            rate: as_float(tally.done) / elapsed.as_secs_f64(),
+            rate_per_cpu: as_float(tally.done) / cpu.max(CPU_TICK).as_secs_f64(),
+            errors: warm_up.errors + tally.errors,
+            took: tally.took.sorted(),
+        })
+    }
+
+    /// Measures the cluster while no client is connected.
+    async fn idle(&self, case: &str, stores: &Stores, progress: &Progress) -> Measured {
+        let duration = Duration::from_secs(self.idle_seconds);
+        progress.sleep(format!("{case}: settling"), duration).await;
+        let (commits, before) = (stores.commits().await?, stores.cpu());
+        progress.sleep(format!("{case}: measuring"), duration).await;
+        let cpu = stores.cpu().saturating_sub(before).div_duration_f64(duration);
+        let commits = as_float(stores.commits().await?.saturating_sub(commits));
+        Ok(vec![
+            figure(case, "idle_cpu", 100.0 * cpu, "% of a core"),
+            figure(case, "idle_commits", commits / duration.as_secs_f64(), "1/s"),
+        ])
+    }
+}
+
+impl<'a> Subject<'a> {
+    fn new(case: &str, endpoint: &'a Endpoint, load: Load, cpu: &'a dyn Fn() -> Duration) -> Self {
+        Self { case: case.to_owned(), endpoint, load, cpu }
+    }
+}
+
+/// The reply of a command that counts something.
+async fn count(store: &Endpoint, command: &[&str]) -> Result<f64, ServedError> {
+    let count = store.connect(0).await?.call(command).await?;
+    count.map(as_float).ok_or_else(|| ServedError::Other(format!("{command:?} gives no number")))
+}
+
+/// The figures of a case: medians of its rounds, and the sum of their errors.
+fn medians(case: &str, rounds: &[Round]) -> Vec<Figure> {
+    let of = |value: fn(&Round) -> f64| median(rounds.iter().map(value));
+    vec![
+        figure(case, "rate", of(|it| it.rate), "1/s"),
+        figure(case, "rate_per_cpu", of(|it| it.rate_per_cpu), "1/CPU s"),
+        figure(case, "p50_ms", of(|it| it.took.ms(500)), "ms"),
+        figure(case, "p99_ms", of(|it| it.took.ms(990)), "ms"),
+        figure(case, "p999_ms", of(|it| it.took.ms(999)), "ms"),
+        figure(case, "errors", as_float(rounds.iter().map(|it| it.errors).sum()), "1"),
+    ]
+}
+
+/// The median of at least one value.
+fn median(values: impl Iterator<Item = f64>) -> f64 {
+    let mut values: Vec<_> = values.collect();
+    values.sort_by(f64::total_cmp);
+    values[(values.len() - 1) / 2].midpoint(values[values.len() / 2])
+}
+
+fn figure(case: &str, metric: &'static str, value: f64, unit: &'static str) -> Figure {
+    Figure { case: case.to_owned(), ..Figure::new("keys", metric, value, unit) }
+}

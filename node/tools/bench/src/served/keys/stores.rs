@@ -1,0 +1,99 @@
+//! A temporary cluster with the Redis port of each node open, and its stores.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use axum::http::Method;
+use boot::world;
+use client::api::{Api, Call};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::connection::Endpoint;
+use crate::progress::Progress;
+use crate::served::map::Copies;
+use crate::served::operator::Operator;
+use crate::served::spawned::Spawned;
+use crate::served::target::{ServedError, Target};
+
+/// Memory of a volatile store, in bytes: so much that nothing is evicted.
+const MEMORY_BYTES: u64 = 1 << 40;
+
+/// The cluster.
+pub(super) struct Stores {
+    spawned: Spawned,
+    token: String,
+    addresses: Vec<SocketAddr>,
+    layout: String,
+}
+
+/// The body of `/v1/operator/store-ports`.
+#[derive(Deserialize)]
+struct Ports {
+    ports: Vec<Port>,
+}
+
+#[derive(Deserialize)]
+struct Port {
+    address: SocketAddr,
+}
+
+impl Stores {
+    /// Starts a cluster whose stores will have this layout.
+    pub(super) async fn start(
+        target: &Target,
+        layout: &str,
+        progress: &Progress,
+    ) -> Result<Self, ServedError> {
+        let target = target.with_variable("ROOST_STORES", r#"{listen = "127.0.0.1:0"}"#);
+        let (cluster, spawned) = target.spawn("their CPU time is measured", progress).await?;
+        let urls = spawned.urls();
+        let Ports { ports } = Operator::new(&urls[0], &cluster.token)?.get("store-ports").await?;
+        if ports.len() != urls.len() {
+            let (open, all) = (ports.len(), urls.len());
+            return Err(ServedError::Other(format!("{open} of {all} nodes have a Redis port")));
+        }
+        let addresses = ports.into_iter().map(|it| it.address).collect();
+        Ok(Self { spawned, token: cluster.token, addresses, layout: layout.to_owned() })
+    }
+
+    /// Creates the durable store.
+    pub(super) async fn durable(&self) -> Result<Endpoint, ServedError> {
+        self.create("durable", None).await
+    }
+
+    /// Creates the volatile store.
+    pub(super) async fn volatile(&self) -> Result<Endpoint, ServedError> {
+        self.create("volatile", Some(MEMORY_BYTES)).await
+    }
+
+    /// CPU time of all nodes.
+    pub(super) fn cpu(&self) -> Duration {
+        self.spawned.used().cpu
+    }
+
+    /// Entries that the logs of all shards have committed.
+    pub(super) async fn commits(&self) -> Result<u64, ServedError> {
+        Ok(Copies::ask(&self.spawned.urls(), &self.token).await?.led.values().sum())
+    }
+
+    /// Creates a store that is named after its durability, and an access key.
+    async fn create(&self, name: &str, memory_bytes: Option<u64>) -> Result<Endpoint, ServedError> {
+        let store = json!({
+            "store": name,
+            "layout": self.layout,
+            "durability": name,
+            "memory_bytes_max": memory_bytes,
+        });
+        self.post("/v1/stores".to_owned(), store).await?;
+        let mut key = self.post(format!("/v1/stores/{name}/access-keys"), json!({})).await?;
+        let secret: String = serde_json::from_value(key["secret"].take())?;
+        Ok(Endpoint { addresses: self.addresses.clone(), secret: Some(secret) })
+    }
+
+    async fn post(&self, path: String, body: Value) -> Result<Value, ServedError> {
+        let (token, key) = (Some(self.token.clone()), world::id().to_string());
+        let call = Call { method: Method::POST, path, token, key, body: Some(body) };
+        Ok(Api::any(&self.spawned.urls())?.send(&call).await?)
+    }
+}
