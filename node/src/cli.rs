@@ -11,6 +11,7 @@ use client::operate::jobs::Jobs;
 use client::operate::moves::Moves;
 use client::operate::shards::Shards;
 use client::operate::status::Status;
+use client::operate::stores::Stores;
 use client::operate::token::Token;
 use import::Import;
 use server::commands::dev::Dev;
@@ -57,6 +58,8 @@ enum Command {
     Shards(Shards),
     /// Shows the status of the nodes of a cluster and a summary of its shards.
     Status(Status),
+    /// Shows key-value stores; creates, changes and deletes them and their access keys.
+    Stores(Stores),
     /// Prints the operator token.
     Token(Token),
     #[command(flatten)]
@@ -84,6 +87,7 @@ impl Cli {
             Command::Node(node) => node.run().await?,
             Command::Shards(shards) => shards.run().await?,
             Command::Status(status) => status.run().await?,
+            Command::Stores(stores) => stores.run().await?,
             Command::Token(token) => token.run()?,
         }
         Ok(())

@@ -1,6 +1,6 @@
 //! Shared options of operator commands, and their requests.
 
-use axum::http::Method;
+use axum::http::{Method, Uri};
 use boot::world;
 use clap::Args;
 use serde::de::DeserializeOwned;
@@ -62,10 +62,26 @@ impl Asking {
         name: &str,
         body: Option<Value>,
     ) -> Result<Value, OperateError> {
+        self.request(method, format!("/v1/operator/{name}"), body).await
+    }
+
+    /// The host of the node that is asked; empty if its address is invalid.
+    pub(super) fn host(&self) -> String {
+        let uri = self.to.parse::<Uri>().ok();
+        uri.as_ref().and_then(Uri::host).unwrap_or_default().to_owned()
+    }
+
+    /// Sends a request to any path, as the operator.
+    pub(super) async fn request(
+        &self,
+        method: Method,
+        path: String,
+        body: Option<Value>,
+    ) -> Result<Value, OperateError> {
         let token = self.proof.token()?;
         let call = Call {
             method,
-            path: format!("/v1/operator/{name}"),
+            path,
             token: Some(token.text().to_owned()),
             key: world::id().to_string(),
             body,

@@ -6,6 +6,7 @@
 //! - [`blobs`]: `roost blobs`: copies of blobs, and their move to another store
 //! - [`jobs`]: `roost jobs`: the job queues
 //! - [`consumers`]: `roost consumers`: the consumers of events
+//! - [`stores`]: `roost stores`: key-value stores and their access keys
 //! - [`files`]: `roost files`: the files of an account
 //! - [`finalize`]: `roost finalize`: the end of an upgrade
 //! - [`token`]: `roost token`: the operator token
@@ -26,5 +27,6 @@ mod progress;
 pub mod proof;
 pub mod shards;
 pub mod status;
+pub mod stores;
 mod table;
 pub mod token;

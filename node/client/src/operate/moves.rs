@@ -182,7 +182,7 @@ impl Move {
 }
 
 /// Takes a text that is one part of a path.
-fn word(text: &str) -> Result<String, &'static str> {
+pub(super) fn word(text: &str) -> Result<String, &'static str> {
     let is_plain = text.chars().all(|it| it.is_ascii_alphanumeric() || ".-_".contains(it));
     (is_plain && !text.is_empty())
         .then(|| text.to_owned())

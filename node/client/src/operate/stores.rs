@@ -1,0 +1,325 @@
+//! `roost stores`: key-value stores and their access keys.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+
+use axum::http::Method;
+use clap::{Args, Subcommand};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::asking::{Asking, OperateError};
+use super::moves::word;
+use super::progress::{print, read};
+use super::table::{Table, bytes, or_dash};
+
+const PATH: &str = "/v1/stores";
+
+/// Shows the key-value stores of a cluster; creates, changes and deletes them and their access keys.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+pub struct Stores {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  roost stores
+  roost stores create jobs
+  roost stores create cache --durability volatile --memory-mib 1024
+  roost stores create-key jobs --label workers
+
+A volatile store counts hits, misses and evictions from the last change of its leaders.";
+
+#[derive(Clone, Debug, Subcommand)]
+enum Command {
+    /// Creates a store. Its layout and its durability never change.
+    #[command(after_help = "Examples:\n  roost stores create jobs\n  \
+        roost stores create cache --layout sharded --durability volatile --eviction lfu")]
+    Create {
+        #[command(flatten)]
+        of: OfStore,
+        /// `single`: transactions and scripts span all keys. `sharded`: the hash slots of Redis Cluster, over all shards.
+        #[arg(long, default_value = "single", value_parser = ["single", "sharded"])]
+        layout: String,
+        /// `durable`: writes are synced on a majority. `volatile`: a cache in the leader's memory.
+        #[arg(long, default_value = "durable", value_parser = ["durable", "volatile"])]
+        durability: String,
+        #[command(flatten)]
+        budget: Budget,
+    },
+    /// Changes the memory or the eviction policy of a volatile store.
+    #[command(after_help = "Examples:\n  roost stores set cache --memory-mib 2048")]
+    #[command(mut_group("Budget", |it| it.required(true)))]
+    Set {
+        #[command(flatten)]
+        of: OfStore,
+        #[command(flatten)]
+        budget: Budget,
+    },
+    /// Deletes a store with all its keys. Cannot be undone.
+    #[command(after_help = "Examples:\n  roost stores delete cache")]
+    Delete(OfStore),
+    /// Creates an access key, and prints its secret and the URLs for Redis clients. The secret is never shown again.
+    #[command(after_help = "Examples:\n  roost stores create-key jobs --label workers\n  \
+        roost stores create-key cache --read-only --json")]
+    CreateKey {
+        #[command(flatten)]
+        of: OfStore,
+        /// What the key is for.
+        #[arg(long, value_name = "TEXT")]
+        label: Option<String>,
+        /// The key can only read.
+        #[arg(long)]
+        read_only: bool,
+    },
+    /// Lists the access keys of a store.
+    #[command(after_help = "Examples:\n  roost stores list-keys jobs")]
+    ListKeys(OfStore),
+    /// Deletes an access key. Its connections end within seconds.
+    #[command(after_help = "Examples:\n  roost stores delete-key jobs 0000000000000g000000000001")]
+    DeleteKey {
+        #[command(flatten)]
+        of: OfStore,
+        /// The id of the key.
+        #[arg(value_parser = word)]
+        id: String,
+    },
+}
+
+#[derive(Args, Clone, Debug)]
+struct OfStore {
+    /// Name of the store: a-z, 0-9 and hyphens.
+    #[arg(value_parser = word)]
+    store: String,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+#[derive(Args, Clone, Debug)]
+struct Budget {
+    /// Memory of a volatile store, on all nodes together; a new one has 256 by default.
+    #[arg(long, value_name = "MIB")]
+    memory_mib: Option<u32>,
+    /// Which keys a full volatile store evicts: the least recently used (the default of a new one), the least
+    /// frequently used, or those that expire first.
+    #[arg(long, value_parser = ["lru", "lfu", "expiry"])]
+    eviction: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct StoreView {
+    store: String,
+    layout: String,
+    durability: String,
+    memory_bytes_max: Option<u64>,
+    eviction: Option<String>,
+    usage: Option<Usage>,
+}
+
+#[derive(Deserialize)]
+struct Usage {
+    keys: u64,
+    memory_bytes: u64,
+    hits: u64,
+    misses: u64,
+    evicted_keys: u64,
+}
+
+#[derive(Deserialize)]
+struct AccessKey {
+    id: String,
+    label: String,
+    is_read_only: bool,
+    created_at: String,
+}
+
+#[derive(Deserialize)]
+struct CreatedKey {
+    id: String,
+    secret: String,
+}
+
+#[derive(Deserialize)]
+struct Port {
+    address: SocketAddr,
+}
+
+impl Stores {
+    /// Does what the command says.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        match self.command {
+            None => list(&self.asking).await,
+            Some(Command::Create { of, layout, durability, budget }) => {
+                let mut body = budget.body();
+                body["store"] = of.store.as_str().into();
+                (body["layout"], body["durability"]) = (layout.into(), durability.into());
+                of.show(&of.asking.request(Method::POST, PATH.to_owned(), Some(body)).await?)
+            }
+            Some(Command::Set { of, budget }) => {
+                of.show(&of.send(Method::PUT, "", Some(budget.body())).await?)
+            }
+            Some(Command::Delete(of)) => of.delete("", "The store is deleted.").await,
+            Some(Command::CreateKey { of, label, read_only }) => {
+                let label = label.unwrap_or_default();
+                of.create_key(json!({ "label": label, "is_read_only": read_only })).await
+            }
+            Some(Command::ListKeys(of)) => of.list_keys().await,
+            Some(Command::DeleteKey { of, id }) => {
+                of.delete(&format!("/access-keys/{id}"), "The access key is deleted.").await
+            }
+        }
+    }
+}
+
+impl OfStore {
+    async fn create_key(&self, body: Value) -> Result<(), OperateError> {
+        // First, so that no secret is lost if this fails.
+        let ports = self.asking.send(Method::GET, "store-ports", None).await?;
+        let ports: Vec<Port> = read(&ports["ports"])?;
+        let mut answer = self.send(Method::POST, "/access-keys", Some(body)).await?;
+        let CreatedKey { id, secret } = read(&answer)?;
+
+        let url = |it: &Port| {
+            let address = reachable(it.address, &self.asking.host());
+            format!("redis://{}:{secret}@{address}", self.store)
+        };
+        let urls: BTreeSet<_> = ports.iter().map(url).collect();
+        let mut lines = vec![format!("id      {id}"), format!("secret  {secret}")];
+        lines.extend(urls.iter().map(|it| format!("url     {it}")));
+        lines.push("The secret is not shown again.".to_owned());
+        if urls.is_empty() {
+            lines
+                .push("No node has a Redis port: set `listen` in the section [stores].".to_owned());
+        }
+        answer["urls"] = json!(urls);
+        print(&self.asking, &answer, &lines.join("\n"));
+        Ok(())
+    }
+
+    async fn list_keys(&self) -> Result<(), OperateError> {
+        let answer = self.send(Method::GET, "/access-keys", None).await?;
+        let mut table = Table::new(&["id", "access", "created", "label"]);
+        for key in read::<Vec<AccessKey>>(&answer["access_keys"])? {
+            let access = if key.is_read_only { "read-only" } else { "read-write" };
+            let label = or_dash(&key.label.replace(char::is_control, " "));
+            table.row(vec![key.id, access.to_owned(), key.created_at, label]);
+        }
+        print(&self.asking, &answer, &table.to_string());
+        Ok(())
+    }
+
+    async fn delete(&self, below: &str, done: &str) -> Result<(), OperateError> {
+        print(&self.asking, &self.send(Method::DELETE, below, None).await?, done);
+        Ok(())
+    }
+
+    fn show(&self, store: &Value) -> Result<(), OperateError> {
+        print(&self.asking, store, &store_table(&[read(store)?]));
+        Ok(())
+    }
+
+    /// Sends a request to a path below that of the store.
+    async fn send(
+        &self,
+        method: Method,
+        below: &str,
+        body: Option<Value>,
+    ) -> Result<Value, OperateError> {
+        self.asking.request(method, format!("{PATH}/{}{below}", self.store), body).await
+    }
+}
+
+impl Budget {
+    fn body(&self) -> Value {
+        let memory_bytes = self.memory_mib.map(|it| u64::from(it) << 20);
+        json!({ "memory_bytes_max": memory_bytes, "eviction": self.eviction })
+    }
+}
+
+/// Prints the stores of all pages.
+async fn list(asking: &Asking) -> Result<(), OperateError> {
+    let (mut stores, mut path) = (Vec::new(), Some(format!("{PATH}?limit=50")));
+    while let Some(next) = path {
+        let page = asking.request(Method::GET, next, None).await?;
+        stores.extend(read::<Vec<Value>>(&page["stores"])?);
+        path = page["next"].as_str().map(|it| format!("{PATH}?limit=50&cursor={it}"));
+    }
+    let answer = json!({ "stores": stores });
+    let text = if stores.is_empty() {
+        "There are no stores. Create one with `roost stores create NAME`.".to_owned()
+    } else {
+        store_table(&read::<Vec<_>>(&answer["stores"])?)
+    };
+    print(asking, &answer, &text);
+    Ok(())
+}
+
+fn store_table(stores: &[StoreView]) -> String {
+    let mut table = Table::new(&[
+        "store",
+        "layout",
+        "durability",
+        "keys",
+        "memory",
+        "budget",
+        "hit rate",
+        "eviction",
+        "evicted",
+    ]);
+    for it in stores {
+        let usage = |of: fn(&Usage) -> String| it.usage.as_ref().map_or("?".to_owned(), of);
+        table.row(vec![
+            it.store.clone(),
+            it.layout.clone(),
+            it.durability.clone(),
+            usage(|it| it.keys.to_string()),
+            usage(|it| bytes(it.memory_bytes)),
+            or_dash(&it.memory_bytes_max.map(bytes).unwrap_or_default()),
+            usage(hit_rate),
+            or_dash(it.eviction.as_deref().unwrap_or_default()),
+            usage(|it| it.evicted_keys.to_string()),
+        ]);
+    }
+    let is_complete = stores.iter().all(|it| it.usage.is_some());
+    table.to_string() + if is_complete { "" } else { "?: a shard of the store has no leader.\n" }
+}
+
+fn hit_rate(usage: &Usage) -> String {
+    let per_mille = (usage.hits * 1_000).checked_div(usage.hits + usage.misses);
+    per_mille.map_or("-".to_owned(), |it| format!("{}.{} %", it / 10, it % 10))
+}
+
+/// Where clients find a port. One that listens on all interfaces is at the host that was asked.
+fn reachable(port: SocketAddr, host: &str) -> String {
+    if port.ip().is_unspecified() { format!("{host}:{}", port.port()) } else { port.to_string() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_store_without_a_leader_has_no_figures() {
+        let store = json!([{ "store": "jobs", "layout": "single", "durability": "durable" }]);
+        let text = store_table(&read::<Vec<_>>(&store).unwrap());
+        let row: Vec<_> = text.lines().nth(1).unwrap().split_whitespace().collect();
+        assert_eq!(row, ["jobs", "single", "durable", "?", "?", "-", "?", "-", "?"]);
+        assert!(text.ends_with("has no leader.\n"), "{text}");
+    }
+
+    #[test]
+    fn a_wildcard_address_becomes_the_host_that_was_asked() {
+        let cases = [("0.0.0.0:6379", "a:6379"), ("[::]:1", "a:1"), ("[::1]:1", "[::1]:1")];
+        for (port, expected) in cases {
+            assert_eq!(reachable(port.parse().unwrap(), "a"), expected);
+        }
+    }
+}
