@@ -93,6 +93,20 @@ from_pip() {
     "$tools/venv/bin/pip" install --quiet --disable-pip-version-check --no-compile "${@:3}" >&2
 }
 
+# Few machines have `deb-src` entries, so apt gets a copy of the machine's entries, and package lists of its own.
+from_source() {
+    local folder=$1 apt=$1/.apt file
+    local options=(--quiet=2 -o "Dir::Etc::SourceList=/dev/null" -o "Dir::Etc::SourceParts=$apt/parts")
+    options+=(-o "Dir::State::Lists=$apt/lists" -o "Dir::Cache=$apt/cache")
+    rm -rf "$folder" && mkdir -p "$apt"/{parts,lists/partial,cache} || return
+    for file in /etc/apt/sources.list /etc/apt/sources.list.d/*.{list,sources}; do
+        [[ ! -f $file ]] || sed -E '/^deb-src\s/d; s/^deb\s/deb-src /; s/^Types:.*/Types: deb-src/' "$file" \
+            >"$apt/parts/machine-${file##*/}" || return
+    done
+    (cd "$apt" && apt-get "${options[@]}" update && apt-get "${options[@]}" source --download-only "$3") >&2 &&
+        tar -x -f "$apt"/*.orig.tar.?z -C "$folder" --strip-components=1 --no-same-owner && rm -r "$apt"
+}
+
 from_unpack() {
     local folder=$1 program=$1/$2 package libraries
     shift 2
