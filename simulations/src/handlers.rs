@@ -71,7 +71,7 @@ impl<'a> Rig<'a> {
         let settings = Settings::default();
         let scope = Scope {
             key: &self.key,
-            durability: self.family.durability,
+            durability: self.family.durability(&self.key),
             caller,
             now: self.now,
             shard: 0,

@@ -63,6 +63,22 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.settings().get::<S>()
     }
 
+    /// The same context, for a value that has to own it.
+    pub fn reborrow(&mut self) -> Context<'_, E> {
+        Context::new(self.transaction.reborrow())
+    }
+
+    /// Lets this command write up to [`crate::limits::BULK_BYTES_MAX`], for transactions whose size clients choose.
+    /// Nodes of release 2 may refuse such records.
+    pub fn allow_bulk(&mut self) {
+        self.transaction.allow_bulk();
+    }
+
+    /// What this command has written so far, in bytes, as its limit counts them.
+    pub fn effects_bytes(&self) -> usize {
+        self.transaction.effects_bytes()
+    }
+
     /// Reads a row, this transaction's writes included.
     pub fn get<T: Table>(&self, key: &T::Key) -> Option<T::Row> {
         let row = self.transaction.get(&part_key(Part::Row, T::TAG, key))?;
@@ -100,6 +116,19 @@ impl<'a, E: Entity> Context<'a, E> {
         let from = vec![Part::Row as u8, T::TAG];
         let before = part_key(Part::Row, T::TAG, before);
         let rows = self.transaction.scan(from, before, Order::Down, limit);
+        rows.iter().map(|(key, row)| decode_row::<T>(key, row)).collect()
+    }
+
+    /// Reads the rows from `from` to before `to`, beginning at one end, at most `limit`. It costs nothing for what lies
+    /// outside, such as rows that were removed.
+    pub fn scan_range<T: Table>(
+        &self,
+        (from, to): (&T::Key, &T::Key),
+        order: Order,
+        limit: usize,
+    ) -> Vec<(T::Key, T::Row)> {
+        let (from, to) = (part_key(Part::Row, T::TAG, from), part_key(Part::Row, T::TAG, to));
+        let rows = self.transaction.scan(from, to, order, limit);
         rows.iter().map(|(key, row)| decode_row::<T>(key, row)).collect()
     }
 
@@ -206,7 +235,7 @@ fn encode<D: Data>(value: &D, transaction: &Transaction<'_>) -> Bytes {
 }
 
 fn part_key<K: Key>(part: Part, tag: u8, key: &K) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(24);
+    let mut bytes = Vec::with_capacity(48);
     bytes.extend_from_slice(&[part as u8, tag]);
     key.encode(&mut bytes);
     bytes

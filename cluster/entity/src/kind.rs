@@ -136,6 +136,12 @@ where
     /// Its tables and streams, as a tuple of [`crate::registry::Rows`] and
     /// [`crate::registry::Items`].
     type Tables: TableSet;
+
+    /// Whether the entity with this encoded key is volatile, whatever its kind is: it is [`Durability::Ephemeral`], and
+    /// is never evicted from memory. It has to bound its own size.
+    fn is_volatile(_key: &[u8]) -> bool {
+        false
+    }
 }
 
 /// How an entity handles one command.

@@ -33,10 +33,12 @@ pub const MESSAGES_MAX: usize = 1_024;
 /// Most wake-ups set by one command.
 pub const WAKE_UPS_MAX: usize = 64;
 
-/// Most bytes written by one command: rows, messages and wake-ups with their keys, and the head.
-///
-/// A record holds the effects of many commands; half of [`RECORD_BYTES_MAX`] fits one always.
-pub const EFFECTS_BYTES_MAX: usize = RECORD_BYTES_MAX / 2;
+/// Most bytes written by one command: rows, messages and wake-ups with their keys. With it a record stays below 1 MB,
+/// and never holds up replication for long.
+pub const EFFECTS_BYTES_MAX: usize = 500_000;
 
-/// Longest record, in bytes: 1 MB, so that one record never holds up replication for long.
-pub const RECORD_BYTES_MAX: usize = 1_000_000;
+/// Most bytes written by a command that [allows bulk writes](crate::Context::allow_bulk). It alone bounds their rows.
+pub const BULK_BYTES_MAX: usize = RECORD_BYTES_MAX - EFFECTS_BYTES_MAX;
+
+/// Longest record, in bytes. It has to fit into an entry of the write-ahead log.
+pub const RECORD_BYTES_MAX: usize = 4_000_000;

@@ -79,7 +79,9 @@ pub struct Family {
     /// [`Kind::TAG`]
     pub tag: u16,
     /// [`Kind::DURABILITY`]
-    pub durability: Durability,
+    durability: Durability,
+    /// [`Entity::is_volatile`]
+    pub is_volatile: fn(&[u8]) -> bool,
     /// The commands of the contract.
     pub commands: Vec<Entry>,
     /// The queries of the contract.
@@ -427,6 +429,7 @@ impl Family {
             name: E::Kind::NAME,
             tag: E::Kind::TAG,
             durability: E::Kind::DURABILITY,
+            is_volatile: E::is_volatile,
             commands: <E::Kind as Kind>::Commands::entries(),
             queries: <E::Kind as Kind>::Queries::entries(),
             tables: E::Tables::entries(),
@@ -443,6 +446,11 @@ impl Family {
             #[cfg(feature = "simulated")]
             head: Layout::of::<E>(),
         }
+    }
+
+    /// The durability of the entity with an encoded key.
+    pub fn durability(&self, key: &[u8]) -> Durability {
+        if (self.is_volatile)(key) { Durability::Ephemeral } else { self.durability }
     }
 
     /// Finds a command by its tag.

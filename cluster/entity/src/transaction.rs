@@ -10,8 +10,8 @@ use crate::event::Events;
 use crate::key::Key;
 use crate::kind::Offset;
 use crate::limits::{
-    BODY_BYTES_MAX, EFFECTS_BYTES_MAX, ENTITY_KEY_BYTES_MAX, MESSAGES_MAX, ROW_BYTES_MAX,
-    ROW_KEY_BYTES_MAX, ROWS_WRITTEN_MAX, SCAN_ROWS_MAX, WAKE_UPS_MAX,
+    BODY_BYTES_MAX, BULK_BYTES_MAX, EFFECTS_BYTES_MAX, ENTITY_KEY_BYTES_MAX, MESSAGES_MAX,
+    ROW_BYTES_MAX, ROW_KEY_BYTES_MAX, ROWS_WRITTEN_MAX, SCAN_ROWS_MAX, WAKE_UPS_MAX,
 };
 use crate::setting::Settings;
 use crate::{Caller, Durability, Id, ProblemClass, Release, Time};
@@ -105,7 +105,7 @@ pub enum Limit {
     Messages,
     /// [`WAKE_UPS_MAX`]
     WakeUps,
-    /// [`EFFECTS_BYTES_MAX`]
+    /// [`EFFECTS_BYTES_MAX`], or [`BULK_BYTES_MAX`]
     EffectsBytes,
     /// [`BODY_BYTES_MAX`], of a message or wake-up.
     BodyBytes,
@@ -177,6 +177,8 @@ pub struct Effects {
     pub chance: u64,
     /// What all of this takes in a record, in bytes, roughly.
     pub bytes: usize,
+    /// Whether [`BULK_BYTES_MAX`] is its limit.
+    pub is_bulk: bool,
 }
 
 /// One command to one or many entities of a kind.
@@ -237,6 +239,18 @@ impl<'a> Transaction<'a> {
         self.scope.settings
     }
 
+    pub(crate) fn allow_bulk(&mut self) {
+        self.effects.is_bulk = true;
+    }
+
+    pub(crate) fn effects_bytes(&self) -> usize {
+        self.effects.bytes
+    }
+
+    pub(crate) fn reborrow(&mut self) -> Transaction<'_> {
+        Transaction { scope: self.scope, effects: self.effects }
+    }
+
     pub(crate) fn id(&mut self) -> Id {
         self.effects.ids += 1;
         Id::of_record(self.scope.now, self.scope.shard, self.effects.ids)
@@ -264,7 +278,9 @@ impl<'a> Transaction<'a> {
     pub(crate) fn put(&mut self, key: Vec<u8>, row: Option<Bytes>) {
         stop_above(ROW_KEY_BYTES_MAX, key.len() - 2, Limit::RowKeyBytes);
         stop_above(ROW_BYTES_MAX, row.as_ref().map_or(0, Bytes::len), Limit::RowBytes);
-        stop_above(ROWS_WRITTEN_MAX, self.effects.rows.len() + 1, Limit::RowsWritten);
+        if !self.effects.is_bulk {
+            stop_above(ROWS_WRITTEN_MAX, self.effects.rows.len() + 1, Limit::RowsWritten);
+        }
         self.charge(self.scope.key.len() + key.len() + row.as_ref().map_or(0, Bytes::len));
         self.effects.rows.insert(key, row);
     }
@@ -280,7 +296,17 @@ impl<'a> Transaction<'a> {
         if from >= to || limit == 0 {
             return Vec::new();
         }
-        let written: Vec<_> = self.effects.rows.range(from.clone()..to.clone()).collect();
+        // Writes behind the first `limit` rows that were written cannot be part of the result.
+        let mut rows = 0;
+        let is_needed = |(_, row): &(_, &Option<Bytes>)| {
+            rows += usize::from(row.is_some());
+            rows <= limit
+        };
+        let written = self.effects.rows.range(from.clone()..to.clone());
+        let written: Vec<_> = match order {
+            Order::Up => written.take_while(is_needed).collect(),
+            Order::Down => written.rev().take_while(is_needed).collect(),
+        };
         // A row removed here may hide one that is there: ask for as many more.
         let range = Range { from, to, order, limit: limit + written.len() };
         match self.scope.state.scan(&range) {
@@ -368,7 +394,8 @@ impl<'a> Transaction<'a> {
 
     fn charge(&mut self, bytes: usize) {
         self.effects.bytes += bytes + EFFECT_BYTES;
-        stop_above(EFFECTS_BYTES_MAX, self.effects.bytes, Limit::EffectsBytes);
+        let max = if self.effects.is_bulk { BULK_BYTES_MAX } else { EFFECTS_BYTES_MAX };
+        stop_above(max, self.effects.bytes, Limit::EffectsBytes);
     }
 
     fn stop_if_ephemeral(&self) {
@@ -398,7 +425,7 @@ fn halt(why: Halt) -> ! {
     resume_unwind(Box::new(why))
 }
 
-/// Lays newer rows over those of a base: `None` hides a row. Both are in key order.
+/// Lays newer rows over those of a base, which is in `order`: `None` hides a row.
 pub fn overlay<'a>(
     base: Vec<(Bytes, Bytes)>,
     newer: impl Iterator<Item = (&'a [u8], Option<&'a Bytes>)>,

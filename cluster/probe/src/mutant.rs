@@ -171,6 +171,12 @@ named! {
         ChatBlockUnchecked,
         /// The presence of an account is shown to those from whom it is hidden.
         PresenceUnchecked,
+        /// A key is read without its latest write.
+        KeyReadStale,
+        /// A key that has expired, such as a lock, counts as present until it is swept.
+        LockOutlivesExpiry,
+        /// A key that a transaction has prepared is read and written by others.
+        PreparedKeyUnlocked,
         /// A blob is acknowledged before a majority of its nodes has synced it.
         BlobAckEarly,
         /// A copy of a blob is removed before its successors have confirmed theirs.

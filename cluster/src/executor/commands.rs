@@ -160,7 +160,7 @@ impl Executor {
             RequestId::Inside { sender, number, .. } => {
                 let (sender, number) = (*sender, *number);
                 let is_ephemeral = !is_for_shard(&request.to)
-                    && self.durability(request.to.kind) == Durability::Ephemeral;
+                    && self.durability(&request.to) == Durability::Ephemeral;
                 let reply = Reply { sender, number, at: time, outcome: outcome.clone() };
                 if is_ephemeral {
                     // It forgets as well.
@@ -243,8 +243,8 @@ impl Executor {
         self.setup.registry.kind(kind).expect("checked when the command arrived")
     }
 
-    pub(super) fn durability(&self, kind: u16) -> Durability {
-        self.family(kind).durability
+    pub(super) fn durability(&self, address: &Address) -> Durability {
+        self.family(address.kind).durability(&address.key)
     }
 
     /// The time of the next command: later than the last one, than `after`, and not before the clock.

@@ -31,7 +31,7 @@ impl Executor {
         time: Time,
     ) {
         let address = run.to;
-        let durability = self.durability(address.kind);
+        let durability = self.durability(address);
         if self.reports_changes && (changed.is_some() || !effects.rows.is_empty()) {
             let mark = Mark::of(address);
             match durability {

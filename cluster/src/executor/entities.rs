@@ -92,7 +92,7 @@ impl Entities {
         max: usize,
         committed: u64,
         stays: impl Fn(&Address) -> bool,
-        durability: impl Fn(u16) -> Durability,
+        durability: impl Fn(&Address) -> Durability,
     ) {
         // Twice around: once to see that an entity is not used, once to take it.
         let mut looks = 2 * self.residents.len();
@@ -110,10 +110,14 @@ impl Entities {
             }
             probe::sometimes!(PutOut, !gone.is_empty());
             self.count -= gone.len();
-            let forgotten = gone.iter().filter(|it| durability(it.kind) == Durability::Ephemeral);
-            for resident in forgotten {
-                let prefix = crate::storage::entity_prefix(&resident.address());
-                self.ephemeral.retain(|key, _| !key.starts_with(&prefix));
+            let gone = gone.iter().map(Resident::address);
+            for address in gone.filter(|it| durability(it) == Durability::Ephemeral) {
+                let prefix = crate::storage::entity_prefix(&address);
+                let rows = self.ephemeral.range(Bytes::copy_from_slice(&prefix)..).map(|it| it.0);
+                let keys: Vec<_> = rows.take_while(|it| it.starts_with(&prefix)).cloned().collect();
+                for key in keys {
+                    self.ephemeral.remove(&key);
+                }
             }
         }
     }

@@ -104,7 +104,7 @@ impl Executor {
         now: Time,
         work: impl FnOnce(&dyn Live, &Scope<'_>) -> Ran,
     ) -> Ran {
-        let durability = self.durability(run.to.kind);
+        let durability = self.durability(run.to);
         let Self { entities, overlay, setup, .. } = self;
         let durable = DurableRows { reader: Reader { overlay, fetched, ledger }, entity: run.to };
         let (resident, ephemeral) = entities.get(run.place, run.to).expect("it was brought in");
@@ -139,7 +139,7 @@ impl Executor {
             return Ok(());
         }
         let mut head = None;
-        if self.durability(address.kind) == Durability::Durable {
+        if self.durability(address) == Durability::Durable {
             let key = storage::head(address);
             match self.reader(ledger, fetched).get(&key) {
                 Read::Ready(bytes) => head = bytes,

@@ -491,8 +491,9 @@ impl Executor {
         let max = if probe::buggify!(MemoryShort) { 0 } else { self.setup.knobs.live_max };
         if self.entities.count() > max {
             let (queue, registry) = (&self.queue, &self.setup.registry);
-            let stays = |address: &Address| queue.is_blocked(address);
-            let durability = |kind| registry.kind(kind).expect("it is in memory").durability;
+            let family = |it: &Address| registry.kind(it.kind).expect("it is in memory");
+            let stays = |it: &Address| queue.is_blocked(it) || (family(it).is_volatile)(&it.key);
+            let durability = |it: &Address| family(it).durability(&it.key);
             self.entities.evict(max, self.flight.committed, stays, durability);
         }
     }

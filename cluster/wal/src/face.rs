@@ -12,7 +12,7 @@ pub type GroupId = u32;
 /// damage was found, in every life from then on. Nothing else is written to it.
 pub const LOST: GroupId = GroupId::MAX - 1;
 
-/// Longest entry, vote or mark, in bytes: four times the longest record of a shard.
+/// Longest entry, vote or mark, in bytes: room for the longest record of a shard.
 pub const ENTRY_BYTES_MAX: usize = 4 << 20;
 
 /// A write to the log of one group.

@@ -149,6 +149,9 @@ pub const GAMES: &[Game] = &[
     executors(Mutant::ChatRosterUnchecked, 100, &["chat"]).of("chat"),
     executors(Mutant::ChatBlockUnchecked, 100, &["chat"]).of("chat"),
     executors(Mutant::PresenceUnchecked, 100, &["presence"]).of("presence"),
+    executors(Mutant::KeyReadStale, 100, &["stores"]).of("stores"),
+    executors(Mutant::LockOutlivesExpiry, 100, &["stores"]).of("stores"),
+    executors(Mutant::PreparedKeyUnlocked, 100, &["stores"]).of("stores"),
 ];
 
 /// The game of a mutant.

@@ -150,7 +150,8 @@ impl World {
     fn compare(&mut self, id: u64, bytes: &Bytes) {
         let is_kept = |it: &Pending| {
             let family = self.registry.kind(it.call.to.kind);
-            it.call.is_command && family.is_some_and(|it| it.durability == Durability::Durable)
+            let durability = family.map(|family| family.durability(&it.call.to.key));
+            it.call.is_command && durability == Some(Durability::Durable)
         };
         let is_kept = self.calls.get(&id).is_some_and(is_kept);
         let is_other = self.answered.get(&id).is_some_and(|first| first != bytes);

@@ -9,7 +9,7 @@ use cluster::meta::backups::RestoreStage;
 use cluster::record::{Fence, Record, Write};
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
-use entity::limits::RECORD_BYTES_MAX;
+use entity::limits::EFFECTS_BYTES_MAX;
 use entity::{Data, Release, Time, data};
 use raft::group::Outcome;
 use tokio::sync::oneshot;
@@ -25,7 +25,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Bytes of writes that are gathered for one record.
-const BATCH_BYTES: usize = RECORD_BYTES_MAX / 2;
+const BATCH_BYTES: usize = EFFECTS_BYTES_MAX;
 
 /// Commits a sealed record, or else claims the shard.
 #[data]
