@@ -44,7 +44,7 @@
 //! | [`page`] | their `GET` routes that no service answers |
 //! | [`action`] | their routes for operators, which look at running nodes |
 //! | [`outline`] | descriptions of their adapters |
-//! | `own_port` | a TCP port of their own |
+//! | [`own_port`] | a TCP port of their own |
 //! | [`status`] | their figures for the console |
 
 pub mod action;
@@ -75,7 +75,7 @@ pub mod middleware;
 pub mod open_schemas;
 pub mod openapi;
 pub mod outline;
-mod own_port;
+pub mod own_port;
 pub mod page;
 mod paging;
 pub mod part;

@@ -1,74 +1,137 @@
 //! A TCP port of a part's own, for protocols that are not HTTP.
 
-use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use runtime::supervisor::Supervisor;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
+use tokio::time::{interval, timeout};
 
+use crate::connections::{Connection, ConnectionTracker};
 use crate::part::{Mount, OpenError};
-use crate::server::accept;
+use crate::server::{RENEW_PERIOD, accept, listen};
+use crate::tls::{Greeted, Tls};
+
+/// A port that a part asks for.
+#[derive(Clone, Copy, Debug)]
+pub struct Port {
+    /// What the supervisor calls its tasks.
+    pub name: &'static str,
+    /// Where it listens.
+    pub address: SocketAddr,
+    /// The response to a client on another machine that does not speak TLS, if the node has a certificate.
+    pub plain_refusal: &'static [u8],
+}
+
+/// The bytes of a connection, with or without TLS.
+pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
+
+/// A connection of a client.
+pub struct Accepted {
+    /// Its bytes.
+    pub stream: Box<dyn Stream>,
+    /// The address of the client.
+    pub from: SocketAddr,
+    /// The address that the client has connected to.
+    pub to: SocketAddr,
+    /// Says when the node stops, which waits until this is dropped.
+    pub connection: Arc<Connection>,
+}
 
 /// A port that is being served.
 struct OwnPort<S> {
-    name: &'static str,
+    port: Port,
     listener: TcpListener,
-    permits: Arc<Semaphore>,
+    tls: Tls,
+    greeting_max: Duration,
+    connections: ConnectionTracker,
     supervisor: Supervisor,
     serve: S,
 }
 
 impl Mount<'_> {
-    /// Listens at an address, and yields it with the port that the system chose. Each connection is a task that the
-    /// supervisor calls `name`; those above `connections_max` wait. Its requests enter by
+    /// Listens on a port, with the node's certificate, and yields the address with the port that the system chose. Each
+    /// connection is a task; those above `connections_max` wait. Its requests enter by
     /// [`Gateway::enter`](crate::Gateway::enter).
     ///
     /// # Errors
     ///
-    /// The address cannot be bound.
+    /// The address cannot be bound, or the certificate cannot be read.
     pub fn listen<F>(
         &mut self,
-        name: &'static str,
-        address: SocketAddr,
-        connections_max: usize,
-        serve: impl Fn(TcpStream, IpAddr) -> F + Send + Sync + 'static,
+        port: Port,
+        serve: impl Fn(Accepted) -> F + Send + Sync + 'static,
     ) -> Result<SocketAddr, OpenError>
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        let failed = |error| OpenError::Io(format!("cannot listen on {address}"), error);
-        let listener = bind(address).map_err(failed)?;
+        let failed = |error| OpenError::Io(format!("cannot listen on {}", port.address), error);
+        let tls =
+            Tls::open(&self.config.tls_cert_file, &self.config.tls_key_file).map_err(failed)?;
+        let listener = listen(port.address).map_err(failed)?;
         let bound = listener.local_addr().map_err(failed)?;
         let supervisor = self.gateway.client.supervisor();
-        let permits = Arc::new(Semaphore::new(connections_max));
-        let port =
-            Arc::new(OwnPort { name, listener, permits, supervisor: supervisor.clone(), serve });
-        supervisor.keep(name, move || Arc::clone(&port).run());
+        let served = Arc::new(OwnPort {
+            port,
+            listener,
+            tls,
+            greeting_max: self.config.header_timeout,
+            connections: self.connections.clone(),
+            supervisor: supervisor.clone(),
+            serve,
+        });
+        supervisor.keep(port.name, move || Arc::clone(&served).run());
         Ok(bound)
     }
 }
 
 impl<S, F> OwnPort<S>
 where
-    S: Fn(TcpStream, IpAddr) -> F,
+    S: Fn(Accepted) -> F + Send + Sync + 'static,
     F: Future<Output = ()> + Send + 'static,
 {
     async fn run(self: Arc<Self>) {
-        while let Ok(permit) = Arc::clone(&self.permits).acquire_owned().await {
-            let (stream, from) = accept(&self.listener).await;
-            let serving = Box::pin((self.serve)(stream, from.ip().to_canonical()));
-            self.supervisor.spawn(self.name, async move {
-                serving.await;
-                drop(permit);
-            });
+        let (mut tls, mut renewal) = (self.tls.clone(), interval(RENEW_PERIOD));
+        loop {
+            let connection = self.connections.enter().await;
+            tokio::select! {
+                biased;
+                () = connection.ended() => break,
+                _ = renewal.tick() => tls.renew(),
+                (stream, from) = accept(&self.listener) => {
+                    let serving = Arc::clone(&self).serve(tls.clone(), stream, from, connection);
+                    self.supervisor.spawn(self.port.name, serving);
+                }
+            }
         }
+        // A task that ends would be restarted.
+        std::future::pending::<()>().await;
     }
-}
 
-fn bind(address: SocketAddr) -> io::Result<TcpListener> {
-    let listener = std::net::TcpListener::bind(address)?;
-    listener.set_nonblocking(true)?;
-    TcpListener::from_std(listener)
+    async fn serve(
+        self: Arc<Self>,
+        tls: Tls,
+        stream: TcpStream,
+        from: SocketAddr,
+        connection: Arc<Connection>,
+    ) {
+        let from = SocketAddr::new(from.ip().to_canonical(), from.port());
+        let Ok(to) = stream.local_addr() else { return };
+        let greeting = tls.greet(stream, from.ip(), self.port.plain_refusal);
+        let greeted = tokio::select! {
+            greeted = timeout(self.greeting_max, greeting) => greeted,
+            () = connection.ended() => return,
+        };
+        let stream: Box<dyn Stream> = match greeted {
+            Ok(Ok(Greeted::Plain(stream))) => Box::new(stream),
+            Ok(Ok(Greeted::Secured(stream))) => stream,
+            Ok(Err(error)) => return tracing::debug!(%from, %error, "client handshake failed"),
+            Err(_late) => return tracing::debug!(%from, "client handshake timed out"),
+        };
+        Box::pin((self.serve)(Accepted { stream, from, to, connection })).await;
+    }
 }

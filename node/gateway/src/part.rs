@@ -18,6 +18,7 @@ use pool::Worker;
 use crate::Gateway;
 use crate::adapter::{Adapter, AdapterRequest, Handler, adapt};
 use crate::claim::{Claim, HostClaim};
+use crate::connections::ConnectionTracker;
 use crate::openapi::Description;
 use crate::status::Figures;
 
@@ -90,6 +91,7 @@ pub struct Mount<'a> {
     pub(crate) claims: Vec<Claim>,
     pub(crate) host_claims: Vec<HostClaim>,
     pub(crate) provided: Extensions,
+    pub(crate) connections: ConnectionTracker,
 }
 
 impl PartType {

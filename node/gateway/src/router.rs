@@ -20,6 +20,7 @@ use runtime::client::Client;
 use crate::authentication::{Authenticator, NOTHING};
 use crate::batcher::CommandBatcher;
 use crate::claim::divert;
+use crate::connections::ConnectionTracker;
 use crate::cookie;
 use crate::cors::{Origins, cors};
 use crate::driver::Driver;
@@ -78,7 +79,6 @@ pub struct Setup {
 }
 
 /// A gateway with its parts.
-#[derive(Debug)]
 pub struct Opened {
     /// Serves all requests.
     pub router: Router,
@@ -88,6 +88,8 @@ pub struct Opened {
     pub workers: Vec<Worker>,
     /// What the parts have provided.
     pub provided: axum::http::Extensions,
+    /// The connections to the ports of parts; close them at the end.
+    pub connections: ConnectionTracker,
 }
 
 impl Gateway {
@@ -110,6 +112,7 @@ impl Gateway {
         }
         let gateway = Arc::new(Self::new(&setup, &endpoints, config, secret)?);
         let (figures, workers, routes, claims, host_claims, provided) = Default::default();
+        let connections = ConnectionTracker::new(config);
         let mut node = Mount {
             config,
             secret,
@@ -123,6 +126,7 @@ impl Gateway {
             claims,
             host_claims,
             provided,
+            connections: connections.clone(),
         };
         for endpoint in &endpoints {
             node.route(endpoint.route.path, serving(&gateway, endpoint));
@@ -151,7 +155,8 @@ impl Gateway {
             .layer(from_fn_with_state(Arc::clone(&gateway), cors))
             .with_state(());
         let app = host_claims.into_iter().fold(app, |it, claim| claim.in_front_of(it, &gateway));
-        Ok(Opened { router: app, batcher: gateway.driver.batcher.clone(), workers, provided })
+        let batcher = gateway.driver.batcher.clone();
+        Ok(Opened { router: app, batcher, workers, provided, connections })
     }
 
     /// The `OpenAPI` document, as JSON.

@@ -15,7 +15,7 @@ use tokio::time::{interval, sleep, timeout};
 
 use crate::connections::{Connection, ConnectionTracker};
 use crate::peer::Remote;
-use crate::tls::{Greeted, Tls};
+use crate::tls::{Greeted, PLAIN_REFUSED, Tls};
 
 /// Pause after a failed accept, which is nearly always a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -25,7 +25,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 const BACKLOG: u32 = 16_384;
 
 /// Poll interval for a replaced TLS certificate for clients.
-const RENEW_PERIOD: Duration = Duration::from_secs(10);
+pub(crate) const RENEW_PERIOD: Duration = Duration::from_secs(10);
 
 /// Serves one listening socket.
 pub struct Server {
@@ -50,8 +50,9 @@ impl Wire {
         router: Router,
         held: Arc<Connection>,
     ) {
+        let greeting = self.tls.greet(stream, from.ip(), PLAIN_REFUSED);
         let greeted = tokio::select! {
-            greeted = timeout(self.greeting_max, self.tls.greet(stream, from.ip())) => greeted,
+            greeted = timeout(self.greeting_max, greeting) => greeted,
             () = held.ended() => return,
         };
         match greeted {
@@ -128,7 +129,7 @@ impl Server {
     }
 }
 
-fn listen(address: SocketAddr) -> io::Result<TcpListener> {
+pub(crate) fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;

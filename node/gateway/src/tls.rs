@@ -20,7 +20,7 @@ use tokio_rustls::server::TlsStream;
 const HANDSHAKE: u8 = 0x16;
 
 /// The answer to plain HTTP from other machines.
-const PLAIN_REFUSED: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\n\
+pub(crate) const PLAIN_REFUSED: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain\r\n\
 connection: close\r\ncontent-length: 38\r\n\r\nThis port speaks TLS. Try https://...\n";
 
 /// How clients are spoken to.
@@ -82,13 +82,18 @@ impl Tls {
         }
     }
 
-    /// Finds out what a client speaks. With TLS only this machine may speak plain HTTP: tools of
-    /// operators, and whatever else ends TLS in front of this node.
+    /// Finds out what a client speaks. With TLS only this machine may go without it: tools of
+    /// operators, and whatever else ends TLS in front of this node. Others get the `refusal`.
     ///
     /// # Errors
     ///
     /// The client is not one, or gone.
-    pub(crate) async fn greet(&self, mut stream: TcpStream, from: IpAddr) -> io::Result<Greeted> {
+    pub(crate) async fn greet(
+        &self,
+        mut stream: TcpStream,
+        from: IpAddr,
+        refusal: &[u8],
+    ) -> io::Result<Greeted> {
         let Self(Some(certified)) = self else { return Ok(Greeted::Plain(stream)) };
         let mut first = [0];
         stream.peek(&mut first).await?;
@@ -101,7 +106,7 @@ impl Tls {
         // What is left unread would end the connection before the answer arrives.
         let mut said = [0; 4_096];
         let _bytes = stream.read(&mut said).await?;
-        stream.write_all(PLAIN_REFUSED).await?;
+        stream.write_all(refusal).await?;
         Err(io::Error::new(io::ErrorKind::InvalidData, "the client does not speak TLS"))
     }
 }
@@ -182,7 +187,7 @@ mod tests {
         {
             let (mut client, server) = pair().await;
             client.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
-            let greeted = tls.greet(server, from).await;
+            let greeted = tls.greet(server, from, PLAIN_REFUSED).await;
             assert_eq!(matches!(greeted, Ok(Greeted::Plain(_))), expected, "{from}");
             drop(greeted);
             let mut received = String::new();
@@ -209,7 +214,7 @@ mod tests {
         let name = ServerName::try_from("localhost").unwrap();
         let connector = TlsConnector::from(Arc::new(client));
         let (client, greeted) =
-            tokio::join!(connector.connect(name, stream), tls.greet(server, ELSEWHERE));
+            tokio::join!(connector.connect(name, stream), tls.greet(server, ELSEWHERE, PLAIN_REFUSED));
         let (Ok(mut client), Ok(Greeted::Secured(mut server))) = (client, greeted) else {
             return false;
         };

@@ -36,7 +36,7 @@ use entity::{Release, Service};
 use futures::future::join;
 use gateway::part::{OpenError, Part, PartType};
 use gateway::site::{Registration, Site};
-use gateway::{CommandBatcher, Gateway, Opened, Ports, Setup};
+use gateway::{CommandBatcher, ConnectionTracker, Gateway, Opened, Ports, Setup};
 use pool::Pool;
 use quic::identity::IdentityError;
 use raft::timing::Timing;
@@ -57,6 +57,7 @@ pub struct Serving {
     running: Running,
     router: axum::Router,
     batcher: CommandBatcher,
+    connections: ConnectionTracker,
     workers: Pool,
     operator: OperatorToken,
     number: NodeId,
@@ -153,7 +154,8 @@ impl Serving {
 
         let entered = handle.enter();
         let setup = Setup { services, parts, limits, client, ports: Ports::machine() };
-        let Opened { router, batcher, workers, provided } = Gateway::open(setup, config, secret)?;
+        let Opened { router, batcher, workers, provided, connections } =
+            Gateway::open(setup, config, secret)?;
         drop(entered);
         if let Some(restoring) = restoring {
             let objects = provided.get().expect("a node that restores has a blob store");
@@ -163,7 +165,7 @@ impl Serving {
         let workers = Pool::start(&running.client(), workers);
         let workers = workers.map_err(|error| LaunchError::Io("threads".to_owned(), error))?;
         let operator = OperatorToken::of(secret);
-        Ok(Self { running, router, batcher, workers, operator, number, nodes, _lock: lock })
+        Ok(Self { running, router, batcher, connections, workers, operator, number, nodes, _lock: lock })
     }
 
     /// The operator token.
@@ -199,8 +201,10 @@ impl Serving {
         }
     }
 
-    /// Sends what waits to be counted, and gives back the jobs that run here. Call it when no client is served any more.
+    /// Drains the ports of parts, sends what waits to be counted, and gives back the jobs that run here. Call it when
+    /// no client of HTTP is served any more.
     pub async fn flush(&self) {
+        self.connections.close().await;
         join(self.batcher.flush(), self.workers.drain()).await;
     }
 

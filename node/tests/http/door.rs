@@ -2,7 +2,7 @@
 //!
 //! Covers: `centrifugo`, `gateway`, `proxy`, `s3`, `sqs`, `streaming`, `uploads`.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
 use actors::accounts::me::Me;
@@ -13,6 +13,7 @@ use gateway::Gateway;
 use gateway::door::{Credentials, Entry, Target};
 use gateway::limiter::{Scope, Visitor};
 use gateway::middleware::Arrival;
+use gateway::own_port::{Accepted, Port};
 use gateway::part::{Mount, OpenError, Part};
 use serde::Deserialize;
 use serde_json::json;
@@ -136,19 +137,19 @@ impl Part for WhoAmI {
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let gateway = Arc::clone(&node.gateway);
-        let serve = move |stream, from| answer(Arc::clone(&gateway), stream, from);
-        let address = node.listen("whoami", self.listen, 1, serve)?;
+        let port = Port { name: "whoami", address: self.listen, plain_refusal: b"use TLS" };
+        let address = node.listen(port, move |it| answer(Arc::clone(&gateway), it))?;
         ADDRESS.set(address).expect("one test opens it");
         Ok(())
     }
 }
 
-async fn answer(gateway: Arc<Gateway>, stream: TcpStream, from: IpAddr) {
-    let (mut stream, mut token) = (BufReader::new(stream), String::new());
+async fn answer(gateway: Arc<Gateway>, client: Accepted) {
+    let (mut stream, mut token) = (BufReader::new(client.stream), String::new());
     stream.read_line(&mut token).await.expect("the client sends a line");
     let entry = Entry {
         arrival: Arrival::new(&gateway, None),
-        visitor: &Visitor::of_socket(from),
+        visitor: &Visitor::of_socket(client.from.ip()),
         target: Target { method: "GET", path: "/whoami", handle: None },
         access: Access::Account,
         scope: Scope::All,
