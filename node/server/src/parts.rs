@@ -13,6 +13,7 @@ pub const PARTS: &[PartType] = &[
     PartType::of::<proxy::Proxy>(),
     PartType::of::<s3::S3>(),
     PartType::of::<sqs::Sqs>(),
+    PartType::of::<redis_port::RedisPort>(),
     PartType::of::<uploads::Uploads>(),
     PartType::of::<streaming::Streaming>(),
     PartType::of::<backfill::Backfill>(),

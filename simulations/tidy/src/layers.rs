@@ -12,7 +12,7 @@ const RUNTIME: &str = "cluster config entity probe runtime tasks";
 
 /// Folders of crates, and which of our crates those are built with: names, or folders. `a/*` stands for the crates
 /// directly in `a`. The first row that fits counts. A new edge is a decision; what tests use is free.
-const LAYERS: [(&str, &[&str]); 31] = [
+const LAYERS: [(&str, &[&str]); 33] = [
     ("cluster/entity", &["entity-derive"]),
     ("cluster", &["entity probe"]),
     ("cluster/wal", &["probe"]),
@@ -23,6 +23,8 @@ const LAYERS: [(&str, &[&str]); 31] = [
     ("cluster/runtime", &["cluster engine entity probe raft tasks wal"]),
     ("simulations/workload", &["chance entity"]),
     // What a service is simulated with is in its folder, and in nothing that ships.
+    ("actors/keys", &["actors/* actors/keys/* entity probe workload"]),
+    ("actors/keys/*", &["resp"]),
     ("actors/*", &["actors/* entity probe workload"]),
     ("actors", &["actors/* entity probe workload"]),
     ("node/boot", &["cluster cluster/* engine-fjall"]),
@@ -35,7 +37,7 @@ const LAYERS: [(&str, &[&str]); 31] = [
     ("node/workers/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool"]),
     // Protocols do not use each other, but for the cache and for responses with the bytes of a file.
     ("node/protocols/streaming", &[RUNTIME, "files gateway moderation node/libs/* proxy uploads"]),
-    ("node/protocols/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool proxy"]),
+    ("node/protocols/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool proxy resp"]),
     // FFmpeg stays in this process.
     ("node/media-worker", &["transcode"]),
     (
@@ -61,10 +63,11 @@ const LAYERS: [(&str, &[&str]); 31] = [
 ];
 
 /// The crates that must not see a runtime or I/O, so that a handler cannot either.
-const PURE: [&str; 4] = ["actors", "actors/*", "cluster/entity", "simulations/workload"];
+const PURE: [&str; 5] =
+    ["actors", "actors/*", "actors/keys/*", "cluster/entity", "simulations/workload"];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
-const PURE_DEPENDENCIES: [&str; 16] = [
+const PURE_DEPENDENCIES: [&str; 17] = [
     "bytes",
     "crc32c",
     "data-encoding",
@@ -72,6 +75,7 @@ const PURE_DEPENDENCIES: [&str; 16] = [
     "hmac",
     "ipnet",
     "jiff",
+    "mlua",
     "qrcodegen",
     "rkyv",
     "schemars",

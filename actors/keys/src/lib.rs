@@ -1,0 +1,3 @@
+//! Key-value stores with the commands of Redis.
+
+pub mod stores;

@@ -1,0 +1,197 @@
+//! Byte strings of any size. What does not fit into a row, a command or a reply is in chunks, which they name.
+
+use std::fmt;
+use std::str::FromStr;
+
+use base::text::{read_hex, text};
+use entity::data;
+use resp::request::split_call;
+
+/// Longest string that is not cut into chunks, in bytes: a row has room for a name and a value of this size.
+pub const INLINE_BYTES_MAX: usize = 24_000;
+
+/// Longest chunk, in bytes: it has to fit into a command and into a row.
+pub const CHUNK_BYTES_MAX: usize = 60_000;
+
+/// Bytes, at most a row of them. As text, those that are not printable ASCII are percent-encoded.
+#[data]
+#[derive(Default, Ord, PartialOrd)]
+#[serde(try_from = "String", into = "String")]
+pub struct Binary(pub Vec<u8>);
+
+/// A byte string: bytes, with chunks between them.
+#[data]
+#[derive(Default)]
+pub struct Blob {
+    /// All that is in no chunk.
+    pub inline: Binary,
+    /// In order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub chunks: Vec<ChunkRef>,
+}
+
+/// A chunk within a blob. Chunks never change.
+#[data]
+#[derive(Copy)]
+pub struct ChunkRef {
+    /// How many inline bytes stand before it.
+    pub at: u32,
+    /// Its id in its partition.
+    pub id: u64,
+    /// Its length.
+    pub bytes: u32,
+}
+
+/// Gives some bytes the id of a chunk, or leaves them inline.
+pub type Chunker<'a> = &'a mut dyn FnMut(&[u8]) -> Option<u64>;
+
+impl Blob {
+    /// A blob without chunks.
+    pub fn inline(bytes: impl Into<Vec<u8>>) -> Self {
+        Self { inline: Binary(bytes.into()), chunks: Vec::new() }
+    }
+
+    /// A blob of encoded calls. Each long word begins a chunk, so that it can be stored by naming the same chunks.
+    pub fn of_calls(calls: &[u8], chunker: Chunker<'_>) -> Self {
+        let (mut blob, mut rest, mut done) = (Self::default(), calls, 0);
+        let words = std::iter::from_fn(|| split_call(&mut rest)).flatten();
+        for word in words.filter(|it| it.len() > INLINE_BYTES_MAX) {
+            let start = word.as_ptr().addr() - calls.as_ptr().addr();
+            blob.inline.0.extend_from_slice(&calls[done..start]);
+            blob.push(word, chunker);
+            done = start + word.len();
+        }
+        blob.inline.0.extend_from_slice(&calls[done..]);
+        blob.spill(INLINE_BYTES_MAX, chunker)
+    }
+
+    /// Its length, in bytes.
+    pub fn bytes(&self) -> usize {
+        self.inline.0.len() + self.chunks.iter().map(|it| it.bytes as usize).sum::<usize>()
+    }
+
+    /// What it takes in a row or a message, in bytes, rounded up.
+    pub fn size(&self) -> usize {
+        self.inline.0.len() + 16 * self.chunks.len() + 40
+    }
+
+    /// Appends a string, in chunks if it is long.
+    pub fn push(&mut self, bytes: &[u8], chunker: Chunker<'_>) {
+        self.push_within(bytes, INLINE_BYTES_MAX, chunker);
+    }
+
+    /// Moves inline bytes into chunks until at most `inline_bytes_max` are left.
+    #[must_use]
+    pub fn spill(self, inline_bytes_max: usize, chunker: Chunker<'_>) -> Self {
+        if self.inline.0.len() <= inline_bytes_max {
+            return self;
+        }
+        let mut blob = Self::default();
+        for (bytes, chunk) in self.pieces() {
+            let room = inline_bytes_max.saturating_sub(blob.inline.0.len());
+            blob.push_within(bytes, room, chunker);
+            blob.chunks.extend(chunk.map(|it| ChunkRef { at: count(&blob.inline.0), ..it }));
+        }
+        blob
+    }
+
+    /// Appends its bytes to `to`. None if `chunk` lacks one.
+    pub fn assemble(
+        &self,
+        to: &mut Vec<u8>,
+        mut chunk: impl FnMut(u64) -> Option<Vec<u8>>,
+    ) -> Option<()> {
+        for (bytes, next) in self.pieces() {
+            to.extend_from_slice(bytes);
+            if let Some(next) = next {
+                to.extend_from_slice(&chunk(next.id)?);
+            }
+        }
+        Some(())
+    }
+
+    fn push_within(&mut self, bytes: &[u8], inline_bytes_max: usize, chunker: Chunker<'_>) {
+        if bytes.len() <= inline_bytes_max {
+            return self.inline.0.extend_from_slice(bytes);
+        }
+        for piece in bytes.chunks(CHUNK_BYTES_MAX) {
+            let (at, bytes) = (count(&self.inline.0), count(piece));
+            match chunker(piece) {
+                Some(id) => self.chunks.push(ChunkRef { at, id, bytes }),
+                None => self.inline.0.extend_from_slice(piece),
+            }
+        }
+    }
+
+    /// Each chunk with the inline bytes before it, and then the rest of those.
+    fn pieces(&self) -> impl Iterator<Item = (&[u8], Option<ChunkRef>)> {
+        let (inline, mut done) = (&self.inline.0[..], 0);
+        self.chunks.iter().copied().map(Some).chain([None]).map(move |chunk| {
+            let end = chunk.map_or(inline.len(), |it| it.at as usize).clamp(done, inline.len());
+            (&inline[std::mem::replace(&mut done, end)..end], chunk)
+        })
+    }
+}
+
+fn count(bytes: &[u8]) -> u32 {
+    u32::try_from(bytes.len()).expect("budgets are far below 4 GiB")
+}
+
+impl fmt::Display for Binary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.iter().try_for_each(|byte| match byte {
+            b' '..=b'~' if *byte != b'%' => write!(f, "{}", char::from(*byte)),
+            _ => write!(f, "%{byte:02x}"),
+        })
+    }
+}
+
+impl FromStr for Binary {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let mut parts = text.split('%');
+        let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
+        for part in parts {
+            let escape =
+                part.split_at_checked(2).and_then(|(it, rest)| Some((read_hex(it)?, rest)));
+            let ([byte], rest) = escape.ok_or("expected two hexadecimal digits behind %")?;
+            bytes.push(byte);
+            bytes.extend_from_slice(rest.as_bytes());
+        }
+        Ok(Self(bytes))
+    }
+}
+
+text!(Binary);
+
+#[cfg(test)]
+mod tests {
+    use resp::request::Call;
+
+    use super::*;
+
+    #[test]
+    fn calls_come_back_from_their_chunks() {
+        let (long, short) = (vec![7; 2 * CHUNK_BYTES_MAX + 1], b"word".to_vec());
+        let many = vec![short.clone(); 20_000];
+        let cases = [(vec![short.clone()], 0), (vec![short, long.clone()], 3), (many, 3)];
+        for (words, expected) in cases {
+            let (calls, mut chunks) = (Call::of(&words).into_bytes(), Vec::new());
+            let blob = Blob::of_calls(&calls, &mut |bytes| {
+                chunks.push(bytes.to_vec());
+                Some(chunks.len() as u64 - 1)
+            });
+            assert_eq!((blob.bytes(), blob.chunks.len()), (calls.len(), expected));
+            let mut whole = Vec::new();
+            blob.assemble(&mut whole, |id| chunks.get(usize::try_from(id).ok()?).cloned()).unwrap();
+            assert!(whole == calls && (words.last() != Some(&long) || chunks.concat() == long));
+        }
+    }
+
+    #[test]
+    fn any_bytes_come_back_from_their_text() {
+        let bytes = Binary((0..=255).collect());
+        assert_eq!(bytes.to_string().parse(), Ok(bytes));
+    }
+}

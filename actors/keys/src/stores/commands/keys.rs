@@ -1,0 +1,142 @@
+//! Commands for keys of any type.
+
+use entity::Table;
+use entity::transaction::Order;
+use resp::Reply;
+
+use super::args::{Answer, Args, Error, NO_KEY, SYNTAX};
+use crate::stores::api::{DATABASES, Signal};
+use crate::stores::partition::rows::{
+    Collection, Consumers, Elements, Groups, ID_BYTES, Pending, Raw, Stored, Value,
+};
+use crate::stores::partition::tx::Tx;
+
+const SAME_OBJECT: &str = "ERR source and destination objects are the same";
+
+pub(super) fn delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let deleted = args.rest().iter().filter(|key| {
+        let entry = tx.entry(key);
+        tx.delete(entry)
+    });
+    Ok(deleted.count().into())
+}
+
+pub(super) fn exists(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    Ok(args.rest().iter().filter(|key| tx.entry(key).record.is_some()).count().into())
+}
+
+pub(super) fn type_of(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let record = tx.entry(args.take()?).record;
+    Ok(Reply::Status(record.map_or("none", |it| it.value.type_name()).to_owned()))
+}
+
+pub(super) fn rename(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (from, to, keeps) = (args.take()?, args.take()?, args.name == "renamenx");
+    let source = tx.entry(from);
+    source.record.as_ref().ok_or(NO_KEY)?;
+    let target = tx.entry(to);
+    let is_moved = from != to && !(keeps && target.record.is_some());
+    if is_moved && let Some(record) = tx.take(source) {
+        tx.set(target, record.value, record.expires_at);
+    }
+    Ok(if keeps { is_moved.into() } else { Reply::ok() })
+}
+
+pub(super) fn move_key(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (key, database) = (args.take()?, args.database(tx.id.count)?);
+    if database == tx.session.database {
+        return Err(SAME_OBJECT.into());
+    }
+    let (source, target) = (tx.entry(key), in_database(tx, database, |tx| tx.entry(key)));
+    let moved = target.record.is_none().then(|| tx.take(source)).flatten();
+    let set =
+        moved.map(|it| in_database(tx, database, |tx| tx.set(target, it.value, it.expires_at)));
+    Ok(set.is_some().into())
+}
+
+pub(super) fn copy(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (from, to) = (args.take()?, args.take()?);
+    let (mut database, mut replaces) = (tx.session.database, false);
+    while let Some(option) = args.option() {
+        match &*option {
+            "db" => database = args.database(tx.id.count)?,
+            "replace" => replaces = true,
+            _ => return Err(SYNTAX.into()),
+        }
+    }
+    if from == to && database == tx.session.database {
+        return Err(SAME_OBJECT.into());
+    }
+    let (source, target) = (tx.entry(from), in_database(tx, database, |tx| tx.entry(to)));
+    let Some(mut record) = source.record.filter(|_| replaces || target.record.is_none()) else {
+        return Ok(false.into());
+    };
+    if let Value::Collection(collection) = &mut record.value {
+        let copy = Collection { id: tx.next_id(), ..**collection };
+        for copy_rows in [
+            copy_rows::<Elements>,
+            copy_rows::<Groups>,
+            copy_rows::<Consumers>,
+            copy_rows::<Pending>,
+        ] {
+            copy_rows(tx, collection.id, copy.id);
+        }
+        **collection = copy;
+    }
+    in_database(tx, database, |tx| tx.set(target, record.value, record.expires_at));
+    Ok(true.into())
+}
+
+fn copy_rows<T: Table<Key = Raw, Row: Stored>>(tx: &mut Tx<'_>, from: u64, to: u64) {
+    for (key, row) in tx.scan::<T>(Raw::of(from).prefixed(), Order::Up, usize::MAX) {
+        tx.insert::<T>(&Raw::of(to).with(&key.0[ID_BYTES..]), &row);
+    }
+}
+
+fn in_database<'a, T>(tx: &mut Tx<'a>, database: u8, work: impl FnOnce(&mut Tx<'a>) -> T) -> T {
+    let selected = std::mem::replace(&mut tx.session.database, database);
+    let result = work(tx);
+    tx.session.database = selected;
+    result
+}
+
+pub(super) fn random_key(tx: &mut Tx<'_>, _: &mut Args<'_>) -> Answer {
+    while tx.head.database(tx.session.database).keys > 0 {
+        let sample = tx.sample_keys(tx.space(), 8);
+        let (key, record) = &sample[tx.random_below(sample.len())];
+        if tx.entry(record.name(key)).record.is_some() {
+            return Ok(Reply::bulk(record.name(key)));
+        }
+    }
+    Ok(Reply::Null)
+}
+
+pub(super) fn count(tx: &mut Tx<'_>, _: &mut Args<'_>) -> Answer {
+    Ok(tx.head.database(tx.session.database).keys.into())
+}
+
+pub(super) fn flush(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    flush_mode(args)?;
+    tx.wait_for_locks();
+    let selected = tx.session.database;
+    (0..DATABASES)
+        .filter(|it| args.name == "flushall" || *it == selected)
+        .for_each(|it| tx.flush(it));
+    Ok(Reply::ok())
+}
+
+/// Takes the option of a flush. Either is at once to clients, and frees the space later.
+pub(super) fn flush_mode(args: &mut Args<'_>) -> Result<(), Error> {
+    if !args.flag("async") {
+        args.flag("sync");
+    }
+    args.end()
+}
+
+pub(super) fn swap_databases(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (one, other) = (args.database(tx.id.count)?, args.database(tx.id.count)?);
+    tx.change().database_mut(one.max(other));
+    tx.head.databases.swap(one.into(), other.into());
+    tx.signal(Signal::ALL);
+    Ok(Reply::ok())
+}

@@ -1,0 +1,99 @@
+//! Commands that list keys and members. A cursor is a hash, so it needs no state and is valid on every node.
+
+use resp::Reply;
+use resp::number::format_double;
+
+use super::args::{Answer, Args, Error, SYNTAX};
+use super::glob;
+use super::sorted_sets::score_of;
+use crate::stores::partition::rows::{HASH_BYTES, Hashes, Type};
+use crate::stores::partition::tx::Tx;
+
+/// Bits of a cursor below the number of its partition.
+const HASH_BITS: usize = 8 * HASH_BYTES;
+
+/// Most rows for one call. `COUNT` is a hint.
+const COUNT_MAX: usize = 2_000;
+
+struct Options<'a> {
+    cursor: u64,
+    pattern: &'a [u8],
+    count: usize,
+    kind: Option<String>,
+}
+
+/// The number of the partition in which a cursor of `SCAN` goes on.
+pub fn partition_of(cursor: &[u8]) -> Option<u8> {
+    (parse_cursor(cursor)? >> HASH_BITS).try_into().ok()
+}
+
+fn parse_cursor(word: &[u8]) -> Option<u64> {
+    str::from_utf8(word).ok()?.parse().ok()
+}
+
+fn options<'a>(args: &mut Args<'a>) -> Result<Options<'a>, Error> {
+    let cursor = parse_cursor(args.take()?).ok_or("ERR invalid cursor")?;
+    let mut options = Options { cursor, pattern: b"*", count: 10, kind: None };
+    while let Some(option) = args.option() {
+        match &*option {
+            "match" => options.pattern = args.take()?,
+            "count" => {
+                let count = usize::try_from(args.integer()?).ok().filter(|it| *it > 0);
+                options.count = count.ok_or(SYNTAX)?.min(COUNT_MAX);
+            }
+            "type" if args.name == "scan" => options.kind = Some(args.option().ok_or(SYNTAX)?),
+            _ => return Err(SYNTAX.into()),
+        }
+    }
+    Ok(options)
+}
+
+fn page(next: u64, found: Vec<Reply>) -> Reply {
+    Reply::Array(vec![Reply::bulk(next.to_string()), Reply::Array(found)])
+}
+
+pub(super) fn scan(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let Options { cursor, pattern, count, kind } = options(args)?;
+    let (next, rows) = tx.scan_hashed::<Hashes>(tx.space(), cursor, count);
+    let mut found = Vec::new();
+    for (indexed, ()) in rows {
+        let (key, record) = tx.indexed(&indexed);
+        let is_wanted = kind.as_ref().is_none_or(|it| it == record.value.type_name());
+        if is_wanted && !record.has_expired(tx.now) && tx.matches(pattern, record.name(&key)) {
+            found.push(Reply::bulk(record.name(&key)));
+        }
+    }
+    let partition = (tx.id.number + u8::from(next == 0)) % tx.id.count;
+    Ok(page(u64::from(partition) << HASH_BITS | next, found))
+}
+
+pub(super) fn scan_members(tx: &mut Tx<'_>, args: &mut Args<'_>, kind: Type) -> Answer {
+    let key = args.take()?;
+    let Options { cursor, pattern, count, .. } = options(args)?;
+    let Some(collection) = tx.collection(key, kind)? else { return Ok(page(0, Vec::new())) };
+    let (next, members) = tx.scan_members(&collection, cursor, count);
+    let mut found = Vec::new();
+    for member in members {
+        if !tx.matches(pattern, &member.name) {
+            continue;
+        }
+        found.push(member.name.into());
+        if kind == Type::Hash {
+            found.push(tx.load(&member.element.value).into());
+        } else if kind == Type::SortedSet {
+            found.push(Reply::bulk(format_double(score_of(member.element.number))));
+        }
+    }
+    Ok(page(next, found))
+}
+
+pub(super) fn keys(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let pattern = args.take()?;
+    let (mut keys, mut found) = (tx.keys_from(glob::prefix(pattern), b""), Vec::new());
+    while let Some((key, record)) = keys.next(tx) {
+        if !record.has_expired(tx.now) && tx.matches(pattern, record.name(&key)) {
+            found.push(Reply::bulk(record.name(&key)));
+        }
+    }
+    Ok(Reply::Array(found))
+}

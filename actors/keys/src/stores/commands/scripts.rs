@@ -1,0 +1,140 @@
+//! Commands for Lua scripts. Their sources are rows, so `EVALSHA` works after a change of the leader.
+
+use lua::{Host, Program, Run, Stop};
+use resp::{Protocol, Reply};
+
+use super::args::{Answer, Args, Error};
+use super::dispatch::OUT_OF_MEMORY;
+use super::keys::flush_mode;
+use crate::stores::partition::rows::{Collection, Type};
+use crate::stores::partition::tx::{Interrupt, Session, Tx};
+
+/// Most scripts of a partition. A random one makes room for a new one, and its users get `NOSCRIPT`.
+const SCRIPTS_MAX: u64 = 10_000;
+
+const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
+
+impl Host for Tx<'_> {
+    fn call(&mut self, words: &[&[u8]], protocol: Protocol) -> Reply {
+        self.session.protocol = protocol;
+        self.spend_bytes(words.iter().map(|it| it.len()).sum());
+        Tx::call(self, words)
+    }
+}
+
+fn scripts(tx: &Tx<'_>) -> Collection {
+    tx.head.scripts.as_deref().copied().unwrap_or(Collection::new(0, Type::Hash))
+}
+
+/// Stores a script unless it is there, and yields its name.
+fn load(tx: &mut Tx<'_>, source: &[u8]) -> Result<String, Error> {
+    tx.spend_bytes(source.len());
+    let (sha1, mut scripts) = (lua::sha1_hex(source), scripts(tx));
+    if tx.member(&scripts, sha1.as_bytes()).is_some() {
+        return Ok(sha1);
+    }
+    // Compiling takes some steps for each byte.
+    tx.spend(5 * source.len() as u64);
+    lua::check_script(source)?;
+    if scripts.id == 0 {
+        scripts = tx.create(Type::Hash);
+    }
+    if scripts.count == SCRIPTS_MAX {
+        let evicted = tx.random_members(&scripts, 1).remove(0);
+        tx.remove_member(&mut scripts, &evicted.name);
+    }
+    tx.put_member(&mut scripts, sha1.as_bytes(), source);
+    tx.head.scripts = Some(Box::new(scripts));
+    Ok(sha1)
+}
+
+/// Takes the keys and the arguments of a script or function.
+pub(super) fn inputs<'a>(args: &mut Args<'a>) -> Result<[&'a [&'a [u8]]; 2], Error> {
+    let count = args.integer()?.try_into().or(Err("ERR Number of keys can't be negative"))?;
+    let keys =
+        args.take_many(count).or(Err("ERR Number of keys can't be greater than number of args"))?;
+    Ok([keys, args.rest()])
+}
+
+/// `EVAL` and `EVALSHA`, also read-only.
+pub(super) fn eval(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (word, inputs) = (args.take()?, inputs(args)?);
+    let (sha1, source) = if args.name.starts_with("evalsha") {
+        let sha1 = String::from_utf8_lossy(word).to_ascii_lowercase();
+        let script = tx.member(&scripts(tx), sha1.as_bytes());
+        (sha1, tx.load(&script.ok_or("NOSCRIPT No matching script. Please use EVAL.")?.value))
+    } else {
+        (load(tx, word)?, word.to_vec())
+    };
+    let flags = lua::script_flags(&source);
+    run(tx, args.name, Program::Script { source: &source, sha1: &sha1 }, inputs, flags.as_deref())
+}
+
+/// Runs a script or a function. `flags` are those that it declares, if it does.
+pub(super) fn run(
+    tx: &mut Tx<'_>,
+    command: &str,
+    program: Program<'_>,
+    [keys, arguments]: [&[&[u8]]; 2],
+    flags: Option<&[String]>,
+) -> Answer {
+    let has = |flag: &str| flags.is_some_and(|all| all.iter().any(|it| it == flag));
+    let (is_read_only, writes) = (command.ends_with("_ro"), flags.is_some() && !has("no-writes"));
+    if writes && is_read_only {
+        return Err("ERR Can not execute a script with write flag using *_ro command.".into());
+    }
+    if has("no-cluster") && tx.id.count > 1 {
+        return Err("ERR Can not run script on cluster, 'no-cluster' flag is set.".into());
+    }
+    if writes && tx.is_full && !has("allow-oom") {
+        return Err(OUT_OF_MEMORY.into());
+    }
+
+    let outer = tx.session;
+    let write_error = outer.write_error.or((is_read_only || has("no-writes")).then_some(READ_ONLY));
+    tx.session = Session { write_error, is_script: true, is_retry: false, ..outer };
+    let run = Run { program, keys, arguments, protocol: outer.protocol, seed: tx.random() };
+    let result = within_steps(tx, |tx, steps| lua::run(run, steps, tx));
+    (tx.session, tx.blocked) = (outer, None);
+    match result {
+        Ok(reply) => Ok(reply),
+        Err(Stop::Steps) => Interrupt::TooSlow.raise(),
+        Err(Stop::Memory) => Interrupt::ScriptMemory.raise(),
+    }
+}
+
+/// Gives the interpreter the steps that are left, and spends what it has taken. Its calls spend from the same ones
+/// meanwhile, so it may take twice the time before that is noticed.
+pub(super) fn within_steps<'a, T>(
+    tx: &mut Tx<'a>,
+    work: impl FnOnce(&mut Tx<'a>, &mut u64) -> T,
+) -> T {
+    let given = tx.steps;
+    let mut left = given;
+    let result = work(tx, &mut left);
+    tx.spend(given - left);
+    result
+}
+
+/// `SCRIPT`
+pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    match (args.option().as_deref(), args.left()) {
+        (Some("load"), 1) => load(tx, args.take()?).map(Reply::bulk),
+        (Some("exists"), 1..) => {
+            let scripts = scripts(tx);
+            Ok(Reply::array(
+                args.rest()
+                    .iter()
+                    .map(|it| tx.member(&scripts, &it.to_ascii_lowercase()).is_some()),
+            ))
+        }
+        (Some("flush"), _) => {
+            flush_mode(args).and(tx.check_writable())?;
+            tx.change().scripts.take().inspect(|it| tx.drop_collection(it));
+            Ok(Reply::ok())
+        }
+        // A script ends by its budget, before another command can run.
+        (Some("kill"), 0) => Err("NOTBUSY No scripts in execution right now.".into()),
+        _ => Err(args.subcommand_error()),
+    }
+}

@@ -1,0 +1,49 @@
+//! Commands without keys that transactions and scripts may call: channels, the time, the database.
+
+use resp::Reply;
+
+use super::args::{Answer, Args};
+use super::groups::name;
+use crate::stores::partition::tx::Tx;
+
+pub(super) fn ping(_: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    match args.rest() {
+        [] => Ok(Reply::Status("PONG".to_owned())),
+        [message] => Ok(Reply::bulk(message)),
+        _ => Err(args.arity_error()),
+    }
+}
+
+pub(super) fn time(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let micros = tx.view().now().micros();
+    args.end().map(|()| {
+        Reply::array([micros / 1_000_000, micros % 1_000_000].map(|it| Reply::bulk(it.to_string())))
+    })
+}
+
+pub(super) fn select(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    tx.session.database = args.database(tx.id.count)?;
+    Ok(Reply::ok())
+}
+
+pub(super) fn publish(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    Ok(tx.publish(name(args.take()?)?, args.take()?).into())
+}
+
+/// `PUBSUB`
+pub(super) fn subscriptions(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    if tx.id != tx.id.hub() {
+        return Err("ERR PUBSUB needs a call of its own in a sharded or volatile store".into());
+    }
+    match (args.option().as_deref(), args.left()) {
+        (Some("channels"), ..=1) => {
+            let (pattern, channels) = (args.take().unwrap_or(b"*"), tx.topics(|it| it.channels));
+            Ok(Reply::array(channels.into_keys().filter(|it| tx.matches(pattern, it))))
+        }
+        (Some("numsub"), _) => Ok(Reply::array(
+            args.rest().iter().flat_map(|it| [Reply::bulk(it), tx.subscribers(it).into()]),
+        )),
+        (Some("numpat"), 0) => Ok(tx.topics(|it| it.patterns).len().into()),
+        _ => Err(args.subcommand_error()),
+    }
+}

@@ -1,0 +1,133 @@
+//! `SORT`: the elements of a list, set or sorted set, by themselves or by other keys.
+
+use entity::transaction::Order;
+use resp::Reply;
+use resp::number::parse_double;
+
+use super::args::{Answer, Args, Error, SYNTAX};
+use super::{positions, ranges};
+use crate::stores::partition::keyspace::WRONG_TYPE;
+use crate::stores::partition::rows::Type;
+use crate::stores::partition::tx::Tx;
+
+/// Steps for each element that is sorted.
+const SORT_STEPS: u64 = 100;
+
+#[derive(Default)]
+struct Options<'a> {
+    by: Option<&'a [u8]>,
+    gets: Vec<&'a [u8]>,
+    limit: Option<(i64, i64)>,
+    is_descending: bool,
+    is_alphabetical: bool,
+    target: Option<&'a [u8]>,
+}
+
+pub(super) fn sort(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let key = args.take()?;
+    let options = options(args)?;
+    if tx.id.count > 1 && options.by.iter().chain(&options.gets).any(|it| it.contains(&b'*')) {
+        return Err("ERR BY and GET options of SORT denied in Cluster mode.".into());
+    }
+    let mut elements = elements(tx, key)?;
+    if options.by.is_none_or(|it| it.contains(&b'*')) {
+        elements = sorted(tx, elements, &options)?;
+    }
+    if options.is_descending {
+        elements.reverse();
+    }
+
+    let (skip, count) = options.limit.unwrap_or((0, -1));
+    let elements = elements.into_iter().skip(skip.try_into().unwrap_or(0));
+    let gets = if options.gets.is_empty() { vec![&b"#"[..]] } else { options.gets };
+    let mut values = Vec::new();
+    for element in elements.take(count.try_into().unwrap_or(usize::MAX)) {
+        values.extend(gets.iter().map(|it| look_up(tx, it, &element)));
+    }
+    let Some(target) = options.target else { return Ok(Reply::array(values)) };
+    let mut list = tx.open_anew(target, Type::List);
+    for value in values {
+        let value = tx.store(&value.unwrap_or_default());
+        positions::push(tx, &mut list.it, Order::Down, value);
+    }
+    Ok(tx.save(list).into())
+}
+
+fn options<'a>(args: &mut Args<'a>) -> Result<Options<'a>, Error> {
+    let mut options = Options::default();
+    while let Some(option) = args.option() {
+        match &*option {
+            "by" => options.by = Some(args.take()?),
+            "get" => options.gets.push(args.take()?),
+            "limit" => options.limit = Some((args.integer()?, args.integer()?)),
+            "asc" | "desc" => options.is_descending = option == "desc",
+            "alpha" => options.is_alphabetical = true,
+            "store" if args.name == "sort" => options.target = Some(args.take()?),
+            _ => return Err(SYNTAX.into()),
+        }
+    }
+    Ok(options)
+}
+
+/// The elements of a key, in their own order.
+fn elements(tx: &mut Tx<'_>, key: &[u8]) -> Result<Vec<Vec<u8>>, Error> {
+    let entry = tx.entry(key);
+    let Some(of) = entry.collection() else {
+        return entry.record.map_or(Ok(Vec::new()), |_| Err(WRONG_TYPE.into()));
+    };
+    Ok(match of.kind {
+        Type::List => {
+            positions::items(tx, &of, 0, of.count).iter().map(|it| tx.load(&it.1.value)).collect()
+        }
+        Type::SortedSet => ranges::by_rank(tx, &of, Order::Up, (0, of.count))
+            .into_iter()
+            .map(|it| it.name)
+            .collect(),
+        Type::Set => {
+            let mut names: Vec<_> = tx.members(&of).into_iter().map(|it| it.name).collect();
+            names.sort();
+            names
+        }
+        Type::Hash | Type::Stream => return Err(WRONG_TYPE.into()),
+    })
+}
+
+fn sorted(
+    tx: &mut Tx<'_>,
+    elements: Vec<Vec<u8>>,
+    options: &Options<'_>,
+) -> Result<Vec<Vec<u8>>, Error> {
+    let mut weighed = Vec::new();
+    for element in elements {
+        tx.spend(SORT_STEPS);
+        let weight = look_up(tx, options.by.unwrap_or(b"#"), &element);
+        let number = weight
+            .as_ref()
+            .filter(|_| !options.is_alphabetical)
+            .map_or(Some(0.0), |it| parse_double(it));
+        let number = number.ok_or("ERR One or more scores can't be converted into double")?;
+        weighed.push((number, (weight.filter(|_| options.is_alphabetical), element)));
+    }
+    weighed.sort_by(|one, other| one.0.total_cmp(&other.0).then_with(|| one.1.cmp(&other.1)));
+    Ok(weighed.into_iter().map(|it| it.1.1).collect())
+}
+
+/// What a pattern names for an element: `#` the element, `a*b` a string, and `a*b->c` a field of a hash.
+fn look_up(tx: &mut Tx<'_>, pattern: &[u8], element: &[u8]) -> Option<Vec<u8>> {
+    tx.spend_bytes(pattern.len() + element.len() + 40);
+    if pattern == b"#" {
+        return Some(element.to_vec());
+    }
+    let (before, after) = pattern.split_at(pattern.iter().position(|it| *it == b'*')?);
+    let arrow = after.windows(3).position(|it| it.starts_with(b"->"));
+    let key = [before, element, &after[1..arrow.unwrap_or(after.len())]].concat();
+    let entry = tx.entry(&key);
+    let value = match arrow {
+        Some(at) => {
+            tx.member(&entry.collection().filter(|it| it.kind == Type::Hash)?, &after[at + 2..])?
+                .value
+        }
+        None => entry.string().ok()??.clone(),
+    };
+    Some(tx.load(&value))
+}

@@ -1,0 +1,227 @@
+//! Commands for strings and counters.
+
+use resp::Reply;
+use resp::number::{parse_double, parse_integer, trim_zeros};
+use resp::request::ARGUMENT_BYTES_MAX;
+
+use super::args::{Answer, Args, Error, NOT_FLOAT, NOT_INTEGER, SYNTAX, size, span};
+use super::expiry::{Clock, set_expiry};
+use crate::stores::api::Blob;
+use crate::stores::partition::keyspace::Entry;
+use crate::stores::partition::rows::Value;
+use crate::stores::partition::tx::Tx;
+
+/// Decimals of the sum of two floats.
+const DECIMALS: usize = 17;
+
+/// The options of `SET` and `GETEX`.
+#[derive(Default)]
+struct Options {
+    /// Whether the key has to be there, or not.
+    must_exist: Option<bool>,
+    gets: bool,
+    /// The option that says the expiry, and its time.
+    expiry: Option<(String, Option<u64>)>,
+}
+
+pub(super) fn read(tx: &mut Tx<'_>, entry: &Entry<'_>) -> Result<Option<Vec<u8>>, Error> {
+    Ok(entry.string()?.map(|it| tx.load(it)))
+}
+
+fn write(tx: &mut Tx<'_>, entry: Entry<'_>, bytes: &[u8], expires_at: Option<u64>) {
+    let value = Value::String(tx.store(bytes));
+    tx.set(entry, value, expires_at);
+}
+
+/// Changes a string, and keeps its expiry.
+pub(super) fn update(tx: &mut Tx<'_>, entry: Entry<'_>, bytes: &[u8]) {
+    let expires_at = entry.expires_at();
+    write(tx, entry, bytes, expires_at);
+}
+
+/// Fills a string with zeros up to a length.
+pub(super) fn grow(bytes: &mut Vec<u8>, length: usize) -> Result<(), Error> {
+    if length > ARGUMENT_BYTES_MAX {
+        return Err("ERR string exceeds maximum allowed size (proto-max-bulk-len)".into());
+    }
+    bytes.resize(length.max(bytes.len()), 0);
+    Ok(())
+}
+
+fn options(args: &mut Args<'_>, now: u64) -> Result<Options, Error> {
+    let (mut options, is_set) = (Options::default(), args.name == "set");
+    while let Some(option) = args.option() {
+        let is_new = options.expiry.as_ref().is_none_or(|it| it.0 == option);
+        match (&*option, is_set) {
+            ("nx" | "xx", true) if options.must_exist != Some(option == "nx") => {
+                options.must_exist = Some(option == "xx");
+            }
+            ("get", true) => options.gets = true,
+            ("keepttl", true) | ("persist", false) if is_new => {
+                options.expiry = Some((option, None));
+            }
+            ("ex" | "px" | "exat" | "pxat", _) if is_new => {
+                let at = Clock::of(&option).take(args, now, 1)?;
+                options.expiry = Some((option, Some(at)));
+            }
+            _ => return Err(SYNTAX.into()),
+        }
+    }
+    Ok(options)
+}
+
+pub(super) fn get(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let entry = tx.entry(args.take()?);
+    Ok(read(tx, &entry)?.into())
+}
+
+pub(super) fn get_many(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    Ok(Reply::array(args.rest().iter().map(|key| {
+        let entry = tx.entry(key);
+        read(tx, &entry).ok().flatten()
+    })))
+}
+
+pub(super) fn get_and_expire(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let key = args.take()?;
+    let options = options(args, tx.now)?;
+    let entry = tx.entry(key);
+    let value = read(tx, &entry)?;
+    if let Some((_, at)) = options.expiry.filter(|it| it.1 != entry.expires_at()) {
+        set_expiry(tx, entry, at);
+    }
+    Ok(value.into())
+}
+
+pub(super) fn get_and_delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let entry = tx.entry(args.take()?);
+    let value = read(tx, &entry)?;
+    tx.delete(entry);
+    Ok(value.into())
+}
+
+/// `SET`, `SETNX` and `GETSET`.
+pub(super) fn set(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (key, value) = (args.take()?, args.take()?);
+    let options = match args.name {
+        "setnx" => Options { must_exist: Some(false), ..Options::default() },
+        "getset" => Options { gets: true, ..Options::default() },
+        _ => options(args, tx.now)?,
+    };
+    let entry = tx.entry(key);
+    let old = if options.gets { read(tx, &entry)? } else { None };
+    let is_set = options.must_exist.is_none_or(|it| it == entry.record.is_some());
+    if is_set {
+        let expires_at = options.expiry.and_then(|(_, at)| at.or(entry.expires_at()));
+        write(tx, entry, value, expires_at);
+    }
+    Ok(match args.name {
+        "setnx" => is_set.into(),
+        _ if is_set && !options.gets => Reply::ok(),
+        _ => old.into(),
+    })
+}
+
+pub(super) fn set_expiring(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let key = args.take()?;
+    let (at, value) = (Clock::of(args.name).take(args, tx.now, 1)?, args.take()?);
+    let entry = tx.entry(key);
+    write(tx, entry, value, Some(at));
+    Ok(Reply::ok())
+}
+
+pub(super) fn set_many(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (pairs, keeps) = (args.pairs()?, args.name == "msetnx");
+    if keeps && pairs.iter().any(|[key, _]| tx.entry(key).record.is_some()) {
+        return Ok(false.into());
+    }
+    for [key, value] in pairs {
+        let entry = tx.entry(key);
+        write(tx, entry, value, None);
+    }
+    Ok(if keeps { true.into() } else { Reply::ok() })
+}
+
+pub(super) fn length(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    Ok(tx.entry(args.take()?).string()?.map_or(0, Blob::bytes).into())
+}
+
+pub(super) fn get_range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let (key, start, stop) = (args.take()?, args.integer()?, args.integer()?);
+    let entry = tx.entry(key);
+    Ok(Reply::bulk(substring(&read(tx, &entry)?.unwrap_or_default(), start, stop)))
+}
+
+/// Unlike in a list, an end before the beginning of a string means its first byte.
+pub(super) fn substring(bytes: &[u8], start: i64, stop: i64) -> &[u8] {
+    let count = bytes.len() as u64;
+    let stop = if start < 0 && start > stop { stop } else { stop.max(-count.cast_signed()) };
+    let (start, count) = span(start, stop, count);
+    &bytes[size(start)..size(start + count)]
+}
+
+/// `SETRANGE` and `APPEND`.
+pub(super) fn set_range(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let key = args.take()?;
+    let offset = (args.name == "setrange").then(|| args.integer()).transpose()?;
+    let offset = offset.map(usize::try_from).transpose().or(Err("ERR offset is out of range"))?;
+    let (piece, entry) = (args.take()?, tx.entry(key));
+    let mut bytes = read(tx, &entry)?.unwrap_or_default();
+    if offset.is_none() || !piece.is_empty() {
+        let start = offset.unwrap_or(bytes.len());
+        grow(&mut bytes, start + piece.len())?;
+        bytes[start..start + piece.len()].copy_from_slice(piece);
+        update(tx, entry, &bytes);
+    }
+    Ok(bytes.len().into())
+}
+
+/// `INCR`, `DECR`, `INCRBY` and `DECRBY`.
+pub(super) fn increment(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let key = args.take()?;
+    let by = if args.left() > 0 { args.integer()? } else { 1 };
+    let by = if args.name.starts_with("decr") { by.checked_neg() } else { Some(by) };
+    let (by, entry) = (by.ok_or("ERR decrement would overflow")?, tx.entry(key));
+    let sum = add_integer(read(tx, &entry)?, by, NOT_INTEGER)?;
+    update(tx, entry, sum.to_string().as_bytes());
+    Ok(sum.into())
+}
+
+pub(super) fn increment_float(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    let entry = tx.entry(args.take()?);
+    let sum = add_float(read(tx, &entry)?, args.double()?, NOT_FLOAT)?;
+    update(tx, entry, sum.as_bytes());
+    Ok(Reply::bulk(sum))
+}
+
+pub(super) fn add_integer(
+    old: Option<Vec<u8>>,
+    by: i64,
+    error: &'static str,
+) -> Result<i64, Error> {
+    let old = old.map_or(Some(0), |it| parse_integer(&it)).ok_or(error)?;
+    Ok(old.checked_add(by).ok_or("ERR increment or decrement would overflow")?)
+}
+
+/// Adds in decimal as far as that goes. Redis has wider floats, so its users expect 0.1 and 0.2 to make 0.3.
+pub(super) fn add_float(
+    old: Option<Vec<u8>>,
+    by: f64,
+    error: &'static str,
+) -> Result<String, Error> {
+    let old = old.map_or(Some(0.0), |it| parse_double(&it)).ok_or(error)?;
+    if !(old + by).is_finite() {
+        return Err("ERR increment would produce NaN or Infinity".into());
+    }
+    let fixed = |number: f64| {
+        let text = number.to_string();
+        let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
+        format!("{whole}{fraction:0<DECIMALS$.DECIMALS$}").parse::<i128>().ok()
+    };
+    let Some(sum) = fixed(old).zip(fixed(by)).and_then(|(old, by)| old.checked_add(by)) else {
+        return Ok((old + by).to_string());
+    };
+    let mut text = format!("{}{:018}", if sum < 0 { "-" } else { "" }, sum.unsigned_abs());
+    text.insert(text.len() - DECIMALS, '.');
+    Ok(trim_zeros(&text).to_owned())
+}

@@ -1,0 +1,261 @@
+//! Table of all commands, for clients, scripts, routing and `COMMAND`.
+
+use resp::Reply;
+
+use super::dispatch::Keys::{self, Counted, Range, Sort, StoredCounted, Streams};
+use super::dispatch::{
+    ALL_PARTITIONS, BLOCKS, CHANNELS, Command, GROWS, Handler, MAY_WRITE, NO_SCRIPT, WRITES,
+};
+use super::{
+    algebra, bits, claims, expiry, functions, groups, hashes, keys, lcs, lists, ranges, scan,
+    scripts, server, sets, sort, sorted_sets, stream_info, streams, strings,
+};
+use crate::stores::partition::rows::Type::{Hash, List, Set, SortedSet, Stream};
+
+const READS: u8 = 0;
+const WAITS: u8 = BLOCKS | NO_SCRIPT;
+const SCRIPT: u8 = MAY_WRITE | NO_SCRIPT;
+
+const NONE: Keys = Range(0, 0, 0);
+const KEY: Keys = Range(1, 1, 1);
+const TWO: Keys = Range(1, 2, 1);
+const ALL: Keys = Range(1, -1, 1);
+
+const fn stored(name: &'static str, arity: i8, flags: u8, keys: Keys, run: Handler) -> Command {
+    Command { name, arity, flags, keys, run: Some(run) }
+}
+
+const fn local(name: &'static str, arity: i8) -> Command {
+    Command { name, arity, flags: NO_SCRIPT, keys: NONE, run: None }
+}
+
+/// Finds a command by its name, in any case.
+pub fn find(name: &[u8]) -> Option<&'static Command> {
+    let small = || name.iter().map(u8::to_ascii_lowercase);
+    COMMANDS.binary_search_by(|it| it.name.bytes().cmp(small())).ok().map(|at| &COMMANDS[at])
+}
+
+/// In the order of their names.
+pub static COMMANDS: &[Command] = &[
+    stored("append", 3, GROWS, KEY, strings::set_range),
+    local("auth", -2),
+    stored("bitcount", -2, READS, KEY, bits::count),
+    stored("blmove", 6, GROWS | WAITS, TWO, lists::move_item),
+    stored("blmpop", -5, WRITES | WAITS, Counted(2), lists::multi_pop),
+    stored("blpop", -3, WRITES | WAITS, Range(1, -2, 1), lists::blocking_pop),
+    stored("brpop", -3, WRITES | WAITS, Range(1, -2, 1), lists::blocking_pop),
+    stored("brpoplpush", 4, GROWS | WAITS, TWO, lists::move_item),
+    stored("bzmpop", -5, WRITES | WAITS, Counted(2), sorted_sets::multi_pop),
+    stored("bzpopmax", -3, WRITES | WAITS, Range(1, -2, 1), sorted_sets::blocking_pop),
+    stored("bzpopmin", -3, WRITES | WAITS, Range(1, -2, 1), sorted_sets::blocking_pop),
+    local("client", -2),
+    local("cluster", -2),
+    local("command", -1),
+    local("config", -2),
+    stored("copy", -3, GROWS, TWO, keys::copy),
+    stored("dbsize", 1, ALL_PARTITIONS, NONE, keys::count),
+    stored("decr", 2, GROWS, KEY, strings::increment),
+    stored("decrby", 3, GROWS, KEY, strings::increment),
+    stored("del", -2, WRITES, ALL, keys::delete),
+    local("discard", 1),
+    stored("echo", 2, READS, NONE, server::ping),
+    stored("eval", -3, SCRIPT, Counted(2), scripts::eval),
+    stored("eval_ro", -3, NO_SCRIPT, Counted(2), scripts::eval),
+    stored("evalsha", -3, SCRIPT, Counted(2), scripts::eval),
+    stored("evalsha_ro", -3, NO_SCRIPT, Counted(2), scripts::eval),
+    local("exec", 1),
+    stored("exists", -2, READS, ALL, keys::exists),
+    stored("expire", -3, WRITES, KEY, expiry::expire),
+    stored("expireat", -3, WRITES, KEY, expiry::expire),
+    stored("expiretime", 2, READS, KEY, expiry::time_to_live),
+    stored("fcall", -3, SCRIPT, Counted(2), functions::call),
+    stored("fcall_ro", -3, NO_SCRIPT, Counted(2), functions::call),
+    stored("flushall", -1, WRITES | ALL_PARTITIONS, NONE, keys::flush),
+    stored("flushdb", -1, WRITES | ALL_PARTITIONS, NONE, keys::flush),
+    stored("function", -2, SCRIPT | ALL_PARTITIONS, NONE, functions::manage),
+    stored("get", 2, READS, KEY, strings::get),
+    stored("getbit", 3, READS, KEY, bits::get),
+    stored("getdel", 2, WRITES, KEY, strings::get_and_delete),
+    stored("getex", -2, WRITES, KEY, strings::get_and_expire),
+    stored("getrange", 4, READS, KEY, strings::get_range),
+    stored("getset", 3, GROWS, KEY, strings::set),
+    stored("hdel", -3, WRITES, KEY, |tx, args| hashes::remove(tx, args, Hash)),
+    local("hello", -1),
+    stored("hexists", 3, READS, KEY, hashes::exists),
+    stored("hget", 3, READS, KEY, hashes::get),
+    stored("hgetall", 2, READS, KEY, hashes::list),
+    stored("hincrby", 4, GROWS, KEY, hashes::increment),
+    stored("hincrbyfloat", 4, GROWS, KEY, hashes::increment_float),
+    stored("hkeys", 2, READS, KEY, hashes::list),
+    stored("hlen", 2, READS, KEY, |tx, args| hashes::length(tx, args, Hash)),
+    stored("hmget", -3, READS, KEY, hashes::get),
+    stored("hmset", -4, GROWS, KEY, hashes::set),
+    stored("hrandfield", -2, READS, KEY, hashes::random_field),
+    stored("hscan", -3, READS, KEY, |tx, args| scan::scan_members(tx, args, Hash)),
+    stored("hset", -4, GROWS, KEY, hashes::set),
+    stored("hsetnx", 4, GROWS, KEY, hashes::set),
+    stored("hstrlen", 3, READS, KEY, hashes::value_length),
+    stored("hvals", 2, READS, KEY, hashes::list),
+    stored("incr", 2, GROWS, KEY, strings::increment),
+    stored("incrby", 3, GROWS, KEY, strings::increment),
+    stored("incrbyfloat", 3, GROWS, KEY, strings::increment_float),
+    local("info", -1),
+    stored("keys", 2, ALL_PARTITIONS, NONE, scan::keys),
+    stored("lcs", -3, READS, TWO, lcs::lcs),
+    stored("lindex", 3, READS, KEY, lists::index),
+    stored("linsert", 5, GROWS, KEY, lists::insert),
+    stored("llen", 2, READS, KEY, |tx, args| hashes::length(tx, args, List)),
+    stored("lmove", 5, GROWS, TWO, lists::move_item),
+    stored("lmpop", -4, WRITES, Counted(1), lists::multi_pop),
+    stored("lpop", -2, WRITES, KEY, lists::pop),
+    stored("lpos", -3, READS, KEY, lists::position),
+    stored("lpush", -3, GROWS, KEY, lists::push),
+    stored("lpushx", -3, GROWS, KEY, lists::push),
+    stored("lrange", 4, READS, KEY, lists::range),
+    stored("lrem", 4, WRITES, KEY, lists::remove),
+    stored("lset", 4, GROWS, KEY, lists::set),
+    stored("ltrim", 4, WRITES, KEY, lists::trim),
+    stored("mget", -2, READS, ALL, strings::get_many),
+    stored("move", 3, WRITES, KEY, keys::move_key),
+    stored("mset", -3, GROWS, Range(1, -1, 2), strings::set_many),
+    stored("msetnx", -3, GROWS, Range(1, -1, 2), strings::set_many),
+    local("multi", 1),
+    stored("persist", 2, WRITES, KEY, expiry::persist),
+    stored("pexpire", -3, WRITES, KEY, expiry::expire),
+    stored("pexpireat", -3, WRITES, KEY, expiry::expire),
+    stored("pexpiretime", 2, READS, KEY, expiry::time_to_live),
+    stored("ping", -1, READS, NONE, server::ping),
+    stored("psetex", 4, GROWS, KEY, strings::set_expiring),
+    local("psubscribe", -2),
+    stored("pttl", 2, READS, KEY, expiry::time_to_live),
+    stored("publish", 3, WRITES | CHANNELS, NONE, server::publish),
+    stored("pubsub", -2, CHANNELS, NONE, server::subscriptions),
+    local("punsubscribe", -1),
+    local("quit", -1),
+    stored("randomkey", 1, ALL_PARTITIONS, NONE, keys::random_key),
+    local("readonly", 1),
+    local("readwrite", 1),
+    stored("rename", 3, WRITES, TWO, keys::rename),
+    stored("renamenx", 3, WRITES, TWO, keys::rename),
+    local("reset", 1),
+    stored("rpop", -2, WRITES, KEY, lists::pop),
+    stored("rpoplpush", 3, GROWS, TWO, lists::move_item),
+    stored("rpush", -3, GROWS, KEY, lists::push),
+    stored("rpushx", -3, GROWS, KEY, lists::push),
+    stored("sadd", -3, GROWS, KEY, sets::add),
+    stored("scan", -2, ALL_PARTITIONS, NONE, scan::scan),
+    stored("scard", 2, READS, KEY, |tx, args| hashes::length(tx, args, Set)),
+    stored("script", -2, SCRIPT | ALL_PARTITIONS, NONE, scripts::manage),
+    stored("sdiff", -2, READS, ALL, algebra::combine),
+    stored("sdiffstore", -3, GROWS, ALL, algebra::combine),
+    stored("select", 2, READS, NONE, server::select),
+    stored("set", -3, GROWS, KEY, strings::set),
+    stored("setbit", 4, GROWS, KEY, bits::set),
+    stored("setex", 4, GROWS, KEY, strings::set_expiring),
+    stored("setnx", 3, GROWS, KEY, strings::set),
+    stored("setrange", 4, GROWS, KEY, strings::set_range),
+    stored("sinter", -2, READS, ALL, algebra::combine),
+    stored("sintercard", -3, READS, Counted(1), algebra::combine),
+    stored("sinterstore", -3, GROWS, ALL, algebra::combine),
+    stored("sismember", 3, READS, KEY, sets::contains),
+    stored("smembers", 2, READS, KEY, sets::members),
+    stored("smismember", -3, READS, KEY, sets::contains),
+    stored("smove", 4, WRITES, TWO, sets::move_member),
+    stored("sort", -2, GROWS, Sort, sort::sort),
+    stored("sort_ro", -2, READS, KEY, sort::sort),
+    stored("spop", -2, WRITES, KEY, sets::pop),
+    stored("srandmember", -2, READS, KEY, |tx, args| hashes::random(tx, args, Set, None)),
+    stored("srem", -3, WRITES, KEY, |tx, args| hashes::remove(tx, args, Set)),
+    stored("sscan", -3, READS, KEY, |tx, args| scan::scan_members(tx, args, Set)),
+    stored("strlen", 2, READS, KEY, strings::length),
+    local("subscribe", -2),
+    stored("substr", 4, READS, KEY, strings::get_range),
+    stored("sunion", -2, READS, ALL, algebra::combine),
+    stored("sunionstore", -3, GROWS, ALL, algebra::combine),
+    stored("swapdb", 3, WRITES, NONE, keys::swap_databases),
+    stored("time", 1, READS, NONE, server::time),
+    stored("touch", -2, READS, ALL, keys::exists),
+    stored("ttl", 2, READS, KEY, expiry::time_to_live),
+    stored("type", 2, READS, KEY, keys::type_of),
+    stored("unlink", -2, WRITES, ALL, keys::delete),
+    local("unsubscribe", -1),
+    stored("unwatch", 1, NO_SCRIPT, NONE, |_, _| Ok(Reply::ok())),
+    local("wait", 3),
+    Command { keys: ALL, ..local("watch", -2) },
+    stored("xack", -4, WRITES, KEY, groups::acknowledge),
+    stored("xadd", -5, GROWS, KEY, streams::add),
+    stored("xautoclaim", -6, WRITES, KEY, claims::auto_claim),
+    stored("xclaim", -6, WRITES, KEY, claims::claim),
+    stored("xdel", -3, WRITES, KEY, streams::delete),
+    stored("xgroup", -2, WRITES, Range(2, 2, 1), groups::manage),
+    stored("xinfo", -2, READS, Range(2, 2, 1), stream_info::info),
+    stored("xlen", 2, READS, KEY, |tx, args| hashes::length(tx, args, Stream)),
+    stored("xpending", -3, READS, KEY, claims::pending),
+    stored("xrange", -4, READS, KEY, streams::range),
+    stored("xread", -4, BLOCKS, Streams, streams::read),
+    stored("xreadgroup", -7, WRITES | BLOCKS, Streams, streams::read),
+    stored("xrevrange", -4, READS, KEY, streams::range),
+    stored("xsetid", -3, GROWS, KEY, streams::set_id),
+    stored("xtrim", -4, WRITES, KEY, streams::trim),
+    stored("zadd", -4, GROWS, KEY, sorted_sets::add),
+    stored("zcard", 2, READS, KEY, |tx, args| hashes::length(tx, args, SortedSet)),
+    stored("zcount", 4, READS, KEY, ranges::count),
+    stored("zdiff", -3, READS, Counted(1), algebra::combine),
+    stored("zdiffstore", -4, GROWS, StoredCounted, algebra::combine),
+    stored("zincrby", 4, GROWS, KEY, sorted_sets::add),
+    stored("zinter", -3, READS, Counted(1), algebra::combine),
+    stored("zintercard", -3, READS, Counted(1), algebra::combine),
+    stored("zinterstore", -4, GROWS, StoredCounted, algebra::combine),
+    stored("zlexcount", 4, READS, KEY, ranges::count),
+    stored("zmpop", -4, WRITES, Counted(1), sorted_sets::multi_pop),
+    stored("zmscore", -3, READS, KEY, sorted_sets::score),
+    stored("zpopmax", -2, WRITES, KEY, sorted_sets::pop),
+    stored("zpopmin", -2, WRITES, KEY, sorted_sets::pop),
+    stored("zrandmember", -2, READS, KEY, sorted_sets::random_member),
+    stored("zrange", -4, READS, KEY, ranges::range),
+    stored("zrangebylex", -4, READS, KEY, ranges::range),
+    stored("zrangebyscore", -4, READS, KEY, ranges::range),
+    stored("zrangestore", -5, GROWS, TWO, ranges::range),
+    stored("zrank", 3, READS, KEY, sorted_sets::rank),
+    stored("zrem", -3, WRITES, KEY, sorted_sets::remove),
+    stored("zremrangebylex", 4, WRITES, KEY, ranges::count),
+    stored("zremrangebyrank", 4, WRITES, KEY, ranges::count),
+    stored("zremrangebyscore", 4, WRITES, KEY, ranges::count),
+    stored("zrevrange", -4, READS, KEY, ranges::range),
+    stored("zrevrangebylex", -4, READS, KEY, ranges::range),
+    stored("zrevrangebyscore", -4, READS, KEY, ranges::range),
+    stored("zrevrank", 3, READS, KEY, sorted_sets::rank),
+    stored("zscan", -3, READS, KEY, |tx, args| scan::scan_members(tx, args, SortedSet)),
+    stored("zscore", 3, READS, KEY, sorted_sets::score),
+    stored("zunion", -3, READS, Counted(1), algebra::combine),
+    stored("zunionstore", -4, GROWS, StoredCounted, algebra::combine),
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn commands_are_in_order() {
+        assert!(COMMANDS.is_sorted_by(|one, other| one.name < other.name));
+    }
+
+    #[test]
+    fn keys_are_found() {
+        let cases = [
+            ("PING a", ""),
+            ("MSET a 1 b 2", "a b"),
+            ("BLPOP a b 0", "a b"),
+            ("EVAL s 1 a b", "a"),
+            ("ZUNIONSTORE c 2 a b WEIGHTS 1 2", "a b c"),
+            ("XREADGROUP GROUP streams c STREAMS a b > >", "a b"),
+            ("XINFO HELP", ""),
+            ("SORT a ALPHA STORE b", "a b"),
+        ];
+        for (call, expected) in cases {
+            let words: Vec<_> = call.split(' ').map(str::as_bytes).collect();
+            let keys = Command::of(&words).unwrap().keys_of(&words);
+            assert_eq!(keys.join(&b' '), expected.as_bytes(), "{call}");
+        }
+    }
+}

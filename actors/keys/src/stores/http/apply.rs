@@ -1,0 +1,217 @@
+//! Handlers of a partition for keys over HTTP: reads, changes, and its part in a two-phase commit.
+
+use data_encoding::BASE64;
+use entity::{Answer, Handle, Key, Never, Time};
+
+use super::coordinator::coordinator_of;
+use crate::stores::api::{
+    Action, Applied, Apply, Binary, Change, ENTRY_BYTES_MAX, EntriesPage, FindEntry, Fingerprint,
+    Finish, Finished, KeyEntry, KeyError, PageEntries, Prepare, Vote, WATCH_KEYS_MAX, WrittenKey,
+};
+use crate::stores::partition::head::{Cx, Partition};
+use crate::stores::partition::rows::{ID_BYTES, Locks, Prepared, Raw, Record, Value, mix, short};
+use crate::stores::partition::tx::{Interrupt, Tx};
+
+/// A page of entries ends above this, in bytes: the pages of all partitions of a store may be in one message.
+const PAGE_BYTES: usize = 300_000;
+
+/// Runs a turn, and says why it was interrupted.
+fn turn<T>(
+    tx: &mut Tx<'_>,
+    work: impl FnOnce(&mut Tx<'_>) -> Result<T, KeyError>,
+) -> Result<T, KeyError> {
+    if tx.head.is_dropped {
+        return Err(KeyError::Dropped);
+    }
+    Interrupt::catch(|| work(tx)).unwrap_or_else(|interrupt| match interrupt {
+        Interrupt::Writes => Err(KeyError::Expired),
+        Interrupt::Locked => Err(KeyError::Locked),
+        Interrupt::TooSlow => Err(KeyError::WatchSize),
+        Interrupt::ChunkLost
+        | Interrupt::TooLarge
+        | Interrupt::ScriptMemory
+        | Interrupt::Defect => {
+            panic!("a change is within all limits, but has met {interrupt:?}")
+        }
+    })
+}
+
+impl Change {
+    fn keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.conditions
+            .iter()
+            .map(|it| &it.key)
+            .chain(self.writes.iter().map(|it| &it.0))
+            .map(String::as_bytes)
+    }
+
+    fn check(&self, tx: &mut Tx<'_>) -> Result<(), KeyError> {
+        if self.keys().any(|it| tx.is_locked(it)) {
+            return Err(KeyError::Locked);
+        }
+        for condition in &self.conditions {
+            let version = tx.entry(condition.key.as_bytes()).record.map_or(0, |it| it.version);
+            if version != condition.version {
+                return Err(KeyError::Condition { key: condition.key.clone(), version });
+            }
+        }
+        Ok(())
+    }
+
+    fn write(self, tx: &mut Tx<'_>) -> Applied {
+        let write = |(key, action): (String, Action)| {
+            let (entry, now) = (tx.entry(key.as_bytes()), tx.now);
+            let (value, ttl_ms, version) = match (action, entry.record.clone()) {
+                (Action::Put(value, ttl_ms), _) => {
+                    (Value::String(tx.store(&value.0)), ttl_ms, tx.next_id())
+                }
+                (Action::Renew(ttl_ms), Some(old)) => (old.value, Some(ttl_ms), old.version),
+                (Action::Renew(_) | Action::Delete, _) => {
+                    tx.delete(entry);
+                    return WrittenKey { key, version: 0, expires_at: None };
+                }
+            };
+            let expires_at = ttl_ms.map(|it| now.saturating_add(it));
+            tx.write(entry, value, expires_at, version);
+            WrittenKey { key, version, expires_at: expires_at.map(time) }
+        };
+        Applied { written: self.writes.into_iter().map(write).collect() }
+    }
+}
+
+fn time(milliseconds: u64) -> Time {
+    Time(milliseconds.saturating_mul(1_000)).min(Time::MAX)
+}
+
+impl Handle<Apply> for Partition {
+    fn handle(
+        &mut self,
+        Apply { change, budget }: Apply,
+        cx: &mut Cx<'_>,
+    ) -> Result<Applied, KeyError> {
+        let seed = cx.entropy();
+        self.budget = budget;
+        turn(&mut Tx::command(self, cx, seed), |tx| {
+            tx.make_room();
+            if tx.is_full && change.writes.iter().any(|it| matches!(it.1, Action::Put(..))) {
+                return Err(KeyError::Full);
+            }
+            change.check(tx)?;
+            let applied = change.write(tx);
+            tx.finish(0);
+            Ok(applied)
+        })
+    }
+}
+
+impl Handle<Prepare> for Partition {
+    fn handle(&mut self, Prepare { id, change }: Prepare, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let mut tx = Tx::command(self, cx, 0);
+        let refusal = turn(&mut tx, |tx| change.check(tx)).err();
+        if refusal.is_none() {
+            change.keys().for_each(|it| tx.cx().put::<Locks>(&Raw(short(it).into_owned()), &id));
+            tx.cx().put::<Prepared>(&Raw(id.to_bytes()), &change);
+            tx.head.prepared += 1;
+        }
+        tx.finish(0);
+        cx.send(&coordinator_of(id), &Vote { id, refusal });
+        Ok(())
+    }
+}
+
+impl Handle<Finish> for Partition {
+    fn handle(
+        &mut self,
+        Finish { id, is_committed }: Finish,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), Never> {
+        let (mut tx, key) = (Tx::command(self, cx, 0), Raw(id.to_bytes()));
+        let mut applied = Applied::default();
+        if let Some(change) = tx.get::<Prepared>(&key) {
+            change.keys().for_each(|it| tx.cx().remove::<Locks>(&Raw(short(it).into_owned())));
+            tx.cx().remove::<Prepared>(&key);
+            tx.head.prepared -= 1;
+            if is_committed {
+                // Only a store that is deleted refuses.
+                applied = turn(&mut tx, |tx| Ok(change.write(tx))).unwrap_or_default();
+            }
+        }
+        tx.finish(0);
+        cx.send(&coordinator_of(id), &Finished { id, applied });
+        Ok(())
+    }
+}
+
+fn show(key: &[u8], record: &Record, value: Option<Vec<u8>>) -> KeyEntry {
+    let text = value.map(String::from_utf8);
+    let value_base64 =
+        text.as_ref().and_then(|it| it.as_ref().err()).map(|it| BASE64.encode(it.as_bytes()));
+    let (key, value) = (String::from_utf8_lossy(key).into_owned(), text.and_then(Result::ok));
+    KeyEntry {
+        key,
+        value,
+        value_base64,
+        version: record.version,
+        expires_at: record.expires_at.map(time),
+    }
+}
+
+impl Answer<FindEntry> for Partition {
+    fn answer(&self, FindEntry(key): FindEntry, view: &Cx<'_>) -> Result<KeyEntry, KeyError> {
+        turn(&mut Tx::query(&mut self.clone(), view, 0), |tx| {
+            let record = tx.entry(key.as_bytes()).record.ok_or(KeyError::Unknown)?;
+            let Value::String(blob) = &record.value else { return Err(KeyError::Type) };
+            if blob.bytes() > ENTRY_BYTES_MAX {
+                return Err(KeyError::EntrySize);
+            }
+            Ok(show(key.as_bytes(), &record, Some(tx.load(blob))))
+        })
+    }
+}
+
+impl Answer<PageEntries> for Partition {
+    fn answer(&self, page: PageEntries, view: &Cx<'_>) -> Result<EntriesPage, KeyError> {
+        turn(&mut Tx::query(&mut self.clone(), view, 0), |tx| {
+            let mut keys = tx.keys_from(page.prefix.as_bytes(), &page.from.0);
+            let (mut entries, mut bytes) = (Vec::new(), 0);
+            while let Some((key, record)) = keys.next(tx) {
+                let cursor = Binary(key.0[ID_BYTES..].to_vec());
+                if entries.len() == page.limit as usize || bytes > PAGE_BYTES || tx.is_long() {
+                    return Ok(EntriesPage { entries, next: Some(cursor) });
+                }
+                let value = match &record.value {
+                    Value::String(blob) if blob.chunks.is_empty() => Some(blob.inline.0.clone()),
+                    Value::String(_) | Value::Collection(_) => None,
+                };
+                if !record.has_expired(tx.now) {
+                    bytes += 3 * record.name(&key).len() + 2 * value.as_ref().map_or(0, Vec::len);
+                    entries.push((cursor, show(record.name(&key), &record, value)));
+                }
+            }
+            Ok(EntriesPage { entries, next: None })
+        })
+    }
+}
+
+impl Answer<Fingerprint> for Partition {
+    fn answer(
+        &self,
+        Fingerprint { name, is_prefix }: Fingerprint,
+        view: &Cx<'_>,
+    ) -> Result<u64, KeyError> {
+        turn(&mut Tx::query(&mut self.clone(), view, 0), |tx| {
+            let (mut keys, mut sum) = (tx.keys_from(name.as_bytes(), b""), 0_u64);
+            for _ in 0..=WATCH_KEYS_MAX {
+                let next =
+                    keys.next(tx).filter(|(key, it)| is_prefix || it.name(key) == name.as_bytes());
+                let Some((_, record)) = next else { return Ok(sum) };
+                sum = sum.wrapping_add(if record.has_expired(tx.now) {
+                    0
+                } else {
+                    mix(record.version)
+                });
+            }
+            Err(KeyError::WatchSize)
+        })
+    }
+}

@@ -1,0 +1,133 @@
+//! Coordinator entity: two-phase commit of changes over several partitions.
+//!
+//! Its state and its messages commit together, and messages are handled exactly once. So a new leader goes on where the old
+//! one has died, and no partition keeps its locks for longer than a shard is without a leader.
+
+use std::time::Duration;
+
+use entity::registry::Rows;
+use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
+
+use crate::stores::api::{
+    Applied, Coordinate, CoordinatorId, Coordinators, Decision, Finish, Finished,
+    ForgetTransaction, KeyError, PartitionId, Prepare, ReadDecision, Vote,
+};
+use crate::stores::partition::rows::hash;
+
+/// How long the decision of a transaction is kept for its client.
+const DECISION_TTL: Duration = Duration::from_mins(10);
+
+/// A coordinator; all of it is in its table.
+#[data]
+#[derive(Default)]
+pub struct Coordinator {}
+
+impl Entity for Coordinator {
+    type Kind = Coordinators;
+    type Tables = (Rows<Transactions>,);
+}
+
+/// The transactions that run, or have ended lately.
+pub enum Transactions {}
+
+impl Table for Transactions {
+    const NAME: &'static str = "transactions";
+    const TAG: u8 = 1;
+    type Key = Id;
+    type Row = Transaction;
+}
+
+/// A transaction.
+#[data]
+pub struct Transaction {
+    partitions: Vec<PartitionId>,
+    votes: u32,
+    finished: u32,
+    /// The first vote against it.
+    refusal: Option<KeyError>,
+    applied: Applied,
+}
+
+type Cx<'a> = Context<'a, Coordinator>;
+
+/// The coordinator of a transaction.
+pub(crate) fn coordinator_of(transaction: Id) -> CoordinatorId {
+    CoordinatorId(hash(0, &transaction.0.to_le_bytes()).to_le_bytes()[0])
+}
+
+impl Handle<Coordinate> for Coordinator {
+    fn handle(
+        &mut self,
+        Coordinate { id, shares }: Coordinate,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), Never> {
+        if cx.get::<Transactions>(&id).is_some() {
+            return Ok(());
+        }
+
+        let (partitions, applied) = (shares.iter().map(|it| it.0).collect(), Applied::default());
+        cx.put::<Transactions>(
+            &id,
+            &Transaction { partitions, votes: 0, finished: 0, refusal: None, applied },
+        );
+
+        for (partition, change) in shares {
+            cx.send(&partition, &Prepare { id, change });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<Vote> for Coordinator {
+    fn handle(&mut self, Vote { id, refusal }: Vote, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let Some(mut transaction) = cx.get::<Transactions>(&id) else { return Ok(()) };
+
+        transaction.votes += 1;
+        transaction.refusal = transaction.refusal.or(refusal);
+        cx.put::<Transactions>(&id, &transaction);
+
+        if transaction.votes as usize == transaction.partitions.len() {
+            cx.send_many(
+                transaction.partitions,
+                &Finish { id, is_committed: transaction.refusal.is_none() },
+            );
+        }
+        Ok(())
+    }
+}
+
+impl Handle<Finished> for Coordinator {
+    fn handle(&mut self, Finished { id, applied }: Finished, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let Some(mut transaction) = cx.get::<Transactions>(&id) else { return Ok(()) };
+
+        transaction.finished += 1;
+        transaction.applied.written.extend(applied.written);
+        cx.put::<Transactions>(&id, &transaction);
+
+        if transaction.finished as usize == transaction.partitions.len() {
+            cx.wake_at(cx.now() + DECISION_TTL, &ForgetTransaction(id));
+        }
+        Ok(())
+    }
+}
+
+impl Handle<ForgetTransaction> for Coordinator {
+    fn handle(
+        &mut self,
+        ForgetTransaction(id): ForgetTransaction,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), Never> {
+        cx.remove::<Transactions>(&id);
+        Ok(())
+    }
+}
+
+impl Answer<ReadDecision> for Coordinator {
+    fn answer(&self, ReadDecision(id): ReadDecision, view: &Cx<'_>) -> Result<Decision, Never> {
+        let ended =
+            view.get::<Transactions>(&id).filter(|it| it.finished as usize == it.partitions.len());
+        Ok(ended.map_or(Decision::Unknown, |it| {
+            it.refusal.map_or(Decision::Committed(it.applied), Decision::Aborted)
+        }))
+    }
+}

@@ -1,0 +1,37 @@
+//! Key-value stores: each is one Redis server to its clients, and has routes of HTTP.
+//!
+//! A catalog lists the stores. A store has one partition or several, and a partition is an entity whose rows are the keys.
+//! Connections send it batches of commands.
+//!
+//! - [`api`]: contract of stores, with `store`, `slot`, `batch`, `blob` and `refusals`
+//! - `catalog`: the list of stores; [`manage`]: operations of operators
+//! - `partition`: the entity with the keys
+//! - [`commands`]: the commands of Redis
+//! - [`http`]: keys, transactions and leases over HTTP
+//! - [`service`]: service definition
+//! - `workload`: simulation workload
+
+pub mod api;
+mod batch;
+mod blob;
+mod catalog;
+pub mod commands;
+pub mod http;
+pub mod manage;
+mod partition;
+mod refusals;
+mod service;
+mod slot;
+mod store;
+#[cfg(feature = "simulated")]
+pub mod workload;
+
+pub use catalog::{Catalog, Stores};
+pub use http::coordinator::{Coordinator, Transaction, Transactions};
+pub use partition::head::Partition;
+pub use partition::rows::{
+    Chunks, Consumer, Consumers, Creations, Deadlines, Delivery, Element, Elements, Garbage, Group,
+    Groups, Hashes, Holders, Holding, Keys, Locks, Messages, Pending, Prepared, Raw, Record,
+    Refuse, Signals,
+};
+pub use service::service;

@@ -1,0 +1,78 @@
+//! Eviction from a volatile partition. LRU and LFU are approximate, as in Redis: the worst of a random sample goes.
+
+use super::rows::{Raw, Record};
+use super::tx::Tx;
+use crate::stores::api::Eviction;
+
+/// Keys among which one is evicted.
+const SAMPLE_KEYS: usize = 6;
+
+/// Resolution of the time of a key's last use, in milliseconds. A read writes the key again only when that has changed.
+const TICK_MS: u64 = 100;
+
+/// Ticks without a use after which the count of uses is one less: a minute.
+const DECAY_TICKS: u32 = 600;
+
+/// The count of a new key, so that it has time to be used.
+const USES_MIN: u8 = 5;
+
+/// Each step of the count above [`USES_MIN`] takes so many uses more than the one before.
+const USES_PER_STEP: u64 = 10;
+
+impl Tx<'_> {
+    /// Evicts until the partition is within its budget or the turn is long. It is full if nothing can be evicted.
+    pub(crate) fn make_room(&mut self) {
+        let Some(budget) = self.head.budget.filter(|_| self.id.is_volatile) else { return };
+        while self.head.usage.memory_bytes > budget.bytes && !self.is_long() {
+            if self.collect() {
+                continue;
+            }
+            let has_evicted = match budget.eviction {
+                Eviction::Lru => self.evict(|idle, _| (0, idle)),
+                Eviction::Lfu => self.evict(|idle, uses| (u8::MAX - uses, idle)),
+                Eviction::Expiry => self.drop_next_to_expire(),
+            };
+            if !has_evicted {
+                self.is_full = true;
+                return;
+            }
+            self.head.usage.evicted_keys += 1;
+        }
+    }
+
+    /// Evicts the key of a sample with the highest rank, which follows from its idle ticks and its uses.
+    fn evict(&mut self, rank: fn(u32, u8) -> (u8, u32)) -> bool {
+        let mut rest =
+            self.random() % self.head.databases.iter().map(|it| it.keys).sum::<u64>().max(1);
+        let mut databases = self.head.databases.iter();
+        let chosen =
+            databases.find(|it| rest.checked_sub(it.keys).inspect(|it| rest = *it).is_none());
+        let Some(space) = chosen.map(|it| Raw::of(it.space)) else { return false };
+        let sample = self.sample_keys(space, SAMPLE_KEYS);
+        let worst = sample.iter().max_by_key(|it| rank(self.idle(&it.1), self.uses(&it.1)));
+        worst.inspect(|(key, record)| self.drop_key(key, record)).is_some()
+    }
+
+    /// Counts a use of a key, and says whether its row has changed.
+    pub(super) fn touch(&mut self, record: &mut Record) -> bool {
+        let before = (record.used_at, record.uses);
+        let uses = self.uses(record).max(USES_MIN - 1);
+        let odds = u64::from(uses.saturating_sub(USES_MIN)) * USES_PER_STEP + 1;
+        record.uses = uses.saturating_add(self.random().is_multiple_of(odds).into());
+        record.used_at = self.tick();
+        before != (record.used_at, record.uses)
+    }
+
+    #[expect(clippy::cast_possible_truncation, reason = "ticks wrap around, after 13 years")]
+    fn tick(&self) -> u32 {
+        (self.now / TICK_MS) as u32
+    }
+
+    fn idle(&self, record: &Record) -> u32 {
+        self.tick().wrapping_sub(record.used_at)
+    }
+
+    fn uses(&self, record: &Record) -> u8 {
+        record.uses.saturating_sub((self.idle(record) / DECAY_TICKS).try_into().unwrap_or(u8::MAX))
+    }
+}

@@ -1,0 +1,369 @@
+//! Keys of a partition: look-up, expiry, versions, and the indexes beside each key.
+
+use entity::transaction::Order;
+
+use super::head::Database;
+use super::rows::{
+    Collection, Consumers, Creations, Deadlines, Elements, Groups, HASH_BYTES, Hashes, ID_BYTES,
+    Keys, Locks, NAME_BYTES_MAX, Pending, Raw, Record, Type, Value, hash, short,
+};
+use super::tx::{Cursor, Interrupt, Tx};
+use crate::stores::api::{Binary, Blob, Blocked, KEY_BYTES_MAX, Signal, WATCHED_MAX};
+use crate::stores::commands::args::Error;
+
+/// Buckets of [`Creations`]. A key that is created in the bucket of a watched, missing key aborts the transaction too.
+const BUCKETS: u64 = 4_096;
+
+/// Tells the stamp of a missing key from every version.
+const MISSING: u64 = 1 << 63;
+
+pub(crate) const WRONG_TYPE: &str =
+    "WRONGTYPE Operation against a key holding the wrong kind of value";
+
+/// A key of the selected database, as it was looked up. It has to be written before the same key is looked up again.
+pub(crate) struct Entry<'k> {
+    name: &'k [u8],
+    key: Raw,
+    pub(crate) record: Option<Record>,
+}
+
+/// A collection that is being read or changed. Changes end with [`Tx::save`].
+pub(crate) struct Open<'k> {
+    entry: Entry<'k>,
+    pub(crate) it: Collection,
+}
+
+impl Entry<'_> {
+    pub(crate) fn expires_at(&self) -> Option<u64> {
+        self.record.as_ref()?.expires_at
+    }
+
+    pub(crate) fn string(&self) -> Result<Option<&Blob>, Error> {
+        match self.record.as_ref().map(|it| &it.value) {
+            Some(Value::String(blob)) => Ok(Some(blob)),
+            Some(Value::Collection(_)) => Err(WRONG_TYPE.into()),
+            None => Ok(None),
+        }
+    }
+
+    pub(crate) fn collection(&self) -> Option<Collection> {
+        collection(&self.record.as_ref()?.value)
+    }
+}
+
+impl Record {
+    /// The name of the key whose row has this key.
+    pub(crate) fn name<'a>(&'a self, key: &'a Raw) -> &'a [u8] {
+        if self.name.0.is_empty() { &key.0[ID_BYTES..] } else { &self.name.0 }
+    }
+
+    pub(crate) fn has_expired(&self, now: u64) -> bool {
+        self.expires_at.is_some_and(|it| it <= now)
+    }
+}
+
+fn collection(value: &Value) -> Option<Collection> {
+    match value {
+        Value::Collection(collection) => Some(**collection),
+        Value::String(_) => None,
+    }
+}
+
+impl Tx<'_> {
+    /// What the rows of the keys of the selected database begin with.
+    pub(crate) fn space(&self) -> Raw {
+        Raw::of(self.head.database(self.session.database).space)
+    }
+
+    /// Looks a key up. One that has expired is removed, for which a query is repeated as a command: the time of a query is
+    /// not recorded, so the key would come back under a leader with a slower clock.
+    pub(crate) fn entry<'k>(&mut self, name: &'k [u8]) -> Entry<'k> {
+        let key = self.space().with(short(name));
+        if self.is_locked(name) && !probe::mutant!(PreparedKeyUnlocked) {
+            Interrupt::Locked.raise();
+        }
+        let mut record = self.get::<Keys>(&key);
+        if self.is_query() && probe::mutant!(KeyReadStale) {
+            record = self.get::<Keys>(&Raw::of(u64::MAX).with(&key.0)).or(record);
+        }
+        let has_expired =
+            |it: &mut Record| it.has_expired(self.now) && !probe::mutant!(LockOutlivesExpiry);
+        if let Some(expired) = record.take_if(has_expired) {
+            self.drop_key(&key, &expired);
+            self.head.usage.expired_keys += 1;
+        }
+        if self.session.is_reading {
+            self.reads.hits += u32::from(record.is_some());
+            self.reads.misses += u32::from(record.is_none());
+            if let Some(record) = record.as_mut().filter(|_| self.id.is_volatile)
+                && self.touch(record)
+            {
+                self.cx().put::<Keys>(&key, record);
+            }
+        }
+        Entry { name, key, record }
+    }
+
+    pub(crate) fn is_locked(&mut self, name: &[u8]) -> bool {
+        self.head.prepared > 0 && self.get::<Locks>(&Raw(short(name).into_owned())).is_some()
+    }
+
+    /// Interrupts work on all keys while a transaction has locked some.
+    pub(crate) fn wait_for_locks(&self) {
+        if self.head.prepared > 0 {
+            Interrupt::Locked.raise();
+        }
+    }
+
+    /// Gives a key a value, and yields its new version. An expiry in the past deletes it.
+    pub(crate) fn set(&mut self, entry: Entry<'_>, value: Value, expires_at: Option<u64>) -> u64 {
+        let version = self.next_id();
+        self.write(entry, value, expires_at, version);
+        version
+    }
+
+    /// As [`Tx::set`], with a version of the caller's.
+    pub(crate) fn write(
+        &mut self,
+        entry: Entry<'_>,
+        value: Value,
+        expires_at: Option<u64>,
+        version: u64,
+    ) {
+        let Entry { name, key, record: old } = entry;
+        if name.len() > KEY_BYTES_MAX {
+            Interrupt::TooLarge.raise();
+        }
+        let (before, after) =
+            (old.as_ref().and_then(|it| collection(&it.value)), collection(&value));
+        let long_name =
+            Binary(if name.len() > NAME_BYTES_MAX { name.to_vec() } else { Vec::new() });
+        let (used_at, uses) = old.as_ref().map_or((0, 0), |it| (it.used_at, it.uses));
+        let mut new = Record { name: long_name, value, expires_at, version, used_at, uses };
+        if self.id.is_volatile {
+            self.touch(&mut new);
+        }
+        self.replace_key(&key, old.as_ref(), Some(&new));
+        if let Some(old) = old.as_ref().filter(|_| probe::mutant!(KeyReadStale)) {
+            self.cx().put::<Keys>(&Raw::of(u64::MAX).with(&key.0), old);
+        }
+        if old.is_none() && self.head.is_watched {
+            let bucket = self.bucket(name);
+            self.cx().put::<Creations>(&bucket, &version);
+        }
+        let is_same = before.map(|it| it.id) == after.map(|it| it.id);
+        if let Some(before) = before.filter(|_| !is_same) {
+            self.signal_key(name, &Collection { count: 0, ..before });
+            self.drop_collection(&before);
+        }
+        if let Some(after) = after.filter(|it| !is_same || it.kind == Type::Stream) {
+            self.signal_key(name, &after);
+        }
+        if new.has_expired(self.now) {
+            self.drop_key(&key, &new);
+        }
+    }
+
+    /// Deletes a key, and says whether it was there.
+    pub(crate) fn delete(&mut self, entry: Entry<'_>) -> bool {
+        let collection = entry.collection();
+        let was_there = self.take(entry).is_some();
+        collection.inspect(|it| self.drop_collection(it));
+        was_there
+    }
+
+    /// Removes a key, and leaves its value to the caller.
+    pub(crate) fn take(&mut self, entry: Entry<'_>) -> Option<Record> {
+        let record = entry.record?;
+        self.replace_key(&entry.key, Some(&record), None);
+        if let Some(collection) = collection(&record.value) {
+            self.signal_key(entry.name, &Collection { count: 0, ..collection });
+        }
+        Some(record)
+    }
+
+    /// Removes a key of any space, with its value.
+    pub(super) fn drop_key(&mut self, key: &Raw, record: &Record) {
+        self.replace_key(key, Some(record), None);
+        collection(&record.value).inspect(|it| self.drop_collection(it));
+    }
+
+    pub(crate) fn drop_collection(&mut self, collection: &Collection) {
+        let prefix = Raw::of(collection.id);
+        if collection.kind == Type::Stream {
+            self.discard::<Groups>(prefix.clone());
+            self.discard::<Consumers>(prefix.clone());
+            self.discard::<Pending>(prefix.clone());
+        }
+        if collection.count > 0 {
+            self.discard::<Elements>(prefix);
+        }
+    }
+
+    /// Writes or removes the row of a key, with its indexes and counts.
+    fn replace_key(&mut self, key: &Raw, old: Option<&Record>, new: Option<&Record>) {
+        self.replace::<Keys>(key, old, new);
+        let (space, name) = (key.number(0, ID_BYTES), &key.0[ID_BYTES..]);
+        if old.is_some() != new.is_some() {
+            let indexed = Raw::of(space).with(self.hash_bytes(name)).with(name);
+            self.replace::<Hashes>(&indexed, old.map(|_| &()), new.map(|_| &()));
+        }
+        let (before, after) = (old.and_then(|it| it.expires_at), new.and_then(|it| it.expires_at));
+        if before != after {
+            if let Some(before) = before {
+                self.remove::<Deadlines>(&Raw::of(before).with(&key.0), &());
+            }
+            if let Some(after) = after {
+                self.insert::<Deadlines>(&Raw::of(after).with(&key.0), &());
+                self.head.next_deadline =
+                    Some(self.head.next_deadline.map_or(after, |it| it.min(after)));
+            }
+        }
+        self.head.database_mut(self.session.database);
+        // A space that was flushed is no database's.
+        if let Some(database) = self.head.databases.iter_mut().find(|it| it.space == space) {
+            database.keys = database.keys + u64::from(new.is_some()) - u64::from(old.is_some());
+            database.expiring =
+                database.expiring + u64::from(after.is_some()) - u64::from(before.is_some());
+        }
+    }
+
+    /// The hash of a name as it stands in a key.
+    pub(crate) fn hash_bytes(&self, short_name: &[u8]) -> [u8; HASH_BYTES] {
+        *self.hash(short_name).to_be_bytes().first_chunk().expect("a hash is shorter than 8 bytes")
+    }
+
+    /// The row of the key that a row of [`Hashes`] names.
+    pub(crate) fn indexed(&mut self, indexed: &Raw) -> (Raw, Record) {
+        let key = Raw::of(indexed.number(0, ID_BYTES)).with(&indexed.0[ID_BYTES + HASH_BYTES..]);
+        let record = self.get::<Keys>(&key).expect("a key is indexed as long as it is there");
+        (key, record)
+    }
+
+    /// Some keys of a space that follow a random hash.
+    pub(crate) fn sample_keys(&mut self, space: Raw, count: usize) -> Vec<(Raw, Record)> {
+        let sample = self.sample::<Hashes>(space, count);
+        sample.iter().map(|(indexed, ())| self.indexed(indexed)).collect()
+    }
+
+    /// Deletes all keys of a database at once.
+    pub(crate) fn flush(&mut self, database: u8) {
+        let old = self.head.database(database);
+        if old.keys > 0 {
+            let space = self.next_id();
+            *self.head.database_mut(database) = Database { space, keys: 0, expiring: 0 };
+            self.discard::<Keys>(Raw::of(old.space));
+            self.signal(Signal::ALL);
+        }
+    }
+
+    /// The collection of a key, if the key is there.
+    pub(crate) fn open<'k>(
+        &mut self,
+        name: &'k [u8],
+        kind: Type,
+    ) -> Result<Option<Open<'k>>, Error> {
+        let entry = self.entry(name);
+        match entry.collection().filter(|it| it.kind == kind) {
+            Some(it) => Ok(Some(Open { entry, it })),
+            None if entry.record.is_none() => Ok(None),
+            None => Err(WRONG_TYPE.into()),
+        }
+    }
+
+    /// The collection of a key, or a new one.
+    pub(crate) fn open_or_create<'k>(
+        &mut self,
+        name: &'k [u8],
+        kind: Type,
+    ) -> Result<Open<'k>, Error> {
+        let entry = self.entry(name);
+        match entry.collection().filter(|it| it.kind == kind) {
+            Some(it) => Ok(Open { entry, it }),
+            None if entry.record.is_none() => Ok(Open { entry, it: self.create(kind) }),
+            None => Err(WRONG_TYPE.into()),
+        }
+    }
+
+    /// A new collection that replaces whatever a key holds.
+    pub(crate) fn open_anew<'k>(&mut self, name: &'k [u8], kind: Type) -> Open<'k> {
+        let old = self.entry(name);
+        self.delete(old);
+        Open { entry: self.entry(name), it: self.create(kind) }
+    }
+
+    pub(crate) fn create(&mut self, kind: Type) -> Collection {
+        Collection::new(self.next_id(), kind)
+    }
+
+    /// The collection of a key, to be read.
+    pub(crate) fn collection(
+        &mut self,
+        name: &[u8],
+        kind: Type,
+    ) -> Result<Option<Collection>, Error> {
+        Ok(self.open(name, kind)?.map(|open| open.it))
+    }
+
+    /// Ends the changes of a collection, and yields its count. An empty one is deleted, unless it is a stream.
+    pub(crate) fn save(&mut self, Open { entry, it }: Open<'_>) -> u64 {
+        let is_empty = it.count == 0 && it.kind != Type::Stream;
+        if is_empty && entry.collection().is_some_and(|old| old.id == it.id) {
+            self.take(entry);
+        } else if is_empty {
+            self.delete(entry);
+        } else {
+            let expires_at = entry.expires_at();
+            self.set(entry, Value::Collection(Box::new(it)), expires_at);
+        }
+        it.count
+    }
+
+    /// A number that changes when the key does, also when it is created and deleted again.
+    pub(crate) fn stamp(&mut self, name: &[u8]) -> u64 {
+        if let Some(record) = self.entry(name).record {
+            return record.version;
+        }
+        if !self.head.is_watched {
+            self.change().is_watched = true;
+        }
+        let bucket = self.bucket(name);
+        MISSING | self.get::<Creations>(&bucket).unwrap_or(0)
+    }
+
+    fn bucket(&self, name: &[u8]) -> Raw {
+        Raw::of((self.hash(name) ^ u64::from(self.session.database)) % BUCKETS)
+    }
+
+    /// Has the call wait until one of some keys has a collection of a type. In a transaction its reply counts instead.
+    pub(crate) fn block(&mut self, keys: &[&[u8]], kind: Type, timeout_ms: u64) {
+        if keys.len() > WATCHED_MAX {
+            Interrupt::TooLarge.raise();
+        }
+        let marks = keys.iter().map(|it| self.mark(it, kind)).collect();
+        self.blocked = Some(Blocked { marks, timeout_ms, pinned: Vec::new() });
+    }
+
+    /// Readers of a stream hear of every change; others only of a new list or sorted set, and wake each other then.
+    pub(crate) fn signal_key(&mut self, name: &[u8], collection: &Collection) {
+        let count = match collection.kind {
+            Type::List | Type::SortedSet => collection.count,
+            Type::Stream => u64::MAX,
+            Type::Hash | Type::Set => 0,
+        };
+        if count > 0 {
+            self.signal(Signal { mark: self.mark(name, collection.kind), count });
+        }
+    }
+
+    fn mark(&self, name: &[u8], kind: Type) -> u64 {
+        hash(u64::from(self.session.database) << 40 | (kind as u64) << 32, name)
+    }
+
+    /// The keys of the selected database whose names begin with a prefix, from a name on, in the order of their names.
+    pub(crate) fn keys_from(&self, prefix: &[u8], from: &[u8]) -> Cursor<Keys> {
+        let prefix = &prefix[..prefix.len().min(NAME_BYTES_MAX)];
+        let (first, end) = self.space().with(prefix).prefixed();
+        Cursor::new((first.max(self.space().with(from)), end), Order::Up, 16)
+    }
+}

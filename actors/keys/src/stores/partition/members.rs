@@ -1,0 +1,171 @@
+//! Named elements of collections: the fields of hashes, and the members of sets and sorted sets. They stand in the order of
+//! their hashes, which gives cursors and random choices.
+
+use std::collections::BTreeSet;
+
+use entity::Table;
+use entity::transaction::Order;
+
+use super::rows::{
+    Collection, Element, Elements, HASH_BYTES, ID_BYTES, NAME_BYTES_MAX, Part, Raw, Stored, short,
+};
+use super::tx::{Cursor, Tx};
+use crate::stores::api::Blob;
+
+/// A random member is drawn among so many that follow a random hash: those behind a wide gap would be preferred otherwise.
+const SAMPLE_ROWS: usize = 16;
+
+/// Up to so many members, random ones are drawn among all.
+const SMALL_COUNT_MAX: u64 = 128;
+
+/// A member with its row.
+#[derive(Clone)]
+pub(crate) struct Member {
+    pub(crate) name: Vec<u8>,
+    pub(crate) element: Element,
+}
+
+impl Tx<'_> {
+    fn member_key(&self, of: &Collection, name: &[u8]) -> Raw {
+        let name = short(name);
+        of.part(Part::Member).with(self.hash_bytes(&name)).with(name)
+    }
+
+    pub(crate) fn member(&mut self, of: &Collection, name: &[u8]) -> Option<Element> {
+        self.spend_bytes(name.len());
+        if of.count == 0 {
+            return None;
+        }
+        self.get::<Elements>(&self.member_key(of, name))
+    }
+
+    /// The row of a member. A long name is part of it.
+    pub(crate) fn element(&mut self, name: &[u8], value: Blob, number: u64) -> Element {
+        let name = if name.len() > NAME_BYTES_MAX { self.store(name) } else { Blob::default() };
+        Element { name, value, number }
+    }
+
+    /// Adds, changes or removes a member, whose row was `old`.
+    pub(crate) fn replace_member(
+        &mut self,
+        of: &mut Collection,
+        name: &[u8],
+        old: Option<&Element>,
+        new: Option<&Element>,
+    ) {
+        self.replace::<Elements>(&self.member_key(of, name), old, new);
+        of.count = of.count + u64::from(new.is_some()) - u64::from(old.is_some());
+        of.added += u64::from(old.is_none());
+    }
+
+    /// Sets the value of a member, and says whether it is new. Its number is the order in which it was added.
+    pub(crate) fn put_member(&mut self, of: &mut Collection, name: &[u8], value: &[u8]) -> bool {
+        let old = self.member(of, name);
+        let value = self.store(value);
+        let new = self.element(name, value, old.as_ref().map_or(of.added, |it| it.number));
+        if old.as_ref() != Some(&new) {
+            self.replace_member(of, name, old.as_ref(), Some(&new));
+        }
+        old.is_none()
+    }
+
+    /// Removes a member, and yields its row.
+    pub(crate) fn remove_member(&mut self, of: &mut Collection, name: &[u8]) -> Option<Element> {
+        let old = self.member(of, name)?;
+        self.replace_member(of, name, Some(&old), None);
+        Some(old)
+    }
+
+    /// The member of a row whose key has the name from `name_at` on.
+    pub(crate) fn named(&mut self, (key, element): (Raw, Element), name_at: usize) -> Member {
+        let is_long = element.name.bytes() > 0;
+        let name = if is_long { self.load(&element.name) } else { key.0[name_at..].to_vec() };
+        Member { name, element }
+    }
+
+    fn members_of(&mut self, rows: Vec<(Raw, Element)>) -> Vec<Member> {
+        rows.into_iter().map(|it| self.named(it, ID_BYTES + 1 + HASH_BYTES)).collect()
+    }
+
+    /// All members, in the order of their numbers.
+    pub(crate) fn members(&mut self, of: &Collection) -> Vec<Member> {
+        let count = usize::try_from(of.count).unwrap_or(usize::MAX);
+        let mut rows = self.scan::<Elements>(of.part(Part::Member).prefixed(), Order::Up, count);
+        rows.sort_by_key(|it| it.1.number);
+        self.members_of(rows)
+    }
+
+    /// About `count` members from a cursor on, and the next cursor.
+    pub(crate) fn scan_members(
+        &mut self,
+        of: &Collection,
+        cursor: u64,
+        count: usize,
+    ) -> (u64, Vec<Member>) {
+        if of.count <= SMALL_COUNT_MAX && cursor == 0 {
+            return (0, self.members(of));
+        }
+        let (next, rows) = self.scan_hashed::<Elements>(of.part(Part::Member), cursor, count);
+        (next, self.members_of(rows))
+    }
+
+    /// About `count` rows whose keys have a hash behind a prefix, from a hash on, and the next hash or 0. Rows of one hash
+    /// stay together.
+    pub(crate) fn scan_hashed<T: Table<Key = Raw, Row: Stored>>(
+        &mut self,
+        prefix: Raw,
+        from: u64,
+        count: usize,
+    ) -> (u64, Vec<(Raw, T::Row)>) {
+        let at = prefix.0.len();
+        let (first, end) = prefix.prefixed();
+        let first = first.with(&from.to_be_bytes()[8 - HASH_BYTES..]);
+        let mut cursor = Cursor::<T>::new((first, end), Order::Up, count + 1);
+        let (mut rows, mut last) = (Vec::new(), None);
+        while let Some(row) = cursor.next(self) {
+            let hash = row.0.number(at, HASH_BYTES);
+            if rows.len() >= count && last != Some(hash) {
+                return (hash, rows);
+            }
+            last = Some(hash);
+            rows.push(row);
+        }
+        (0, rows)
+    }
+
+    /// At most `count` rows that follow a random hash behind a prefix, around the end.
+    pub(crate) fn sample<T: Table<Key = Raw, Row: Stored>>(
+        &mut self,
+        prefix: Raw,
+        count: usize,
+    ) -> Vec<(Raw, T::Row)> {
+        let middle = prefix.clone().with(self.random().to_be_bytes());
+        let (first, end) = prefix.prefixed();
+        let mut rows = self.scan::<T>((middle.clone(), end), Order::Up, count);
+        rows.extend(self.scan::<T>((first, middle), Order::Up, count - rows.len()));
+        rows
+    }
+
+    /// So many random members; or as many different ones as there are, if `count` is not negative.
+    pub(crate) fn random_members(&mut self, of: &Collection, count: i64) -> Vec<Member> {
+        let wanted =
+            if count < 0 { count.unsigned_abs() } else { of.count.min(count.unsigned_abs()) };
+        self.spend(wanted.saturating_mul(100));
+        let is_dense = of.count <= SMALL_COUNT_MAX.max(wanted * SAMPLE_ROWS as u64);
+        let mut all = if is_dense { self.members(of) } else { Vec::new() };
+        let (mut chosen, mut names) = (Vec::new(), BTreeSet::new());
+        while (chosen.len() as u64) < wanted {
+            if !is_dense {
+                let sample = self.sample::<Elements>(of.part(Part::Member), SAMPLE_ROWS);
+                all = self.members_of(sample);
+            }
+            let at = self.random_below(all.len());
+            let member = if count < 0 { all[at].clone() } else { all.swap_remove(at) };
+            self.spend_bytes(member.name.len() + member.element.value.inline.0.len());
+            if count < 0 || names.insert(member.name.clone()) {
+                chosen.push(member);
+            }
+        }
+        chosen
+    }
+}

@@ -1,0 +1,396 @@
+//! Tables of a partition. Most keys begin with the id of a database's space or of a collection, so that either is dropped by
+//! naming its id as garbage.
+
+use std::borrow::Cow;
+use std::fmt;
+use std::str::FromStr;
+
+use base::text::text;
+use entity::digest::sha256;
+use entity::{Id, Key, Stream, Table, data};
+
+use crate::stores::api::{Binary, Blob, Change, Published, Ready};
+
+/// Longest name that stands whole in the key of a row, in bytes. A longer one is its beginning and a digest there, and
+/// stands whole in the row. Such names sort by their beginning alone.
+pub(crate) const NAME_BYTES_MAX: usize = 512;
+
+/// Bytes of a hash in a key. With the number of a partition it fits into a cursor that JavaScript reads exactly.
+pub(crate) const HASH_BYTES: usize = 6;
+
+/// Bytes of an id in a key.
+pub(crate) const ID_BYTES: usize = 8;
+
+/// The key of a row, as bytes. Nothing follows it, so it needs no end.
+#[derive(Clone, Eq, Ord, PartialEq, PartialOrd)]
+pub struct Raw(pub(crate) Vec<u8>);
+
+macro_rules! tables {
+    ($($(#[$doc:meta])* $tag:literal $name:literal $table:ident -> $row:ty,)+) => { $(
+        $(#[$doc])*
+        pub enum $table {}
+
+        impl Table for $table {
+            const NAME: &'static str = $name;
+            const TAG: u8 = $tag;
+            type Key = Raw;
+            type Row = $row;
+        }
+    )+ };
+}
+
+tables! {
+    /// Space, name.
+    1 "keys" Keys -> Record,
+    /// Space, hash, name: the order of `SCAN`, in which a cursor is a number, and where random keys are drawn.
+    2 "hashes" Hashes -> (),
+    /// Time, then the key of the row in [`Keys`].
+    3 "deadlines" Deadlines -> (),
+    /// Collection, [`Part`], and what that says.
+    4 "elements" Elements -> Element,
+    /// Stream, name.
+    5 "groups" Groups -> Group,
+    /// Stream, group, name.
+    6 "consumers" Consumers -> Consumer,
+    /// Stream, group, entry.
+    7 "pending" Pending -> Delivery,
+    /// Id.
+    8 "chunks" Chunks -> Binary,
+    /// Id of a chunk.
+    9 "holders" Holders -> Holding,
+    /// Time at which it is due, a unique number.
+    10 "garbage" Garbage -> Refuse,
+    /// Bucket of keys: the version of the last key that was created in it.
+    11 "creations" Creations -> u64,
+    /// Name of a key: the transaction that has prepared it.
+    12 "locks" Locks -> Id,
+    /// Transaction.
+    13 "prepared" Prepared -> Change,
+}
+
+/// Signals for blocked calls. A node that has missed some has all its calls try again.
+pub enum Signals {}
+
+impl Stream for Signals {
+    const NAME: &'static str = "signals";
+    const TAG: u8 = 14;
+    const ITEMS_MAX: u64 = 64;
+    type Item = Ready;
+}
+
+/// Published messages. A node that has missed some closes its subscribers.
+pub enum Messages {}
+
+impl Stream for Messages {
+    const NAME: &'static str = "messages";
+    const TAG: u8 = 15;
+    const ITEMS_MAX: u64 = 1_024;
+    type Item = Published;
+}
+
+/// What follows the collection in a key of [`Elements`].
+#[derive(Clone, Copy)]
+pub(crate) enum Part {
+    /// Hash, name: a field of a hash, a member of a set or sorted set.
+    Member = 0,
+    /// Score, name: a member of a sorted set.
+    Score = 1,
+    /// Position: an item of a list, an entry of a stream.
+    Item = 2,
+}
+
+/// A key.
+#[data]
+pub struct Record {
+    /// Its name, if that is long.
+    pub(crate) name: Binary,
+    pub(crate) value: Value,
+    pub(crate) expires_at: Option<u64>,
+    /// Rises with each change.
+    pub(crate) version: u64,
+    /// In a volatile partition: when it was last used, in ticks.
+    pub(crate) used_at: u32,
+    /// In a volatile partition: a logarithmic count of its uses.
+    pub(crate) uses: u8,
+}
+
+/// What a key holds.
+#[data]
+pub(crate) enum Value {
+    String(Blob),
+    Collection(Box<Collection>),
+}
+
+/// The type of a collection.
+#[data]
+#[derive(Copy)]
+pub(crate) enum Type {
+    List,
+    Hash,
+    Set,
+    SortedSet,
+    Stream,
+}
+
+/// A collection, whose elements are rows. Its bounds keep scans away from the tombstones of removed ones.
+#[data]
+#[derive(Copy)]
+pub(crate) struct Collection {
+    pub(crate) id: u64,
+    pub(crate) kind: Type,
+    pub(crate) count: u64,
+    /// How many elements were ever added.
+    pub(crate) added: u64,
+    /// No position, entry or score is below this.
+    pub(crate) low: Position,
+    /// None is above this. It is the last id of a stream.
+    pub(crate) high: Position,
+    /// Of a stream, the highest id that `XDEL` has deleted; of a sorted set, how many scores were removed.
+    pub(crate) deleted: Position,
+    /// Whether the positions of a list are no longer evenly spaced.
+    pub(crate) is_sparse: bool,
+}
+
+/// A position in a list, or the id of an entry of a stream: milliseconds above a sequence number.
+#[data]
+#[derive(Copy, Default, Ord, PartialOrd)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(with = "String")]
+pub(crate) struct Position(pub(crate) u128);
+
+/// An element of a collection.
+#[data]
+#[derive(Default)]
+pub struct Element {
+    /// Its name, if it has a long one.
+    pub(crate) name: Blob,
+    pub(crate) value: Blob,
+    /// The score of a member of a sorted set, as sortable bits; the order in which a field was added.
+    pub(crate) number: u64,
+}
+
+/// A consumer group.
+#[data]
+#[derive(Copy)]
+pub struct Group {
+    pub(crate) id: u64,
+    pub(crate) last_delivered: Position,
+    /// How many entries have been read, if that is known.
+    pub(crate) entries_read: Option<u64>,
+    pub(crate) consumers: u64,
+    pub(crate) pending: u64,
+    /// No pending entry is below this.
+    pub(crate) low: Position,
+}
+
+/// A consumer of a group.
+#[data]
+#[derive(Copy)]
+pub struct Consumer {
+    pub(crate) seen_at: u64,
+    pub(crate) pending: u64,
+}
+
+/// An entry that was delivered and is not acknowledged.
+#[data]
+pub struct Delivery {
+    pub(crate) consumer: Binary,
+    pub(crate) at: u64,
+    pub(crate) count: u64,
+}
+
+/// How many rows name a chunk.
+#[data]
+#[derive(Copy)]
+pub struct Holding {
+    pub(crate) rows: u64,
+    pub(crate) bytes: u64,
+    /// Without a row, it stays until then for those who have a reply that names it.
+    pub(crate) until: u64,
+}
+
+/// What is to be removed.
+#[data]
+pub enum Refuse {
+    /// A chunk, unless a row holds it again.
+    Chunk(u64),
+    /// The rows of a table with a prefix.
+    Rows {
+        /// Tag of the table.
+        table: u8,
+        /// The prefix.
+        prefix: Binary,
+        /// Those before this key are gone.
+        from: Binary,
+    },
+}
+
+/// A row that counts towards the memory of a partition.
+pub(crate) trait Stored {
+    /// Its bytes beyond those of every row, and its blobs.
+    fn content(&self) -> (usize, [Option<&Blob>; 2]) {
+        (0, [None, None])
+    }
+}
+
+impl Stored for () {}
+impl Stored for Group {}
+impl Stored for Consumer {}
+impl Stored for Delivery {}
+
+impl Stored for Record {
+    fn content(&self) -> (usize, [Option<&Blob>; 2]) {
+        match &self.value {
+            Value::String(blob) => (self.name.0.len(), [Some(blob), None]),
+            Value::Collection(_) => (self.name.0.len() + size_of::<Collection>(), [None, None]),
+        }
+    }
+}
+
+impl Stored for Element {
+    fn content(&self) -> (usize, [Option<&Blob>; 2]) {
+        (0, [Some(&self.name), Some(&self.value)])
+    }
+}
+
+impl Raw {
+    /// A key that begins with a number.
+    pub(crate) fn of(number: u64) -> Self {
+        let mut key = Vec::with_capacity(48);
+        key.extend_from_slice(&number.to_be_bytes());
+        Self(key)
+    }
+
+    pub(crate) fn with(mut self, bytes: impl AsRef<[u8]>) -> Self {
+        self.0.extend_from_slice(bytes.as_ref());
+        self
+    }
+
+    /// The range of the keys that begin with this one.
+    pub(crate) fn prefixed(self) -> (Self, Self) {
+        let mut end = self.0.clone();
+        while end.pop_if(|it| *it == u8::MAX).is_some() {}
+        match end.last_mut() {
+            Some(last) => *last += 1,
+            None => end = vec![u8::MAX; 2 * NAME_BYTES_MAX],
+        }
+        (self, Self(end))
+    }
+
+    /// The number that `bytes` bytes say from `at` on.
+    pub(crate) fn number(&self, at: usize, bytes: usize) -> u64 {
+        self.0[at..at + bytes].iter().fold(0, |number, byte| number << 8 | u64::from(*byte))
+    }
+
+    /// The position that it ends with.
+    pub(crate) fn position(&self) -> Position {
+        Position(u128::from_be_bytes(*self.0.last_chunk().expect("the key ends with a position")))
+    }
+}
+
+impl Key for Raw {
+    fn encode(&self, to: &mut Vec<u8>) {
+        to.extend_from_slice(&self.0);
+    }
+
+    fn decode(from: &mut &[u8]) -> Option<Self> {
+        Some(Self(std::mem::take(from).to_vec()))
+    }
+}
+
+impl fmt::Debug for Raw {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", Binary(self.0.clone()))
+    }
+}
+
+/// A name as it stands in the key of a row.
+pub(crate) fn short(name: &[u8]) -> Cow<'_, [u8]> {
+    match name.split_at_checked(NAME_BYTES_MAX).filter(|it| !it.1.is_empty()) {
+        Some((beginning, _)) => [beginning, &sha256(name)[..16]].concat().into(),
+        None => name.into(),
+    }
+}
+
+/// Mixes the bits of a number: the finalizer of `SplitMix64`.
+pub(crate) fn mix(mut bits: u64) -> u64 {
+    bits = (bits ^ (bits >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
+    bits = (bits ^ (bits >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
+    bits ^ (bits >> 31)
+}
+
+/// A hash that is stored, so it never changes.
+pub(crate) fn hash(seed: u64, bytes: &[u8]) -> u64 {
+    let word = |bytes: &[u8]| bytes.iter().fold(0, |word, byte| word << 8 | u64::from(*byte));
+    bytes.chunks(8).fold(mix(seed ^ bytes.len() as u64), |state, it| mix(state ^ word(it)))
+}
+
+impl Collection {
+    pub(crate) fn new(id: u64, kind: Type) -> Self {
+        let (low, high, deleted) = Default::default();
+        Self { id, kind, count: 0, added: 0, low, high, deleted, is_sparse: false }
+    }
+
+    /// What the keys of a part of its elements begin with.
+    pub(crate) fn part(&self, part: Part) -> Raw {
+        Raw::of(self.id).with([part as u8])
+    }
+
+    /// The key of the item or entry at a position.
+    pub(crate) fn item(&self, at: Position) -> Raw {
+        self.part(Part::Item).with(at.0.to_be_bytes())
+    }
+
+    /// The range of the items or entries from one position to another, both included.
+    pub(crate) fn items(&self, first: Position, last: Position) -> (Raw, Raw) {
+        (self.item(first), self.item(last).with([0]))
+    }
+}
+
+impl Value {
+    /// What `TYPE` calls it.
+    pub(crate) fn type_name(&self) -> &'static str {
+        let Self::Collection(collection) = self else { return "string" };
+        match collection.kind {
+            Type::List => "list",
+            Type::Hash => "hash",
+            Type::Set => "set",
+            Type::SortedSet => "zset",
+            Type::Stream => "stream",
+        }
+    }
+}
+
+impl Position {
+    pub(crate) const MAX: Self = Self(u128::MAX);
+
+    pub(crate) fn new(high: u64, low: u64) -> Self {
+        Self(u128::from(high) << 64 | u128::from(low))
+    }
+
+    /// Its two halves.
+    #[expect(clippy::cast_possible_truncation, reason = "that takes the lower half")]
+    pub(crate) fn halves(self) -> (u64, u64) {
+        ((self.0 >> 64) as u64, self.0 as u64)
+    }
+}
+
+impl fmt::Display for Position {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (high, low) = self.halves();
+        write!(f, "{high}-{low}")
+    }
+}
+
+impl FromStr for Position {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let halves = text.split_once('-');
+        let position =
+            halves.and_then(|(high, low)| Some(Self::new(high.parse().ok()?, low.parse().ok()?)));
+        position.ok_or("expected two numbers with a hyphen")
+    }
+}
+
+text!(Position);

@@ -1,0 +1,167 @@
+//! Sweep: removes expired keys and garbage, a turn at a time. A durable partition has one wake-up for the earliest of them.
+//! A volatile one has no wake-ups, and sweeps before each batch.
+
+use entity::transaction::Order;
+use entity::{Handle, Never, Table, Time};
+
+use super::head::{Cx, Partition};
+use super::rows::{
+    Chunks, Consumers, Deadlines, Elements, Garbage, Groups, Holders, ID_BYTES, Keys, Pending, Raw,
+    Refuse, Stored,
+};
+use super::tx::{Cursor, Tx};
+use crate::stores::api::{Binary, DATABASES, DropPartition, Sweep};
+
+/// Sweeps begin at multiples of this, in milliseconds, so that keys which expire one after the other share a record.
+const PERIOD_MS: u64 = 100;
+
+/// Longest time until a wake-up, in milliseconds. They are never cancelled, so distant ones would pile up.
+const WAKE_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
+
+/// Most bytes of loose chunks in a volatile partition. Above it they are removed early, and their readers try again.
+const LOOSE_BYTES_MAX: u64 = 64 << 20;
+
+impl Stored for Refuse {}
+
+impl Handle<Sweep> for Partition {
+    fn handle(&mut self, _: Sweep, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let mut tx = Tx::command(self, cx, 0);
+        let now = tx.now;
+        tx.head.wakes_at.take_if(|it| *it <= now || tx.id.is_volatile);
+        tx.sweep();
+        tx.finish(0);
+        Ok(())
+    }
+}
+
+impl Handle<DropPartition> for Partition {
+    fn handle(&mut self, _: DropPartition, cx: &mut Cx<'_>) -> Result<(), Never> {
+        self.is_dropped = true;
+        let mut tx = Tx::command(self, cx, 0);
+        (0..DATABASES).for_each(|it| tx.flush(it));
+        let kept = [tx.head.scripts.take(), tx.head.functions.take()];
+        kept.iter().flatten().for_each(|it| tx.drop_collection(it));
+        tx.drop_channels();
+        tx.sweep();
+        tx.finish(0);
+        Ok(())
+    }
+}
+
+impl Tx<'_> {
+    /// Removes what is due, until the turn is long.
+    pub(super) fn sweep(&mut self) {
+        while !self.is_long() && self.collect() {}
+        let Some(first) = self.head.next_deadline.filter(|it| *it <= self.now) else { return };
+        let mut deadlines = Cursor::<Deadlines>::new(from_time(first), Order::Up, 8);
+        self.head.next_deadline = loop {
+            let Some((deadline, ())) = deadlines.next(self) else { break None };
+            let at = deadline.number(0, ID_BYTES);
+            if at > self.now || self.is_long() {
+                break Some(at);
+            }
+            self.drop_by_deadline(&deadline);
+            self.head.usage.expired_keys += 1;
+        };
+    }
+
+    /// Removes the key that expires first, and says whether there was one.
+    pub(super) fn drop_next_to_expire(&mut self) -> bool {
+        let Some(first) = self.head.next_deadline else { return false };
+        let next = self.scan::<Deadlines>(from_time(first), Order::Up, 1).pop();
+        next.inspect(|(deadline, ())| self.drop_by_deadline(deadline)).is_some()
+    }
+
+    fn drop_by_deadline(&mut self, deadline: &Raw) {
+        let key = Raw(deadline.0[ID_BYTES..].to_vec());
+        let record = self.get::<Keys>(&key).expect("a key has a deadline as long as it is there");
+        self.drop_key(&key, &record);
+    }
+
+    /// Removes some garbage, and says whether there was any that is due.
+    pub(super) fn collect(&mut self) -> bool {
+        let is_pressed = self.head.is_dropped || self.head.loose_bytes > LOOSE_BYTES_MAX;
+        let horizon = if self.id.is_volatile && is_pressed { u64::MAX } else { self.now };
+        let Some(first) = self.head.next_garbage.filter(|it| *it <= horizon) else { return false };
+        let page = self.scan::<Garbage>(from_time(first), Order::Up, 64);
+        self.head.next_garbage = page.first().map(|it| it.0.number(0, ID_BYTES));
+        for (key, refuse) in page {
+            if key.number(0, ID_BYTES) > horizon || self.is_long() {
+                break;
+            }
+            match self.remove_some(refuse, horizon) {
+                Some(rest) => self.cx().put::<Garbage>(&key, &rest),
+                None => self.cx().remove::<Garbage>(&key),
+            }
+        }
+        true
+    }
+
+    /// Yields what is left of it.
+    fn remove_some(&mut self, refuse: Refuse, horizon: u64) -> Option<Refuse> {
+        let (table, prefix, from) = match refuse {
+            Refuse::Rows { table, prefix, from } => (table, prefix, from),
+            Refuse::Chunk(id) => {
+                let key = Raw::of(id);
+                let holding = self.get::<Holders>(&key)?;
+                if holding.rows == 0 && holding.until <= horizon {
+                    self.cx().remove::<Holders>(&key);
+                    self.cx().remove::<Chunks>(&key);
+                    self.head.loose_bytes -= holding.bytes;
+                }
+                return None;
+            }
+        };
+        let range = (Raw(from.0), Raw(prefix.0.clone()).prefixed().1);
+        let rest = match table {
+            Keys::TAG => self.remove_rows::<Keys>(range, Self::drop_key),
+            Groups::TAG => self.remove_rows::<Groups>(range, Self::remove::<Groups>),
+            Consumers::TAG => self.remove_rows::<Consumers>(range, Self::remove::<Consumers>),
+            Pending::TAG => self.remove_rows::<Pending>(range, Self::remove::<Pending>),
+            _ => self.remove_rows::<Elements>(range, Self::remove::<Elements>),
+        };
+        rest.map(|from| Refuse::Rows { table, prefix, from: Binary(from.0) })
+    }
+
+    /// Yields the key of the first row that is left.
+    fn remove_rows<T: Table<Key = Raw, Row: Stored>>(
+        &mut self,
+        range: (Raw, Raw),
+        remove: fn(&mut Self, &Raw, &T::Row),
+    ) -> Option<Raw> {
+        let mut rows = Cursor::<T>::new(range, Order::Up, 32);
+        while let Some((key, row)) = rows.next(self) {
+            if self.is_long() {
+                return Some(key);
+            }
+            remove(self, &key, &row);
+        }
+        None
+    }
+
+    /// Sets a wake-up for the next sweep, unless an earlier one is set. A volatile partition goes on with what is due by
+    /// a message to itself.
+    pub(super) fn schedule_sweep(&mut self) {
+        let (id, now) = (self.id, self.now);
+        let Some(due) = self.head.next_deadline.into_iter().chain(self.head.next_garbage).min()
+        else {
+            return;
+        };
+        let is_behind = (due <= now || self.head.is_dropped && id.is_volatile) && self.is_long();
+        let at = due.clamp(now + 1, now + WAKE_MS_MAX).next_multiple_of(PERIOD_MS);
+        let at = if is_behind { now } else { at };
+        if self.head.wakes_at.is_some_and(|it| it <= at) || id.is_volatile && !is_behind {
+            return;
+        }
+        self.head.wakes_at = Some(at);
+        if id.is_volatile {
+            self.cx().send(&id, &Sweep {});
+        } else {
+            self.cx().wake_at(Time(at * 1_000), &Sweep {});
+        }
+    }
+}
+
+fn from_time(first: u64) -> (Raw, Raw) {
+    (Raw::of(first), Raw::of(u64::MAX))
+}

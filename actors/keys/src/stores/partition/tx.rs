@@ -1,0 +1,408 @@
+//! One turn of a partition: its rows and chunks, counted against budgets.
+//!
+//! What cannot go on unwinds the handler, as a missing row does, so that commands need no error path for it and no script
+//! can catch it. The whole turn has no effect then.
+
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+
+use entity::transaction::{Halt, Order};
+use entity::{Table, Time};
+use resp::Protocol;
+
+use super::head::{Cx, Partition};
+use super::rows::{Chunks, Garbage, Holders, Holding, Raw, Refuse, Stored, hash, mix};
+use crate::stores::api::{
+    Binary, Blob, Blocked, CountReads, PartitionId, Ready, SIGNALS_MAX, Signal,
+};
+
+/// Most steps of a unit. A step is about an instruction of Lua, and all of them take about 0.2 seconds: handlers share
+/// their threads with Raft.
+pub(crate) const STEPS_MAX: u64 = 20_000_000;
+
+/// Steps for reading a row by its key, and for each row of a scan.
+const ROW_STEPS: (u64, u64) = (250, 80);
+
+/// Bytes that are read or copied in a step.
+const STEP_BYTES: usize = 4;
+
+/// A turn begins no further work above so many steps, and bytes of effects. So each unit has nearly the whole of a limit.
+const TURN_MAX: (u64, usize) = (2_000_000, 300_000);
+
+/// What a row takes in memory besides its key and content, in bytes.
+const ROW_BYTES: usize = 160;
+
+/// How long a chunk stays without a row that holds it, in milliseconds: longer than any request takes.
+const LOOSE_MS: u64 = 15_000;
+
+/// Why a turn is unwound.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Interrupt {
+    /// A query has to change something.
+    Writes,
+    /// A key is locked by a prepared transaction.
+    Locked,
+    /// A chunk has been removed.
+    ChunkLost,
+    /// A limit of writes or replies is reached.
+    TooLarge,
+    /// The steps are spent.
+    TooSlow,
+    /// A script takes too much memory.
+    ScriptMemory,
+    /// A panic.
+    Defect,
+}
+
+impl Interrupt {
+    pub(crate) fn raise(self) -> ! {
+        resume_unwind(Box::new(self))
+    }
+
+    /// Runs work that may be interrupted. A panic counts as one in releases, because three of them would quarantine a store.
+    pub(crate) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Self> {
+        catch_unwind(AssertUnwindSafe(work)).map_err(|payload| {
+            match (payload.downcast_ref::<Self>(), payload.downcast_ref::<Halt>()) {
+                (Some(interrupt), _) => *interrupt,
+                (_, Some(Halt::Limit(_))) => Self::TooLarge,
+                (_, None) if !cfg!(debug_assertions) => Self::Defect,
+                (_, Some(Halt::Miss(_)) | None) => resume_unwind(payload),
+            }
+        })
+    }
+}
+
+enum Access<'a> {
+    Query(&'a Cx<'a>),
+    Command(Cx<'a>),
+}
+
+/// A turn.
+pub(crate) struct Tx<'a> {
+    access: Access<'a>,
+    pub(crate) head: &'a mut Partition,
+    pub(crate) id: PartitionId,
+    /// In milliseconds since 1970.
+    pub(crate) now: u64,
+    pub(crate) session: Session,
+    /// Whether commands that need room are refused.
+    pub(crate) is_full: bool,
+    /// What the unit may still spend.
+    pub(crate) steps: u64,
+    /// What earlier units have spent.
+    spent: u64,
+    chance: u64,
+    /// The chunks that the unit has read, by their content.
+    known: BTreeMap<Vec<u8>, u64>,
+    pub(crate) signals: Vec<Signal>,
+    pub(crate) published: Vec<(Binary, Blob)>,
+    pub(crate) reads: CountReads,
+    /// Set by a call that waits.
+    pub(crate) blocked: Option<Blocked>,
+}
+
+/// What a call runs under.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Session {
+    pub(crate) database: u8,
+    pub(crate) protocol: Protocol,
+    /// The error for commands that write, if they are refused.
+    pub(crate) write_error: Option<&'static str>,
+    /// Whether the command only reads, so that its keys count as hits and misses.
+    pub(crate) is_reading: bool,
+    /// Whether the call has blocked before.
+    pub(crate) is_retry: bool,
+    pub(crate) is_script: bool,
+}
+
+/// Reads the rows of a range one by one, in pages that grow.
+pub(crate) struct Cursor<T: Table> {
+    range: Option<(Raw, Raw)>,
+    order: Order,
+    page_rows: usize,
+    page: std::vec::IntoIter<(Raw, T::Row)>,
+}
+
+impl<'a> Tx<'a> {
+    /// The turn of a command. It has to end with [`Tx::finish`].
+    pub(crate) fn command(head: &'a mut Partition, cx: &'a mut Cx<'_>, seed: u64) -> Self {
+        cx.allow_bulk();
+        let (id, now) = (cx.key(), cx.now());
+        Self::new(Access::Command(cx.reborrow()), head, (id, now), seed)
+    }
+
+    /// The turn of a query, with a copy of the head.
+    pub(crate) fn query(head: &'a mut Partition, view: &'a Cx<'_>, seed: u64) -> Self {
+        Self::new(Access::Query(view), head, (view.key(), view.now()), seed)
+    }
+
+    fn new(
+        access: Access<'a>,
+        head: &'a mut Partition,
+        (id, now): (PartitionId, Time),
+        chance: u64,
+    ) -> Self {
+        Self {
+            access,
+            head,
+            id,
+            now: now.0 / 1_000,
+            session: Session::default(),
+            is_full: false,
+            steps: STEPS_MAX,
+            spent: 0,
+            chance,
+            known: BTreeMap::new(),
+            signals: Vec::new(),
+            published: Vec::new(),
+            reads: CountReads::default(),
+            blocked: None,
+        }
+    }
+
+    pub(crate) fn is_query(&self) -> bool {
+        matches!(self.access, Access::Query(_))
+    }
+
+    pub(crate) fn view(&self) -> &Cx<'a> {
+        match &self.access {
+            Access::Query(view) => view,
+            Access::Command(cx) => cx,
+        }
+    }
+
+    /// The context for changes. A query is interrupted, to be repeated as a command.
+    pub(crate) fn cx(&mut self) -> &mut Cx<'a> {
+        match &mut self.access {
+            Access::Query(_) => Interrupt::Writes.raise(),
+            Access::Command(cx) => cx,
+        }
+    }
+
+    /// The head, for a change that has to last.
+    pub(crate) fn change(&mut self) -> &mut Partition {
+        self.cx();
+        self.head
+    }
+
+    /// Gives the next unit a whole budget.
+    pub(crate) fn begin_unit(&mut self, session: Session) {
+        self.spent += STEPS_MAX - self.steps;
+        (self.steps, self.session, self.blocked) = (STEPS_MAX, session, None);
+        self.known.clear();
+    }
+
+    /// Whether the turn has done so much that further work should wait for the next one.
+    pub(crate) fn is_long(&self) -> bool {
+        self.spent + STEPS_MAX - self.steps > TURN_MAX.0 || self.view().effects_bytes() > TURN_MAX.1
+    }
+
+    pub(crate) fn spend(&mut self, steps: u64) {
+        self.steps = self.steps.checked_sub(steps).unwrap_or_else(|| Interrupt::TooSlow.raise());
+    }
+
+    pub(crate) fn spend_bytes(&mut self, bytes: usize) {
+        self.spend((bytes / STEP_BYTES) as u64);
+    }
+
+    /// A number above all earlier ones. It follows the time, so it also rises when a volatile partition has lost its head.
+    pub(crate) fn next_id(&mut self) -> u64 {
+        let least = self.cx().now().0;
+        self.head.counter = least.max(self.head.counter + 1);
+        self.head.counter
+    }
+
+    pub(crate) fn random(&mut self) -> u64 {
+        self.chance = self.chance.wrapping_add(0x9E37_79B9_7F4A_7C15);
+        mix(self.chance)
+    }
+
+    /// A random index of something that is not empty.
+    pub(crate) fn random_below(&mut self, count: usize) -> usize {
+        usize::try_from(self.random() % count as u64).expect("below a size")
+    }
+
+    /// A hash that clients cannot foresee unless they know the id of the store.
+    pub(crate) fn hash(&self, bytes: &[u8]) -> u64 {
+        let id = self.id.store.0.to_le_bytes();
+        hash(hash(0, &id), bytes)
+    }
+
+    pub(crate) fn get<T: Table<Key = Raw>>(&mut self, key: &Raw) -> Option<T::Row> {
+        self.spend(ROW_STEPS.0);
+        self.view().get::<T>(key)
+    }
+
+    /// Reads at most `limit` rows of a range.
+    pub(crate) fn scan<T: Table<Key = Raw, Row: Stored>>(
+        &mut self,
+        range: (Raw, Raw),
+        order: Order,
+        limit: usize,
+    ) -> Vec<(Raw, T::Row)> {
+        let mut cursor = Cursor::<T>::new(range, order, limit);
+        std::iter::from_fn(|| cursor.next(self)).take(limit).collect()
+    }
+
+    /// Writes or removes a row, which was `old`. Keeps the count of memory, and of the holders of chunks.
+    pub(crate) fn replace<T: Table<Key = Raw, Row: Stored>>(
+        &mut self,
+        key: &Raw,
+        old: Option<&T::Row>,
+        new: Option<&T::Row>,
+    ) {
+        match new {
+            Some(row) => self.cx().put::<T>(key, row),
+            None => self.cx().remove::<T>(key),
+        }
+        for (row, sign) in [(new, 1), (old, -1)] {
+            let Some(row) = row else { continue };
+            self.count_bytes(sign, (ROW_BYTES + key.0.len() + inline_bytes(row)) as u64);
+            for chunk in row.content().1.into_iter().flatten().flat_map(|it| &it.chunks) {
+                self.hold(chunk.id, sign);
+            }
+        }
+    }
+
+    pub(crate) fn insert<T: Table<Key = Raw, Row: Stored>>(&mut self, key: &Raw, row: &T::Row) {
+        self.replace::<T>(key, None, Some(row));
+    }
+
+    pub(crate) fn remove<T: Table<Key = Raw, Row: Stored>>(&mut self, key: &Raw, old: &T::Row) {
+        self.replace::<T>(key, Some(old), None);
+    }
+
+    fn count_bytes(&mut self, sign: i64, bytes: u64) {
+        let usage = &mut self.head.usage;
+        usage.memory_bytes = usage.memory_bytes.saturating_add_signed(sign * bytes.cast_signed());
+    }
+
+    fn hold(&mut self, chunk: u64, sign: i64) {
+        let key = Raw::of(chunk);
+        let mut holding = self.get::<Holders>(&key).unwrap_or_else(|| Interrupt::ChunkLost.raise());
+        let was_loose = holding.rows == 0;
+        holding.rows = holding.rows.saturating_add_signed(sign);
+        if was_loose {
+            self.head.loose_bytes -= holding.bytes;
+            self.count_bytes(1, holding.bytes);
+        }
+        if holding.rows == 0 {
+            self.count_bytes(-1, holding.bytes);
+            return self.loosen(chunk, holding.bytes);
+        }
+        self.cx().put::<Holders>(&key, &holding);
+    }
+
+    fn loosen(&mut self, chunk: u64, bytes: u64) {
+        let until = self.now + LOOSE_MS;
+        self.cx().put::<Holders>(&Raw::of(chunk), &Holding { rows: 0, bytes, until });
+        self.head.loose_bytes += bytes;
+        self.discard_at(until, &Refuse::Chunk(chunk));
+    }
+
+    /// Leaves the rows of a table with a prefix to the sweep.
+    pub(crate) fn discard<T: Table>(&mut self, prefix: Raw) {
+        let (from, prefix) = (Binary(prefix.0.clone()), Binary(prefix.0));
+        self.discard_at(self.now, &Refuse::Rows { table: T::TAG, prefix, from });
+    }
+
+    fn discard_at(&mut self, due: u64, refuse: &Refuse) {
+        let key = Raw::of(due).with(self.next_id().to_be_bytes());
+        self.cx().put::<Garbage>(&key, refuse);
+        self.head.next_garbage = Some(self.head.next_garbage.map_or(due, |it| it.min(due)));
+    }
+
+    /// The chunk with these bytes, if the unit has read or written one.
+    pub(crate) fn known_chunk(&self, bytes: &[u8]) -> Option<u64> {
+        self.known.get(bytes).copied()
+    }
+
+    /// A chunk with these bytes. No row holds a new one yet.
+    pub(crate) fn chunk(&mut self, bytes: &[u8]) -> u64 {
+        self.spend_bytes(bytes.len());
+        self.known_chunk(bytes).unwrap_or_else(|| {
+            let id = self.next_id();
+            self.cx().put::<Chunks>(&Raw::of(id), &Binary(bytes.to_vec()));
+            self.loosen(id, bytes.len() as u64);
+            self.known.insert(bytes.to_vec(), id);
+            id
+        })
+    }
+
+    /// A blob for a row. Chunks that the unit has read are shared, so a long value is passed on without being written.
+    pub(crate) fn store(&mut self, bytes: &[u8]) -> Blob {
+        let mut blob = Blob::default();
+        blob.push(bytes, &mut |it| Some(self.chunk(it)));
+        blob
+    }
+
+    pub(crate) fn load(&mut self, blob: &Blob) -> Vec<u8> {
+        self.spend_bytes(blob.bytes());
+        let mut bytes = Vec::with_capacity(blob.bytes());
+        let whole = blob.assemble(&mut bytes, |id| {
+            let Binary(chunk) = self.get::<Chunks>(&Raw::of(id))?;
+            self.known.insert(chunk.clone(), id);
+            Some(chunk)
+        });
+        whole.map_or_else(|| Interrupt::ChunkLost.raise(), |()| bytes)
+    }
+
+    /// Tells blocked calls, if there have ever been any.
+    pub(crate) fn signal(&mut self, signal: Signal) {
+        if !self.head.is_awaited {
+            return;
+        }
+        let is_full = self.signals.len() == SIGNALS_MAX;
+        match self.signals.iter_mut().find(|it| [signal.mark, Signal::ALL.mark].contains(&it.mark))
+        {
+            Some(same) => same.count = same.count.saturating_add(signal.count),
+            None if is_full => self.signals = vec![Signal::ALL],
+            None => self.signals.push(signal),
+        }
+    }
+
+    /// Ends the turn of a command: tells other nodes, and sets the next sweep.
+    pub(crate) fn finish(&mut self, sender: u64) {
+        if !self.signals.is_empty() {
+            let ready = Ready { sender, signals: self.signals.clone() };
+            self.announce(&ready);
+        }
+        self.flush_messages();
+        self.head.usage.hits += u64::from(std::mem::take(&mut self.reads.hits));
+        self.head.usage.misses += u64::from(std::mem::take(&mut self.reads.misses));
+        self.schedule_sweep();
+    }
+}
+
+fn inline_bytes(row: &impl Stored) -> usize {
+    let (bytes, blobs) = row.content();
+    bytes + blobs.into_iter().flatten().map(|it| it.inline.0.len()).sum::<usize>()
+}
+
+impl<T: Table<Key = Raw, Row: Stored>> Cursor<T> {
+    /// Most rows of a page.
+    const PAGE_ROWS_MAX: usize = 256;
+
+    /// A cursor whose reader expects to want so many rows.
+    pub(crate) fn new(range: (Raw, Raw), order: Order, rows: usize) -> Self {
+        let page_rows = rows.clamp(1, Self::PAGE_ROWS_MAX);
+        Self { range: Some(range), order, page_rows, page: Vec::new().into_iter() }
+    }
+
+    pub(crate) fn next(&mut self, tx: &mut Tx<'_>) -> Option<(Raw, T::Row)> {
+        if self.page.len() == 0 {
+            let (from, to) = self.range.take()?;
+            tx.spend(2 * ROW_STEPS.0);
+            let page = tx.view().scan_range::<T>((&from, &to), self.order, self.page_rows);
+            tx.spend(ROW_STEPS.1 * page.len() as u64);
+            tx.spend_bytes(page.iter().map(|it| it.0.0.len() + inline_bytes(&it.1)).sum());
+            self.range = page.get(self.page_rows - 1).map(|(last, _)| match self.order {
+                Order::Up => (last.clone().with([0]), to),
+                Order::Down => (from, last.clone()),
+            });
+            self.page_rows = (4 * self.page_rows).min(Self::PAGE_ROWS_MAX);
+            self.page = page.into_iter();
+        }
+        self.page.next()
+    }
+}

@@ -1,0 +1,48 @@
+//! Service definition of stores: entities, routes for operators, and routes for clients with an access key.
+
+use entity::route::Of;
+use entity::{Method, Route, Service};
+
+use crate::stores::api::{DeleteStore, DeleteStoreKey, SetBudget};
+use crate::stores::http::leases::{AcquireLease, ReleaseLease, RenewLease};
+use crate::stores::http::reads::{GetKey, ListEntries, WatchKeys};
+use crate::stores::http::writes::{DeleteEntry, PutKey, Transact};
+use crate::stores::manage::{CreateStore, CreateStoreKey, ListStoreKeys, ListStores, ReadStore};
+use crate::stores::{Catalog, Coordinator, Partition};
+
+/// The catalog.
+const CATALOG: Of = Of::Only("00000000000000000000000001");
+
+/// Entities and routes of stores.
+pub fn service() -> Service {
+    let (all, one) = ("/v1/stores", "/v1/stores/{store}");
+    let (keys, key) = ("/v1/stores/{store}/access-keys", "/v1/stores/{store}/access-keys/{id}");
+    let of_operators = [
+        Route::operation::<CreateStore>(Method::Post, all).creates(),
+        Route::operation::<ListStores>(Method::Get, all),
+        Route::operation::<ReadStore>(Method::Get, one),
+        Route::operation::<SetBudget>(Method::Put, one),
+        Route::command::<DeleteStore>(Method::Delete, one, CATALOG),
+        Route::operation::<CreateStoreKey>(Method::Post, keys).creates(),
+        Route::operation::<ListStoreKeys>(Method::Get, keys),
+        Route::command::<DeleteStoreKey>(Method::Delete, key, CATALOG),
+    ];
+
+    let (key, lease) = ("/v1/stores/{store}/keys/{key}", "/v1/stores/{store}/leases/{key}");
+    let of_clients = [
+        Route::operation::<ListEntries>(Method::Get, "/v1/stores/{store}/keys"),
+        Route::operation::<GetKey>(Method::Get, key),
+        Route::operation::<PutKey>(Method::Put, key),
+        Route::operation::<DeleteEntry>(Method::Delete, key),
+        Route::operation::<WatchKeys>(Method::Get, "/v1/stores/{store}/watch"),
+        Route::operation::<Transact>(Method::Post, "/v1/stores/{store}/transactions"),
+        Route::operation::<AcquireLease>(Method::Post, lease),
+        Route::operation::<RenewLease>(Method::Put, lease),
+        Route::operation::<ReleaseLease>(Method::Delete, lease),
+    ];
+
+    let service =
+        Service::new("stores").entity::<Catalog>().entity::<Partition>().entity::<Coordinator>();
+    let of_clients = of_clients.map(|it| it.anyone().header("X-Api-Key", "api_key"));
+    of_operators.map(Route::operator).into_iter().chain(of_clients).fold(service, Service::route)
+}

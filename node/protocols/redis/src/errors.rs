@@ -1,0 +1,45 @@
+//! Problems of the cluster as errors of Redis. `TRYAGAIN` promises that nothing has happened.
+
+use entity::Problem;
+use gateway::problem::Effect;
+use keys::stores::api::BatchError;
+use keys::stores::commands::dispatch::OUT_OF_MEMORY;
+
+/// The text of an error reply, with its code.
+pub(crate) type Error = String;
+
+pub(crate) const TRY_AGAIN: &str =
+    "TRYAGAIN the store has not answered in time; nothing has happened";
+pub(crate) const OUTCOME_UNKNOWN: &str =
+    "ERR outcome unknown: the store has not confirmed the command in time, and may still apply it";
+pub(crate) const NO_STORE: &str = "ERR the store has been deleted";
+pub(crate) const TOO_LARGE: &str =
+    "ERR command too large: it writes or replies more than a transaction may; nothing has happened";
+
+pub(crate) fn of_problem(problem: &Problem) -> Error {
+    match problem.class.status {
+        _ if Effect::of(problem.class) == Effect::Unknown => OUTCOME_UNKNOWN.to_owned(),
+        429 => format!("TRYAGAIN {}", problem.detail),
+        503 | 504 => TRY_AGAIN.to_owned(),
+        507 => OUT_OF_MEMORY.to_owned(),
+        _ => format!("ERR {}: {}", problem.class.code, problem.detail),
+    }
+}
+
+pub(crate) fn of_refusal(refusal: &BatchError) -> Error {
+    let text = match refusal {
+        BatchError::Dropped => NO_STORE,
+        BatchError::Writes | BatchError::Locked { .. } | BatchError::ChunkLost { .. } => TRY_AGAIN,
+        BatchError::TooLarge { .. } => TOO_LARGE,
+        BatchError::TooSlow { .. } => {
+            "ERR command too slow: it has spent its budget of instructions and rows; nothing has happened"
+        }
+        BatchError::ScriptMemory { .. } => {
+            "ERR script too large: it has spent its budget of memory; nothing has happened"
+        }
+        BatchError::Defect { .. } => {
+            "ERR internal error: the node has logged it; nothing has happened"
+        }
+    };
+    text.to_owned()
+}

@@ -1,0 +1,405 @@
+//! Lane: the batches of one node to one partition, one at a time.
+//!
+//! Two commands under way could overtake each other, and one for each connection would take a Raft record each. Blocked
+//! calls wait here too, so that nothing is popped for a client that has gone, and they try again before later commands.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::request::Failure;
+use entity::{Data, Problem};
+use gateway::problem::{Effect, OUTCOME_UNKNOWN};
+use keys::stores::Signals;
+use keys::stores::api::{
+    Batch, BatchError, Blob, Blocked, Mode, Outcome, PartitionId, Ran, Read, Ready, Run,
+    RunFreeing, Signal, Store, Unit,
+};
+use resp::request::{Call, split_call};
+use resp::{Protocol, Reply};
+use runtime::follow::Event;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
+
+use crate::errors::{self, Error, TOO_LARGE, TRY_AGAIN};
+use crate::store::{Backend, DEADLINE, next_event, run_until};
+use crate::waiters::{Wait, Waiters};
+
+/// Most bytes of the units of a batch, within the limit of a command.
+const BATCH_BYTES_MAX: usize = 60_000;
+
+/// Pause before a batch is sent again that has met a lock or an overloaded shard.
+const RETRY_PAUSE: Duration = Duration::from_millis(5);
+
+/// Poll interval for the blocked calls of a volatile partition: a new leader does not know that there are any.
+const VOLATILE_PERIOD: Duration = Duration::from_secs(2);
+
+/// What has become of each unit of a job.
+pub(crate) type Outcomes = Vec<Result<Outcome, Error>>;
+
+/// What a connection asks of a lane.
+pub(crate) enum Order {
+    Run(Job),
+    /// A client with a blocked call has gone.
+    Abandoned,
+}
+
+/// A unit that is to run.
+pub(crate) struct Work {
+    pub(crate) unit: Unit,
+    /// Whether it is sent as a command.
+    pub(crate) writes: bool,
+    /// Why it does not run. That is told when the units before it have.
+    pub(crate) error: Option<Error>,
+}
+
+/// Units of one connection, which run in order. A unit that may block is a job of its own.
+pub(crate) struct Job {
+    works: VecDeque<Work>,
+    outcomes: Outcomes,
+    deadline: Instant,
+    reply: oneshot::Sender<Outcomes>,
+    pub(crate) wait: Option<Wait>,
+}
+
+struct Lane {
+    backend: Arc<Backend>,
+    partition: PartitionId,
+    /// Names the lane in the signals of its batches.
+    sender: u64,
+    /// Counts batches and blocked calls.
+    counter: u64,
+    queue: VecDeque<Job>,
+    /// Most units of the next batch. It follows how many the partition has done at once.
+    units_max: usize,
+    waiters: Waiters,
+    signals: Option<mpsc::Receiver<Event>>,
+    polled_at: Instant,
+}
+
+impl Job {
+    pub(crate) fn new(works: Vec<Work>, deadline: Instant) -> (Self, oneshot::Receiver<Outcomes>) {
+        let ((reply, outcomes), capacity) = (oneshot::channel(), works.len());
+        (
+            Self {
+                works: works.into(),
+                outcomes: Vec::with_capacity(capacity),
+                deadline,
+                reply,
+                wait: None,
+            },
+            outcomes,
+        )
+    }
+
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.reply.is_closed()
+    }
+
+    fn fail(&mut self, error: &str) {
+        self.works.iter_mut().for_each(|it| _ = it.error.get_or_insert_with(|| error.to_owned()));
+    }
+}
+
+/// Runs a lane until its store has no connection.
+pub(crate) async fn run(
+    backend: Arc<Backend>,
+    partition: PartitionId,
+    mut orders: mpsc::UnboundedReceiver<Order>,
+) {
+    let sender =
+        u64::from_le_bytes(*backend.gateway.driver.ports.secret().first_chunk().expect("32 bytes"));
+    let (queue, waiters, polled_at) = (VecDeque::new(), Waiters::default(), Instant::now());
+    let mut lane = Lane {
+        backend,
+        partition,
+        sender,
+        counter: 0,
+        queue,
+        units_max: usize::MAX,
+        waiters,
+        signals: None,
+        polled_at,
+    };
+    loop {
+        let timer = lane.timer();
+        tokio::select! {
+            biased;
+            event = next_event(&mut lane.signals) => lane.hear(event),
+            order = orders.recv() => match order {
+                Some(Order::Run(job)) => lane.queue.push_back(job),
+                Some(Order::Abandoned) => lane.waiters.drop_abandoned(),
+                None => return,
+            },
+            () = async { sleep_until(timer.unwrap_or(lane.polled_at)).await }, if timer.is_some_and(|it| lane.queue.is_empty() || it <= Instant::now()) => lane.time_out(),
+            () = async {}, if !lane.queue.is_empty() => lane.turn().await,
+        }
+    }
+}
+
+impl Lane {
+    fn timer(&self) -> Option<Instant> {
+        let is_polled = self.partition.is_volatile || self.signals.is_none();
+        let poll =
+            (is_polled && !self.waiters.is_empty()).then(|| self.polled_at + VOLATILE_PERIOD);
+        self.waiters.next_timeout().into_iter().chain(poll).min()
+    }
+
+    fn time_out(&mut self) {
+        let now = Instant::now();
+        while let Some(mut job) = self.waiters.take_timed_out(now) {
+            let (is_resp3, mut null) = (job.works.drain(..).any(|it| it.unit.is_resp3), Vec::new());
+            Reply::NullArray
+                .write(if is_resp3 { Protocol::Resp3 } else { Protocol::Resp2 }, &mut null);
+            job.wait = None;
+            drop(job.reply.send(vec![Ok(Outcome::Reply(Blob::inline(null)))]));
+        }
+        if self.timer().is_some_and(|it| it <= now) {
+            self.polled_at = now;
+            self.wake(&[Signal::ALL]);
+        }
+    }
+
+    fn hear(&mut self, event: Option<Event>) {
+        match event {
+            Some(Event::Item(_, bytes)) => match Ready::decode(&bytes) {
+                Ok(ready) if ready.sender == self.sender => {}
+                Ok(ready) => self.wake(&ready.signals),
+                Err(_) => self.wake(&[Signal::ALL]),
+            },
+            Some(Event::Silence) => {}
+            Some(Event::Begin(_) | Event::Gap(_)) => self.wake(&[Signal::ALL]),
+            None => {
+                self.signals = None;
+                self.wake(&[Signal::ALL]);
+            }
+        }
+    }
+
+    fn wake(&mut self, signals: &[Signal]) {
+        for mut job in self.waiters.wake(signals).into_iter().rev() {
+            job.deadline = Instant::now() + DEADLINE;
+            self.queue.push_front(job);
+        }
+    }
+
+    /// Answers the jobs at the front that have nothing left to run. A blocked call that ends wakes the next one for its keys,
+    /// which may have more.
+    fn settle(&mut self) {
+        let now = Instant::now();
+        while let Some(job) = self.queue.front_mut() {
+            if job.deadline <= now || job.is_abandoned() {
+                job.fail(TRY_AGAIN);
+            }
+            while let Some(work) = job.works.pop_front_if(|it| it.error.is_some()) {
+                job.outcomes.extend(work.error.map(Err));
+            }
+            let Some(job) = self.queue.pop_front_if(|it| it.works.is_empty()) else { return };
+            self.finish(job);
+        }
+    }
+
+    fn finish(&mut self, Job { outcomes, reply, wait, .. }: Job) {
+        let marks = wait.map(|it| it.marks).unwrap_or_default();
+        self.wake(&marks.into_iter().map(|mark| Signal { mark, count: 1 }).collect::<Vec<_>>());
+        drop(reply.send(outcomes));
+    }
+
+    /// The works that come next, as far as they can run.
+    fn works(&mut self) -> impl Iterator<Item = &mut Work> {
+        let jobs = self.queue.iter_mut().take_while(|it| !it.is_abandoned());
+        jobs.flat_map(|it| &mut it.works).take_while(|it| it.error.is_none())
+    }
+
+    /// Runs one batch.
+    async fn turn(&mut self) {
+        self.settle();
+        let Some(deadline) = self.queue.front().map(|it| it.deadline) else { return };
+        let (mut units, mut bytes, mut writes, units_max) =
+            (Vec::new(), 0, self.partition.is_volatile, self.units_max);
+        for work in self.works().take(units_max) {
+            bytes += work.unit.calls.size();
+            if bytes > BATCH_BYTES_MAX && !units.is_empty() {
+                break;
+            }
+            writes |= work.writes;
+            units.push(work.unit.clone());
+        }
+        let count = units.len();
+        let batch = self.batch(units);
+        let timed_out =
+            || if writes { OUTCOME_UNKNOWN.because("") } else { Failure::Moved.problem() };
+        match timeout_at(deadline, self.send(batch, writes))
+            .await
+            .unwrap_or_else(|_| Err(timed_out()))
+        {
+            Ok(Ok(ran)) => self.distribute(ran, count, deadline).await,
+            Ok(Err(refusal)) => self.refused(&refusal, count, writes).await,
+            Err(problem) => self.failed(&problem, count).await,
+        }
+        self.settle();
+    }
+
+    fn batch(&mut self, units: Vec<Unit>) -> Batch {
+        self.counter += 1;
+        let budget = self.backend.store.borrow().as_ref().and_then(Store::partition_budget);
+        let seed = self.sender.wrapping_mul(2 * self.counter + 1).rotate_left(32);
+        Batch { units, budget, seed, sender: self.sender }
+    }
+
+    async fn send(&self, batch: Batch, writes: bool) -> Result<Result<Ran, BatchError>, Problem> {
+        let (pass, partition) = (&self.backend.pass, &self.partition);
+        if !writes {
+            let read = Read { batch, skip_bytes: 0 };
+            return pass
+                .run_anew(|cx| {
+                    let ran = cx.ask(partition, &read)?;
+                    ran.iter()
+                        .filter(|it| it.reads.hits + it.reads.misses > 0)
+                        .for_each(|it| cx.gather(partition, it.reads));
+                    Ok(ran)
+                })
+                .await;
+        }
+        let run = Run(batch);
+        match pass.run_anew(|cx| cx.call(partition, &run)).await {
+            Err(problem) if problem.class.status == 507 => {
+                let run = RunFreeing(run.0);
+                pass.run_anew(|cx| cx.call(partition, &run)).await
+            }
+            ran => ran,
+        }
+    }
+
+    async fn distribute(&mut self, ran: Ran, sent: usize, deadline: Instant) {
+        let done = ran.outcomes.len();
+        self.units_max = if done < sent { 2 * done + 8 } else { self.units_max.saturating_mul(2) };
+        let mut finished = Vec::new();
+        for outcome in ran.outcomes {
+            let mut job = self.queue.pop_front().expect("each unit is of a job");
+            let work = job.works.pop_front().expect("a job in the queue has work");
+            match outcome {
+                Outcome::Blocked(blocked) if work.unit.calls.chunks.is_empty() => {
+                    self.park(job, work, blocked);
+                    continue;
+                }
+                Outcome::Blocked(_) => job.outcomes.push(Err(TOO_LARGE.to_owned())),
+                Outcome::Part { .. } => {
+                    job.outcomes.push(self.read_parts(&work.unit, outcome, deadline).await);
+                }
+                Outcome::Reply(_) | Outcome::Watched(_) => job.outcomes.push(Ok(outcome)),
+            }
+            if job.works.is_empty() { finished.push(job) } else { self.queue.push_front(job) }
+        }
+        for it in finished.into_iter() {
+            self.finish(it);
+        }
+        self.wake(&ran.signals);
+    }
+
+    fn park(
+        &mut self,
+        mut job: Job,
+        mut work: Work,
+        Blocked { marks, timeout_ms, pinned }: Blocked,
+    ) {
+        if job.wait.is_none() {
+            let mut words = split_call(&mut &work.unit.calls.inline.0[..]).unwrap_or_default();
+            for (index, word) in pinned.iter() {
+                words[*index as usize] = &word.0;
+            }
+            (work.unit.calls, work.unit.mode) =
+                (Blob::inline(Call::of(&words).into_bytes()), Mode::Retry);
+            self.counter += 1;
+            let until = Instant::now()
+                .checked_add(Duration::from_millis(timeout_ms))
+                .filter(|_| timeout_ms > 0);
+            job.wait = Some(Wait {
+                number: self.counter,
+                marks,
+                until,
+                _counted: Arc::clone(&self.backend.blocked),
+            });
+        }
+        job.works.push_front(work);
+        if self.waiters.is_empty() {
+            self.polled_at = Instant::now();
+        }
+        if !job.is_abandoned() {
+            self.waiters.park(job);
+        }
+        if self.signals.is_none() {
+            self.signals = self.backend.follow::<Signals>(self.partition.durable());
+        }
+    }
+
+    /// Reads the rest of a long reply. When it has changed meanwhile, it begins again.
+    async fn read_parts(
+        &mut self,
+        unit: &Unit,
+        mut part: Outcome,
+        deadline: Instant,
+    ) -> Result<Outcome, Error> {
+        let mut read = Read { batch: self.batch(vec![unit.clone()]), skip_bytes: 0 };
+        let (mut bytes, mut last_digest) = (Vec::new(), None);
+        while let Outcome::Part { mut reply, inline_bytes, digest } = part {
+            if last_digest.replace(digest) == Some(digest) || bytes.is_empty() {
+                bytes.append(&mut reply.inline.0);
+            } else {
+                bytes.clear();
+            }
+            read.skip_bytes = bytes.len() as u64;
+            if read.skip_bytes == inline_bytes {
+                reply.inline.0 = bytes;
+                return Ok(Outcome::Reply(reply));
+            }
+            let ran = run_until(&self.backend.pass, deadline, |cx| cx.ask(&self.partition, &read))
+                .await?;
+            part = ran.map_err(|it| errors::of_refusal(&it))?.outcomes.pop().ok_or(TRY_AGAIN)?;
+        }
+        Ok(part)
+    }
+
+    /// Nothing of the batch has happened.
+    async fn refused(&mut self, refusal: &BatchError, count: usize, was_command: bool) {
+        let error = errors::of_refusal(refusal);
+        let unit = match *refusal {
+            BatchError::Dropped => return self.queue.iter_mut().for_each(|it| it.fail(&error)),
+            BatchError::Writes => return self.works().take(count).for_each(|it| it.writes = true),
+            BatchError::Locked { unit: 0 } => return sleep(RETRY_PAUSE).await,
+            BatchError::Locked { unit } => return self.units_max = unit as usize,
+            BatchError::ChunkLost { unit }
+            | BatchError::TooLarge { unit }
+            | BatchError::TooSlow { unit }
+            | BatchError::ScriptMemory { unit }
+            | BatchError::Defect { unit } => unit as usize,
+        };
+        // As a query of its own, a unit that only reads has room for a longer reply.
+        let may_fit = matches!(refusal, BatchError::TooLarge { .. }) && was_command && count > 1;
+        let work = self.works().nth(unit).filter(|it| it.writes || !may_fit);
+        match work {
+            Some(work) => work.error = Some(error),
+            None => self.units_max = unit.max(1),
+        }
+    }
+
+    async fn failed(&mut self, problem: &Problem, count: usize) {
+        let is_unknown = Effect::of(problem.class) == Effect::Unknown;
+        if !is_unknown && matches!(problem.class.status, 503 | 504) {
+            return sleep(RETRY_PAUSE).await;
+        }
+        let (error, mut left) = (errors::of_problem(problem), count);
+        for job in &mut self.queue {
+            if left == 0 {
+                break;
+            }
+            for work in job.works.iter_mut().take(left).filter(|it| it.writes || !is_unknown) {
+                work.error = Some(error.clone());
+            }
+            left = left.saturating_sub(job.works.len());
+            job.fail(TRY_AGAIN);
+        }
+        // The batch may have had signals, which this lane would take for known.
+        self.wake(&[Signal::ALL]);
+    }
+}

@@ -1,0 +1,38 @@
+//! Redis port: the TCP port on which key-value stores speak RESP.
+//!
+//! A connection parses calls, and sends them as units to the lane of their partition. A lane merges the units of all
+//! connections of this node into one batch at a time, which keeps their order and lets them share a Raft record.
+//!
+//! | module | is |
+//! |---|---|
+//! | [`part`] | settings, and the port |
+//! | `socket` | buffered input and output of a connection |
+//! | `connection` | one connection: its loop, and the order of its replies |
+//! | `session` | its own commands: `AUTH`, `HELLO`, `CLIENT` |
+//! | `transaction` | `MULTI`, `WATCH`, `EXEC` |
+//! | `routing` | partition of a call; commands for all partitions |
+//! | `subscriptions` | `SUBSCRIBE` and its relatives |
+//! | `info`, `topology` | `INFO`, `CONFIG`, `COMMAND`; `CLUSTER` |
+//! | `store` | what the connections of a node to one store share |
+//! | `lane`, `waiters` | batches to one partition; its blocked calls |
+//! | `chunks` | long calls and replies |
+//! | `hub` | the subscribers of a node |
+//! | `errors` | problems as errors of Redis |
+
+mod chunks;
+mod connection;
+mod errors;
+mod hub;
+mod info;
+mod lane;
+pub mod part;
+mod routing;
+mod session;
+mod socket;
+mod store;
+mod subscriptions;
+mod topology;
+mod transaction;
+mod waiters;
+
+pub use part::RedisPort;

@@ -1,0 +1,301 @@
+//! The commands that a connection answers itself: authentication, its protocol, its name.
+
+use std::fmt::Write;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use entity::{Id, Operating, Stop};
+use gateway::limiter::Scope;
+use keys::stores::api::{AddStore, AddStoreError, CATALOG, FindStore, Store, StoreName};
+use keys::stores::commands::dispatch::{Command, arity_error, database, shown, subcommand_error};
+use resp::number::parse_integer;
+use resp::{Protocol, Reply};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use crate::connection::{Closed, Connection};
+use crate::errors::{self, Error};
+use crate::info::{self, VERSION};
+use crate::store::{DEADLINE, OpenStore, enter, run_until};
+use crate::topology;
+
+const WRONG_PASSWORD: &str = "WRONGPASS invalid username-password pair or user is disabled.";
+
+/// Longest name of a client or of its library, in bytes.
+const NAME_BYTES_MAX: usize = 1_000;
+
+/// What a connection may use.
+pub(crate) struct Grant {
+    pub(crate) store: Arc<OpenStore>,
+    /// The secret of its access key; none on the open store.
+    pub(crate) secret: Option<String>,
+    key: Option<Id>,
+    pub(crate) is_read_only: bool,
+    changes: watch::Receiver<Option<Store>>,
+}
+
+/// A connection, as `CLIENT LIST` shows it.
+#[derive(Clone)]
+pub(crate) struct Client {
+    addresses: (SocketAddr, SocketAddr),
+    opened_at: Instant,
+    /// Its own, that of its library, and the version of that.
+    names: [String; 3],
+}
+
+/// Waits until the access key or the store of a connection is deleted.
+pub(crate) async fn revoked(grant: &mut Option<Grant>) {
+    let Some(Grant { key, changes, .. }) = grant else { return std::future::pending().await };
+    // Only changes count: the store may be known from before the key was created.
+    while changes.changed().await.is_ok() {
+        let has_key = |store: &Store| {
+            key.is_none_or(|key| store.access_keys.iter().any(|it| it.view.id == key))
+        };
+        if !changes.borrow_and_update().as_ref().is_some_and(has_key) {
+            return;
+        }
+    }
+}
+
+/// Finds a store that is as wanted. The cache may lack one that has just been created, or its new key.
+fn find(
+    cx: &mut Operating<'_>,
+    name: &StoreName,
+    is_wanted: impl Fn(&Store) -> bool,
+) -> Result<Option<Store>, Stop> {
+    let find = FindStore(name.clone());
+    match cx.ask_many_recent([(CATALOG, find.clone())])?.pop() {
+        Some(Ok(store)) if is_wanted(&store) => Ok(Some(store)),
+        Some(_) | None => Ok(cx.ask(&CATALOG, &find)?.ok().filter(is_wanted)),
+    }
+}
+
+fn checked_name(word: &[u8]) -> Result<String, Error> {
+    let is_plain = word.len() <= NAME_BYTES_MAX && word.iter().all(u8::is_ascii_graphic);
+    let name = is_plain.then(|| String::from_utf8_lossy(word).into_owned());
+    Ok(name.ok_or("ERR Client names cannot contain spaces, newlines or special characters.")?)
+}
+
+impl Connection {
+    /// Answers a command that no partition runs.
+    pub(crate) async fn run_own(
+        &mut self,
+        command: &'static Command,
+        words: &[&[u8]],
+    ) -> Result<(), Closed> {
+        if !matches!(
+            command.name,
+            "multi" | "exec" | "discard" | "ping" | "echo" | "select" | "unwatch"
+        ) {
+            self.settle().await?;
+        }
+        let answer = match (command.name, &words[1..]) {
+            ("exec", _) => return self.exec().await,
+            (name, names) if name.ends_with("subscribe") => {
+                return self.subscribe(name, names).await;
+            }
+            ("quit", _) => {
+                self.reply(&Reply::ok());
+                return Err(Closed);
+            }
+            ("multi", _) => self.multi(),
+            ("discard", _) => self.discard(),
+            ("watch", _) => self.watch(words).await?,
+            ("unwatch", _) => {
+                self.watches.clear();
+                Ok(())
+            }
+            .map(|()| Reply::ok()),
+            ("ping", [] | [_]) if self.is_subscribed() && self.protocol == Protocol::Resp2 => {
+                Ok(Reply::array(
+                    [&b"pong"[..], words.get(1).copied().unwrap_or_default()].map(Reply::bulk),
+                ))
+            }
+            ("ping", []) => Ok(Reply::Status("PONG".to_owned())),
+            ("ping" | "echo", [message]) => Ok(Reply::bulk(message)),
+            ("select", [number]) => database(number, self.store().first.count)
+                .map(|it| self.database = it)
+                .map(|()| Reply::ok())
+                .map_err(Into::into),
+            ("auth", [secret]) => self.sign_in(b"default", secret).await.map(|()| Reply::ok()),
+            ("auth", [user, secret]) => self.sign_in(user, secret).await.map(|()| Reply::ok()),
+            ("hello", options) => self.hello(options).await,
+            ("reset", _) => {
+                self.sign_out();
+                (self.protocol, self.database, self.transaction) = Default::default();
+                Ok(Reply::Status("RESET".to_owned()))
+            }
+            ("client", _) => self.client(words),
+            ("info", sections) => info::info(&self.server, self.store(), sections).await,
+            ("config", _) => info::config(self.store(), words),
+            ("command", _) => info::command(words),
+            ("wait", counts) => info::wait(self.store(), counts),
+            ("cluster" | "readonly" | "readwrite", _) => {
+                topology::cluster(&self.server, self.store().first, words).await
+            }
+            (name, _) => Err(arity_error(name)),
+        };
+        self.answer(answer);
+        Ok(())
+    }
+
+    /// The store that this client gets without `AUTH`, if any.
+    pub(crate) fn open_store(&self) -> Option<&StoreName> {
+        self.server.open_store.as_ref().filter(|_| self.from.ip().is_loopback())
+    }
+
+    /// Gives the client the open store, which is created if it is missing.
+    pub(crate) async fn sign_in_openly(&mut self) -> Result<(), Error> {
+        let name = self.open_store().ok_or("NOAUTH Authentication required.")?.clone();
+        let add = AddStore { store: name.clone(), partitions: 1, budget: None };
+        let operation = |cx: &mut Operating<'_>| match find(cx, &name, |_| true)? {
+            Some(store) => Ok(Some(store)),
+            None => match cx.call(&CATALOG, &add)? {
+                Err(AddStoreError::Exists) => find(cx, &name, |_| true),
+                added => Ok(Some(added?)),
+            },
+        };
+        self.admit(&name, None, operation).await
+    }
+
+    async fn sign_in(&mut self, user: &[u8], secret: &[u8]) -> Result<(), Error> {
+        let secret = str::from_utf8(secret).or(Err(WRONG_PASSWORD))?;
+        let name = StoreName::of_secret(secret)
+            .filter(|it| user == b"default" || user == it.to_string().as_bytes());
+        let name = name.ok_or(WRONG_PASSWORD)?;
+        self.admit(&name, Some(secret), |cx| find(cx, &name, |it| it.key_of(secret).is_some()))
+            .await
+    }
+
+    async fn admit(
+        &mut self,
+        name: &StoreName,
+        secret: Option<&str>,
+        find: impl Fn(&mut Operating<'_>) -> Result<Option<Store>, Stop>,
+    ) -> Result<(), Error> {
+        let pass = enter(&self.server.gateway, &self.visitor, None, Scope::All)
+            .await
+            .map_err(|it| errors::of_problem(&it))?;
+        let store =
+            run_until(&pass, Instant::now() + DEADLINE, find).await?.ok_or(WRONG_PASSWORD)?;
+        let key = secret.and_then(|it| store.key_of(it)).cloned();
+        let store = OpenStore::of(&self.server, name.clone(), store).await?;
+
+        let known = self
+            .grant
+            .as_ref()
+            .and_then(|it| it.store.clients.with(|all| all.get(&self.id).cloned()));
+        if self.grant.as_ref().is_some_and(|it| !Arc::ptr_eq(&it.store, &store)) {
+            self.sign_out();
+            self.database = 0;
+        }
+        let client = known.unwrap_or(Client {
+            addresses: (self.from, self.to),
+            opened_at: self.opened_at,
+            names: Default::default(),
+        });
+        store.clients.with(|all| all.insert(self.id, client));
+        let (changes, is_read_only) =
+            (store.backend.store.subscribe(), key.as_ref().is_some_and(|it| it.is_read_only));
+        self.grant = Some(Grant {
+            store,
+            secret: secret.map(ToOwned::to_owned),
+            key: key.map(|it| it.id),
+            is_read_only,
+            changes,
+        });
+        self.socket.parser.is_authenticated = true;
+        Ok(())
+    }
+
+    /// Ends all that the connection has in its store.
+    pub(crate) fn sign_out(&mut self) {
+        let Some(Grant { store, .. }) = self.grant.take() else { return };
+        store.clients.with(|all| all.remove(&self.id));
+        self.subscriber.take().into_iter().for_each(|it| it.leave(self.id, &store));
+        self.watches.clear();
+    }
+
+    async fn hello(&mut self, options: &[&[u8]]) -> Result<Reply, Error> {
+        let protocol = match options.first().map(|it| parse_integer(it)) {
+            None => self.protocol,
+            Some(Some(2)) => Protocol::Resp2,
+            Some(Some(3)) => Protocol::Resp3,
+            Some(Some(_)) => return Err("NOPROTO unsupported protocol version".to_owned()),
+            Some(None) => {
+                return Err("ERR Protocol version is not an integer or out of range".to_owned());
+            }
+        };
+        let (mut rest, mut credentials, mut name) =
+            (options.get(1..).unwrap_or_default(), None, None);
+        while let [option, behind @ ..] = rest {
+            match (&*option.to_ascii_lowercase(), behind) {
+                (b"auth", [user, secret, behind @ ..]) => {
+                    (credentials, rest) = (Some((user, secret)), behind);
+                }
+                (b"setname", [word, behind @ ..]) => {
+                    (name, rest) = (Some(checked_name(word)?), behind);
+                }
+                _ => return Err(format!("ERR Syntax error in HELLO option '{}'", shown(option))),
+            }
+        }
+        match credentials {
+            Some((user, secret)) => self.sign_in(user, secret).await?,
+            None if self.grant.is_none() => self.sign_in_openly().await?,
+            None => {}
+        }
+
+        self.protocol = protocol;
+        name.map(|it| self.set_name(0, it));
+        Ok(Reply::fields([
+            ("server", "redis".into()),
+            ("version", VERSION.into()),
+            ("proto", Reply::Integer(if protocol == Protocol::Resp3 { 3 } else { 2 })),
+            ("id", self.id.into()),
+            ("mode", info::mode(self.store()).into()),
+            ("role", "master".into()),
+            ("modules", Reply::Array(Vec::new())),
+        ]))
+    }
+
+    fn set_name(&self, which: usize, name: String) -> Reply {
+        self.store().clients.with(|all| all.get_mut(&self.id).map(|it| it.names[which] = name));
+        Reply::ok()
+    }
+
+    fn client(&self, words: &[&[u8]]) -> Result<Reply, Error> {
+        let (clients, text) =
+            (&self.store().clients, |text: String| Reply::Verbatim(*b"txt", text.into_bytes()));
+        let list = |is_wanted: &dyn Fn(u64) -> bool| {
+            clients.with(|all| {
+                all.iter().filter(|it| is_wanted(*it.0)).fold(String::new(), |mut lines, (id, client)| {
+                    let Client { addresses: (from, to), opened_at, names: [name, library, version] } = client;
+                    let age = opened_at.elapsed().as_secs();
+                    writeln!(lines, "id={id} addr={from} laddr={to} name={name} age={age} lib-name={library} lib-ver={version}").expect("a text has room");
+                    lines
+                })
+            })
+        };
+        Ok(match (&*words[1].to_ascii_lowercase(), &words[2..]) {
+            (b"id", []) => self.id.into(),
+            (b"getname", []) => clients
+                .with(|all| {
+                    all.get(&self.id)
+                        .map(|it| &it.names[0])
+                        .filter(|it| !it.is_empty())
+                        .map(Reply::bulk)
+                })
+                .into(),
+            (b"setname", [name]) => self.set_name(0, checked_name(name)?),
+            (b"setinfo", [which, name]) if which.eq_ignore_ascii_case(b"lib-name") => {
+                self.set_name(1, checked_name(name)?)
+            }
+            (b"setinfo", [which, name]) if which.eq_ignore_ascii_case(b"lib-ver") => {
+                self.set_name(2, checked_name(name)?)
+            }
+            (b"info", []) => text(list(&|id| id == self.id)),
+            (b"list", []) => text(list(&|_| true)),
+            _ => return Err(subcommand_error(words)),
+        })
+    }
+}
