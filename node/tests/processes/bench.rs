@@ -9,7 +9,7 @@ use std::thread::sleep;
 use std::time::Duration;
 
 use serde::Deserialize;
-use testkit::{POLL_INTERVAL, POLLS_MAX};
+use testkit::{POLL_INTERVAL, POLLS_MAX, tool};
 
 /// What each case of `durable` tells.
 const METRICS: [&str; 7] =
@@ -167,10 +167,15 @@ fn files_are_measured() {
     }
 }
 
-/// Runs a bench on three nodes. Returns its figures by metric and case, as in `rate calm`.
+/// Runs a bench on three nodes. Returns its figures.
 fn measure(bench: &str, arguments: &str) -> BTreeMap<String, f64> {
     let line = format!("{bench} --spawn 3 --shards 1 --json {arguments}");
-    let mut bench = Bench::start(&format!("bench-{bench}"), &line.split(' ').collect::<Vec<_>>());
+    figures_of(&line.split(' ').collect::<Vec<_>>())
+}
+
+/// Runs a bench. Returns its figures by metric and case, as in `rate calm`.
+fn figures_of(arguments: &[&str]) -> BTreeMap<String, f64> {
+    let mut bench = Bench::start(&format!("bench-{}", arguments[0]), arguments);
     let (status, out, error) = bench.end();
     assert!(status.success(), "{status}: {error}");
     assert_eq!((bench.files(), bench.processes()), (vec![], vec![]));
@@ -197,6 +202,24 @@ fn throughput_is_measured_during_a_backup_and_a_join() {
     let figures = measure("backup", "--rows 1 --blobs 1 --in-flight 1 --rounds 1 --seconds 1");
     assert!(["share backup", "share join"].iter().all(|it| figures[*it] >= 0.0), "{figures:?}");
     assert!(figures["rate calm"] > 0.0 && figures["errors"] < 1.0, "{figures:?}");
+}
+
+#[test]
+fn stores_are_measured_beside_redis() {
+    let Some(redis) = tool("ROOST_TEST_REDIS_SERVER") else { return };
+    let line = "keys --spawn 1 --shards 1 --json --clients 2 --rounds 1 --seconds 0 --keys 50 \
+                --expiring 70 --idle-seconds 1 --items 100 --backlog 30 --redis-server";
+    let figures = figures_of(&line.split(' ').chain([&*redis]).collect::<Vec<_>>());
+    let of = |metric: &str| -> Vec<f64> {
+        let named = figures.iter().filter(|it| it.0.split(' ').next() == Some(metric));
+        named.map(|it| *it.1).collect()
+    };
+    assert_eq!(of("errors"), [0.0; 9], "{figures:?}");
+    for (metric, cases) in [("rate", 9), ("rate_per_cpu", 9), ("share", 3), ("p99_ms", 9)] {
+        assert_eq!(of(metric).iter().filter(|it| **it > 0.0).count(), cases, "{figures:?}");
+    }
+    assert_eq!((of("keys"), of("length")), (vec![70.0; 2], vec![30.0, 0.0, 0.0]));
+    assert_eq!((of("idle_cpu").len(), of("idle_commits").len()), (3, 3), "{figures:?}");
 }
 
 #[test]

@@ -15,8 +15,8 @@ use crate::progress::Progress;
 use crate::served::latency::Sorted;
 use crate::served::target::{ServedError, Target};
 
-/// How long nothing is measured at the start of a round.
-const WARM_UP: Duration = Duration::from_millis(500);
+/// Longest warm-up before a round.
+const WARM_UP_MAX: Duration = Duration::from_millis(500);
 
 /// The step in which the CPU time of a process is counted.
 const CPU_TICK: Duration = Duration::from_millis(10);
@@ -56,9 +56,9 @@ pub(crate) struct Keys {
     #[arg(long, value_name = "NUMBER", default_value_t = 3,
           value_parser = clap::value_parser!(u8).range(1..=100))]
     rounds: u8,
-    /// Duration of a round, for each case.
+    /// Duration of a round, for each case. With 0 each client sends one pipeline.
     #[arg(long, value_name = "SECONDS", default_value_t = 3,
-          value_parser = clap::value_parser!(u64).range(1..=3_600))]
+          value_parser = clap::value_parser!(u64).range(0..=3_600))]
     seconds: u64,
     /// Number of keys of `durable` and `volatile`.
     #[arg(long = "keys", value_name = "NUMBER", default_value_t = 100_000,
@@ -226,9 +226,10 @@ impl Keys {
     async fn round(&self, of: &Subject<'_>, progress: &Progress) -> Result<Round, ServedError> {
         progress.begin(format!("{}: measuring", of.case));
         let mut clients = Clients::connect(of.endpoint, self.clients).await?;
-        let warm_up = clients.run(of.load, Until::Elapsed(WARM_UP)).await?;
+        let duration = Duration::from_secs(self.seconds);
+        let warm_up = clients.run(of.load, Until::Elapsed(duration.min(WARM_UP_MAX))).await?;
         let (began, before) = (Instant::now(), (of.cpu)());
-        let tally = clients.run(of.load, Until::Elapsed(Duration::from_secs(self.seconds))).await?;
+        let tally = clients.run(of.load, Until::Elapsed(duration)).await?;
         let (elapsed, cpu) = (began.elapsed(), (of.cpu)().saturating_sub(before));
         Ok(Round {
             rate: as_float(tally.done) / elapsed.as_secs_f64(),

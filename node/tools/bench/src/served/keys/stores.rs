@@ -8,6 +8,7 @@ use boot::world;
 use client::api::{Api, Call};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use tokio::time::sleep;
 
 use super::connection::Endpoint;
 use crate::progress::Progress;
@@ -18,6 +19,12 @@ use crate::served::target::{ServedError, Target};
 
 /// Memory of a volatile store, in bytes: so much that nothing is evicted.
 const MEMORY_BYTES: u64 = 1 << 40;
+
+/// Most polls until all nodes report their ports.
+const POLLS_MAX: u32 = 100;
+
+/// Poll interval for that.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The cluster.
 pub(super) struct Stores {
@@ -47,13 +54,7 @@ impl Stores {
     ) -> Result<Self, ServedError> {
         let target = target.with_variable("ROOST_STORES", r#"{listen = "127.0.0.1:0"}"#);
         let (cluster, spawned) = target.spawn("their CPU time is measured", progress).await?;
-        let urls = spawned.urls();
-        let Ports { ports } = Operator::new(&urls[0], &cluster.token)?.get("store-ports").await?;
-        if ports.len() != urls.len() {
-            let (open, all) = (ports.len(), urls.len());
-            return Err(ServedError::Other(format!("{open} of {all} nodes have a Redis port")));
-        }
-        let addresses = ports.into_iter().map(|it| it.address).collect();
+        let addresses = ports(&spawned.urls(), &cluster.token).await?;
         Ok(Self { spawned, token: cluster.token, addresses, layout: layout.to_owned() })
     }
 
@@ -96,4 +97,17 @@ impl Stores {
         let call = Call { method: Method::POST, path, token, key, body: Some(body) };
         Ok(Api::any(&self.spawned.urls())?.send(&call).await?)
     }
+}
+
+/// The Redis ports of all nodes. A node that answers late is missing from the list.
+async fn ports(urls: &[String], token: &str) -> Result<Vec<SocketAddr>, ServedError> {
+    let operator = Operator::new(&urls[0], token)?;
+    for _ in 0..POLLS_MAX {
+        let Ports { ports } = operator.get("store-ports").await?;
+        if ports.len() == urls.len() {
+            return Ok(ports.into_iter().map(|it| it.address).collect());
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    Err(ServedError::Other("not all nodes have a Redis port".to_owned()))
 }
