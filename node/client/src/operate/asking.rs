@@ -1,6 +1,6 @@
 //! Shared options of operator commands, and their requests.
 
-use axum::http::{Method, Uri};
+use axum::http::Method;
 use boot::world;
 use clap::Args;
 use serde::de::DeserializeOwned;
@@ -63,12 +63,6 @@ impl Asking {
         body: Option<Value>,
     ) -> Result<Value, OperateError> {
         self.request(method, format!("/v1/operator/{name}"), body).await
-    }
-
-    /// The host of the node that is asked; empty if its address is invalid.
-    pub(super) fn host(&self) -> String {
-        let uri = self.to.parse::<Uri>().ok();
-        uri.as_ref().and_then(Uri::host).unwrap_or_default().to_owned()
     }
 
     /// Sends a request to any path, as the operator.

@@ -1,8 +1,5 @@
 //! `roost stores`: key-value stores and their access keys.
 
-use std::collections::BTreeSet;
-use std::net::SocketAddr;
-
 use axum::http::Method;
 use clap::{Args, Subcommand};
 use serde::Deserialize;
@@ -65,7 +62,8 @@ enum Command {
     Delete(OfStore),
     /// Creates an access key, and prints its secret and the URLs for Redis clients. The secret is never shown again.
     #[command(after_help = "Examples:\n  roost stores create-key jobs --label workers\n  \
-        roost stores create-key cache --read-only --json")]
+        roost stores create-key cache --read-only --json\n\n\
+        If the nodes have a certificate, clients on other machines use rediss:// instead of redis://.")]
     CreateKey {
         #[command(flatten)]
         of: OfStore,
@@ -145,7 +143,7 @@ struct CreatedKey {
 
 #[derive(Deserialize)]
 struct Port {
-    address: SocketAddr,
+    address: String,
 }
 
 impl Stores {
@@ -187,11 +185,8 @@ impl OfStore {
         let mut answer = self.send(Method::POST, "/access-keys", Some(body)).await?;
         let CreatedKey { id, secret } = read(&answer)?;
 
-        let url = |it: &Port| {
-            let address = reachable(it.address, &self.asking.host());
-            format!("redis://{}:{secret}@{address}", self.store)
-        };
-        let urls: BTreeSet<_> = ports.iter().map(url).collect();
+        let url = |it: &Port| format!("redis://{}:{secret}@{}", self.store, it.address);
+        let urls: Vec<_> = ports.iter().map(url).collect();
         let mut lines = vec![format!("id      {id}"), format!("secret  {secret}")];
         lines.extend(urls.iter().map(|it| format!("url     {it}")));
         lines.push("The secret is not shown again.".to_owned());
@@ -297,11 +292,6 @@ fn hit_rate(usage: &Usage) -> String {
     per_mille.map_or("-".to_owned(), |it| format!("{}.{} %", it / 10, it % 10))
 }
 
-/// Where clients find a port. One that listens on all interfaces is at the host that was asked.
-fn reachable(port: SocketAddr, host: &str) -> String {
-    if port.ip().is_unspecified() { format!("{host}:{}", port.port()) } else { port.to_string() }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -313,13 +303,5 @@ mod tests {
         let row: Vec<_> = text.lines().nth(1).unwrap().split_whitespace().collect();
         assert_eq!(row, ["jobs", "single", "durable", "?", "?", "-", "?", "-", "?"]);
         assert!(text.ends_with("has no leader.\n"), "{text}");
-    }
-
-    #[test]
-    fn a_wildcard_address_becomes_the_host_that_was_asked() {
-        let cases = [("0.0.0.0:6379", "a:6379"), ("[::]:1", "a:1"), ("[::1]:1", "[::1]:1")];
-        for (port, expected) in cases {
-            assert_eq!(reachable(port.parse().unwrap(), "a"), expected);
-        }
     }
 }

@@ -75,7 +75,7 @@ pub(crate) enum ServedError {
 }
 
 impl Target {
-    /// The same target, with one more environment variable if it is started.
+    /// Adds an environment variable for the temporary cluster.
     pub(super) fn with_variable(&self, name: &'static str, value: &'static str) -> Self {
         let mut target = self.clone();
         target.variables.push((name, value));

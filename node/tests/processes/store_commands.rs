@@ -1,0 +1,66 @@
+//! `roost stores`: an operator creates a store and an access key, a Redis client uses them, and both are deleted.
+
+use std::process::Command;
+
+use redis::{Client, Commands};
+use serde_json::Value;
+use testkit::wait_until;
+
+use crate::cluster::Cluster;
+
+/// The words of the line that begins with this one.
+fn line(text: &str, first: &str) -> Option<String> {
+    let mut lines = text.lines().map(|it| it.split_whitespace().collect::<Vec<_>>());
+    lines.find(|it| it.first() == Some(&first)).map(|it| it[1..].join(" "))
+}
+
+#[test]
+fn operators_manage_stores_and_their_access_keys() {
+    let cluster = Cluster::with("store-commands", 1, &[("STORES", r#"{listen = "127.0.0.1:0"}"#)]);
+    let stores = |words: &str| cluster.operate(&words.split(' ').collect::<Vec<_>>());
+    let created = stores("stores create jobs --layout sharded");
+    assert_eq!(line(&created, "jobs").as_deref(), Some("sharded durable 0 0 B - - - 0"));
+    stores("stores create cache --durability volatile --memory-mib 2 --eviction lfu");
+    let changed = stores("stores set cache --memory-mib 3");
+    assert_eq!(line(&changed, "cache").as_deref(), Some("single volatile 0 0 B 3.0 MiB - lfu 0"));
+
+    let key = stores("stores create-key cache --label workers");
+    let [id, url] = ["id", "url"].map(|it| line(&key, it).expect(&key));
+    let mut client = Client::open(url).and_then(|it| it.get_connection()).expect("it is a URL");
+    let () = client.set("a", "1").expect("the key may write");
+    let values = ["a", "b"].map(|it| client.get::<_, Option<u8>>(it).expect("it may read"));
+    assert_eq!(values, [Some(1), None]);
+    wait_until("the reads are counted", || {
+        let row = line(&stores("stores"), "cache").expect("it is listed");
+        row.starts_with("single volatile 1 ") && row.ends_with(" 3.0 MiB 50.0 % lfu 0")
+    });
+
+    let reader = stores("stores create-key cache --read-only --json");
+    let reader: Value = serde_json::from_str(&reader).expect("it is JSON");
+    assert_eq!(reader["urls"].as_array().map(Vec::len), Some(1), "{reader}");
+    let row = line(&stores("stores list-keys cache"), &id).expect("it is listed");
+    assert!(row.starts_with("read-write ") && row.ends_with(" workers"), "{row}");
+    stores(&format!("stores delete-key cache {id}"));
+    let keys = stores("stores list-keys cache");
+    assert!(!keys.contains(&id) && keys.contains("read-only"), "{keys}");
+    stores("stores delete cache");
+    assert_eq!(line(&stores("stores"), "cache"), None);
+
+    let refusals = [
+        ("create jobs", "store_exists: "),
+        ("create Jobs", "1 to 63 characters of a-z"),
+        ("create a/b", "use letters, digits"),
+        ("create more --memory-mib 1", "store_memory: "),
+        ("set jobs --eviction lru", "store_memory: "),
+        ("set jobs", "required arguments"),
+        ("create-key cache", "store_unknown: "),
+    ];
+    for (words, expected) in refusals {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
+        command.arg("stores").args(words.split(' '));
+        command.args(["--to", &cluster.url("n1"), "--secret-file", &cluster.secret()]);
+        let output = command.output().expect("it starts");
+        let error = String::from_utf8_lossy(&output.stderr);
+        assert!(!output.status.success() && error.contains(expected), "{words}: {error}");
+    }
+}
