@@ -251,4 +251,7 @@ async fn operators_work_with_jobs_in_a_browser() {
     assert_eq!(found["news"], "The job waits in the queue again.");
     let counts = ["before", "after", "left"].map(|it| found[it].as_u64());
     assert_eq!(counts, [Some(3), Some(2), Some(0)], "{found}");
+    assert_eq!(found["noStores"], "roost stores create jobs");
+    assert_eq!(found["store"]["Kind"], "volatile, single, LRU");
+    assert!(found["store"]["Memory"].as_str().expect("a text").ends_with(" of 256 MiB"), "{found}");
 }

@@ -1,5 +1,5 @@
 // Works with jobs in the console as an operator would, by keyboard on a phone, and says what it finds: one object of
-// JSON. The queue jobs.probe has dead letters and a running job.
+// JSON. The queue jobs.probe has dead letters and a running job. Then looks at the stores, of which there is none yet.
 //
 // node jobs.mjs MODULES BROWSER URL TOKEN
 
@@ -59,6 +59,22 @@ await agree('section > .acts .danger');
 await page.waitForFunction(() => !document.querySelector('.job-error'));
 
 const left = (await letters()).length;
+
+await press('nav a[href="/console/stores"]');
+const noStores = await page.textContent('.empty code');
+const create = (method, path, data) =>
+  page.request.fetch(`${url}/v1/stores${path}`, {
+    method,
+    data,
+    headers: { authorization: `Bearer ${token}` },
+    failOnStatusCode: true,
+  });
+await create('POST', '', { store: 'cache', durability: 'volatile' });
+await create('PUT', '/cache/keys/a', { value: 'b' });
+await page.waitForSelector('[data-store="cache"] [data-title="Keys"]:text-is("1")');
+const store = await cells('[data-store="cache"]');
+tooWide.push(await overflow());
+
 const found = { queue, consumer, running, reason, news, before: before.length, after: after.length, left };
-process.stdout.write(JSON.stringify({ ...found, tooWide: Math.max(...tooWide), errors }));
+process.stdout.write(JSON.stringify({ ...found, noStores, store, tooWide: Math.max(...tooWide), errors }));
 await browser.close();

@@ -2652,6 +2652,24 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/operator/backups": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Shows the backup that was started on this node, the schedule, and the newest backup. */
+        get: operations["ReadBackups"];
+        put?: never;
+        /** Starts a backup on this node, while the cluster serves. */
+        post: operations["StartBackup"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/operator/blob-store": {
         parameters: {
             query?: never;
@@ -3525,6 +3543,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/operator/store-ports": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the nodes that serve the Redis protocol, with their addresses. */
+        get: operations["ListStorePorts"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/password-resets": {
         parameters: {
             query?: never;
@@ -3742,6 +3777,218 @@ export interface paths {
         };
         /** Reads the name, rules, contact and registration mode of the site. */
         get: operations["Site"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stores": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for stores, in the order of their names.
+         * @description Asks for stores, in the order of their names.
+         */
+        get: operations["ListStores"];
+        put?: never;
+        /**
+         * Creates a store. Its layout and its durability never change.
+         * @description Creates a store. Its layout and its durability never change.
+         */
+        post: operations["CreateStore"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stores/{store}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for a store.
+         * @description Asks for a store.
+         */
+        get: operations["ShowStore"];
+        /**
+         * Changes the memory of a volatile store. What is left out stays.
+         * @description Changes the memory of a volatile store. What is left out stays.
+         */
+        put: operations["SetBudget"];
+        post?: never;
+        /**
+         * Deletes a store with all its keys. Its connections end within seconds.
+         * @description Deletes a store with all its keys. Its connections end within seconds.
+         */
+        delete: operations["DeleteStore"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stores/{store}/access-keys": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for the access keys of a store.
+         * @description Asks for the access keys of a store.
+         */
+        get: operations["ListStoreKeys"];
+        put?: never;
+        /**
+         * Creates an access key for a store.
+         * @description Creates an access key for a store.
+         */
+        post: operations["CreateStoreKey"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stores/{store}/access-keys/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Deletes an access key. Its connections end within seconds. A repeat changes nothing.
+         * @description Deletes an access key. Its connections end within seconds. A repeat changes nothing.
+         */
+        delete: operations["DeleteStoreKey"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stores/{store}/keys": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for keys in the order of their bytes. In a sharded store a page is no snapshot.
+         * @description Asks for keys in the order of their bytes. In a sharded store a page is no snapshot.
+         */
+        get: operations["ListEntries"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stores/{store}/keys/{key}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for a key that holds a string.
+         * @description Asks for a key that holds a string.
+         */
+        get: operations["GetKey"];
+        /**
+         * Sets a key to a string. It replaces a value of any type, and its expiry.
+         * @description Sets a key to a string. It replaces a value of any type, and its expiry.
+         */
+        put: operations["PutKey"];
+        post?: never;
+        /**
+         * Deletes a key. A repeat changes nothing.
+         * @description Deletes a key. A repeat changes nothing.
+         */
+        delete: operations["DeleteEntry"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stores/{store}/leases/{key}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Renews a lease that has not expired. Its token stays.
+         * @description Renews a lease that has not expired. Its token stays.
+         */
+        put: operations["RenewLease"];
+        /**
+         * Acquires a lease that is free.
+         * @description Acquires a lease that is free.
+         */
+        post: operations["AcquireLease"];
+        /**
+         * Releases a lease.
+         * @description Releases a lease.
+         */
+        delete: operations["ReleaseLease"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stores/{store}/transactions": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Makes all writes if all conditions hold, or none, whatever shards the keys are on.
+         * @description Makes all writes if all conditions hold, or none, whatever shards the keys are on.
+         */
+        post: operations["Transact"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/stores/{store}/watch": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Waits until a key, or one of the keys with a prefix, is other than a tag says. Without a tag it answers at once.
+         * @description Waits until a key, or one of the keys with a prefix, is other than a tag says. Without a tag it answers at once.
+         */
+        get: operations["WatchKeys"];
         put?: never;
         post?: never;
         delete?: never;
@@ -4469,6 +4716,78 @@ export interface components {
         } | {
             files: components["schemas"]["AttachedPicture"][];
         };
+        /** @description Why a backup has failed. */
+        BackupFailure: {
+            /** @description A stable code. */
+            code: string;
+            /** @description The cause in a sentence. */
+            detail: string;
+        };
+        /** @description A complete backup. */
+        BackupReport: {
+            /**
+             * Format: uint64
+             * @description Damaged objects that verification has found in the target. This backup needs none of them; earlier ones may.
+             */
+            damaged: number;
+            /**
+             * Format: uint64
+             * @description Blobs that are in use, and that the cluster itself has lost.
+             */
+            lost_blobs: number;
+            /**
+             * Format: date-time
+             * @description The oldest moment that its target can restore.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            oldest: string;
+            /**
+             * Format: date-time
+             * @description The moment that it restores.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            until: string;
+            /**
+             * Format: uint64
+             * @description What it has added to the target.
+             */
+            written_bytes: number;
+        };
+        /** @description The schedule of backups. The first node that has one and is up runs it. */
+        BackupSchedule: {
+            /** @description Why it has failed. */
+            failure?: components["schemas"]["BackupFailure"] | null;
+            /** @description The report of the last one, if it is complete. */
+            last?: components["schemas"]["BackupReport"] | null;
+            /** @description The name of that node. */
+            node: string;
+            /** @description Where backups go. */
+            target: string;
+        };
+        /** @description Backups, as this node sees them. */
+        BackupsView: {
+            /** @description Why it has failed. */
+            failure?: components["schemas"]["BackupFailure"] | null;
+            /** @description Its report, if it is complete. */
+            last?: components["schemas"]["BackupReport"] | null;
+            /**
+             * Format: date-time
+             * @description The moment of the newest complete backup of the cluster, to any target.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            newest?: string | null;
+            /** @description Whether the backup that was started here last has not ended. */
+            running: boolean;
+            /** @description The schedule, if a node that is up has one. */
+            schedule?: components["schemas"]["BackupSchedule"] | null;
+            /**
+             * Format: uint64
+             * @description What it has written so far.
+             */
+            written_bytes: number;
+        };
+        /** @description Bytes, at most a row of them. As text, those that are not printable ASCII are percent-encoded. */
+        Binary: string;
         /** @description The copies of blobs on the disk of a node, as its repair has found them. */
         BlobCopies: {
             /**
@@ -4581,6 +4900,8 @@ export interface components {
              * @description Requests that went to an origin.
              */
             misses: number;
+            /** @description The shared cache, if there is one. */
+            shared?: components["schemas"]["SharedCounts"] | null;
         };
         /** @description State of a case. Cases that are dismissed, or whose subject is restored or suspended, are removed. */
         CaseState: "open" | "taken_down";
@@ -5172,6 +5493,8 @@ export interface components {
             /** @description Its place in the log, from 1. */
             offset: components["schemas"]["Offset"];
         };
+        /** @description Which keys a volatile store evicts when it is full. */
+        Eviction: "lru" | "lfu" | "expiry";
         /** @description Deletes objects some days after they were stored. */
         ExpiryRule: {
             /**
@@ -5705,6 +6028,60 @@ export interface components {
             /** @description What it is doing. */
             stage: components["schemas"]["JobStage"];
         };
+        /** @description A condition of a change. */
+        KeyCondition: {
+            /** @description Which key, at most 512 bytes. */
+            key: string;
+            /**
+             * Format: uint64
+             * @description The version that it has to have; 0 if it must not be there.
+             */
+            version: number;
+        };
+        /** @description A key with its value. */
+        KeyEntry: {
+            /**
+             * Format: date-time
+             * @description When it expires.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            expires_at?: string | null;
+            /** @description Its name. */
+            key: string;
+            /**
+             * @description Its value, if that is UTF-8. A list has neither this nor `value_base64` for a value above 24,000 bytes, and for a
+             *     key that holds no string.
+             */
+            value?: string | null;
+            /** @description Its value, if that is not UTF-8. */
+            value_base64?: string | null;
+            /**
+             * Format: uint64
+             * @description Rises with each change, also across deletions.
+             */
+            version: number;
+        };
+        /** @description A write of a transaction. It has one of `value`, `value_base64` and `delete`. */
+        KeyWrite: {
+            /**
+             * @description Whether the key is deleted.
+             * @default false
+             */
+            delete: boolean;
+            /** @description Which key, at most 512 bytes. */
+            key: string;
+            /**
+             * Format: uint64
+             * @description Milliseconds after which the key expires.
+             */
+            ttl_ms?: number | null;
+            /** @description The value as text. */
+            value?: string | null;
+            /** @description The value as Base64. */
+            value_base64?: string | null;
+        };
+        /** @description How the keys of a store are spread. */
+        Layout: "single" | "sharded";
         /** @description A lease, for people. */
         LeaseView: {
             /** @description Whether the job should stop. */
@@ -7129,6 +7506,31 @@ export interface components {
              */
             user: string;
         };
+        /** @description What a node has done with the shared cache since it started. */
+        SharedCounts: {
+            /**
+             * Format: uint64
+             * @description Failed commands and attempts to connect.
+             */
+            errors: number;
+            /**
+             * Format: uint64
+             * @description Look-ups that found a response.
+             */
+            hits: number;
+            /** @description Whether the node uses it now. */
+            is_up: boolean;
+            /**
+             * Format: uint64
+             * @description Look-ups that found none.
+             */
+            misses: number;
+            /**
+             * Format: uint64
+             * @description Responses that were written.
+             */
+            writes: number;
+        };
         /** @description Makes a short link to an address. */
         Shorten: {
             /**
@@ -7274,6 +7676,106 @@ export interface components {
              * @example 2026-01-31T12:00:00.000000Z
              */
             at: string;
+        };
+        /** @description What a store promises for a write. */
+        StoreDurability: "durable" | "volatile";
+        /** @description An access key of a store, without its secret. */
+        StoreKeyView: {
+            /**
+             * Format: date-time
+             * @description When it was created.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            created_at: string;
+            /**
+             * @description Names it.
+             * @example 0000000000000g000000000001
+             */
+            id: string;
+            /** @description Whether it can only read. */
+            is_read_only: boolean;
+            /** @description What it is for, at most 100 characters. */
+            label: string;
+        };
+        /** @description The Redis port of a node. */
+        StorePort: {
+            /** @description Where clients reach it, as `HOST:PORT`. */
+            address: string;
+            /**
+             * Format: uint32
+             * @description The number of the node.
+             */
+            node: number;
+        };
+        /** @description The nodes that serve the Redis protocol. */
+        StorePorts: {
+            /** @description Those that have answered within a second. */
+            ports: components["schemas"]["StorePort"][];
+        };
+        /** @description What a store holds, and how it has been used. A volatile store counts from the last change of its leaders. */
+        StoreUsage: {
+            /**
+             * Format: uint64
+             * @description Keys that were evicted.
+             */
+            evicted_keys: number;
+            /**
+             * Format: uint64
+             * @description Keys that have expired.
+             */
+            expired_keys: number;
+            /**
+             * Format: uint64
+             * @description Keys with an expiry.
+             */
+            expiring_keys: number;
+            /**
+             * Format: uint64
+             * @description Reads of a key that was there.
+             */
+            hits: number;
+            /**
+             * Format: uint64
+             * @description Keys.
+             */
+            keys: number;
+            /**
+             * Format: uint64
+             * @description An estimate of what they take: in memory if the store is volatile, otherwise before compression.
+             */
+            memory_bytes: number;
+            /**
+             * Format: uint64
+             * @description Reads of a key that was not there.
+             */
+            misses: number;
+        };
+        /** @description A store. */
+        StoreView: {
+            /**
+             * Format: date-time
+             * @description When it was created.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            created_at: string;
+            /** @description What it promises for a write. */
+            durability: components["schemas"]["StoreDurability"];
+            /** @description What is evicted, if it is volatile. */
+            eviction?: components["schemas"]["Eviction"] | null;
+            /** @description How its keys are spread. */
+            layout: components["schemas"]["Layout"];
+            /**
+             * Format: uint64
+             * @description Most bytes of its keys, if it is volatile.
+             */
+            memory_bytes_max?: number | null;
+            /**
+             * @description Its name.
+             * @example jobs
+             */
+            store: string;
+            /** @description What it holds; null while one of its shards has no leader. */
+            usage?: components["schemas"]["StoreUsage"] | null;
         };
         /** @description The post that a notification concerns. */
         Subject: {
@@ -7546,6 +8048,22 @@ export interface components {
              * @description The node.
              */
             node: number;
+        };
+        /** @description A key that was written. */
+        WrittenKey: {
+            /**
+             * Format: date-time
+             * @description When it expires.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            expires_at?: string | null;
+            /** @description Which key. */
+            key: string;
+            /**
+             * Format: uint64
+             * @description Its version now; 0 if it was deleted.
+             */
+            version: number;
         };
         /**
          * @description A time zone, by its name in the IANA database: `Europe/Berlin`, `UTC`.
@@ -32402,6 +32920,288 @@ export interface operations {
             };
         };
     };
+    ReadBackups: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupsView"];
+                };
+            };
+            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    StartBackup: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /**
+                     * Format: uint32
+                     * @description Removes backups that are older than so many days. Without it none is removed.
+                     */
+                    keep_days?: number | null;
+                    /** @description An absolute folder on the machine of this node, or `s3://bucket/prefix`. */
+                    target: string;
+                    /**
+                     * @description Whether all of the target is read first. What is damaged is written again if the cluster still has it.
+                     * @default false
+                     */
+                    verify?: boolean;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["BackupsView"];
+                };
+            };
+            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `backup_running`, `cluster_not_finalized`, `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `too_long` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     ReadStore: {
         parameters: {
             query?: never;
@@ -41004,6 +41804,125 @@ export interface operations {
             };
         };
     };
+    ListStorePorts: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["StorePorts"];
+                };
+            };
+            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     ResetPassword: {
         parameters: {
             query?: never;
@@ -42613,6 +43532,2888 @@ export interface operations {
             };
             /** @description `not_ready` */
             503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ListStores: {
+        parameters: {
+            query?: {
+                cursor?: string;
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * @description Where to go on (`cursor`), when there are more.
+                         * @example jobs
+                         */
+                        next?: string | null;
+                        /** @description At most 50. */
+                        stores: components["schemas"]["StoreView"][];
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    CreateStore: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /**
+                     * @description What it promises for a write.
+                     * @default durable
+                     */
+                    durability?: components["schemas"]["StoreDurability"];
+                    /** @description For a volatile store: what is evicted; `lru` by default. */
+                    eviction?: components["schemas"]["Eviction"] | null;
+                    /**
+                     * @description How its keys are spread.
+                     * @default single
+                     */
+                    layout?: components["schemas"]["Layout"];
+                    /**
+                     * Format: uint64
+                     * @description For a volatile store: most bytes of its keys, on all nodes together. 1 MiB to 1 TiB; 256 MiB by default.
+                     */
+                    memory_bytes_max?: number | null;
+                    /**
+                     * @description Its name.
+                     * @example jobs
+                     */
+                    store: string;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * Format: date-time
+                         * @description When it was created.
+                         * @example 2026-01-31T12:00:00.000000Z
+                         */
+                        created_at: string;
+                        /** @description What it promises for a write. */
+                        durability: components["schemas"]["StoreDurability"];
+                        /** @description What is evicted, if it is volatile. */
+                        eviction?: components["schemas"]["Eviction"] | null;
+                        /** @description How its keys are spread. */
+                        layout: components["schemas"]["Layout"];
+                        /**
+                         * Format: uint64
+                         * @description Most bytes of its keys, if it is volatile.
+                         */
+                        memory_bytes_max?: number | null;
+                        /**
+                         * @description Its name.
+                         * @example jobs
+                         */
+                        store: string;
+                        /** @description What it holds; null while one of its shards has no leader. */
+                        usage?: components["schemas"]["StoreUsage"] | null;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired`, `store_count`, `store_exists`, `store_upgrade_pending` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `store_memory`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ShowStore: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                store: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * Format: date-time
+                         * @description When it was created.
+                         * @example 2026-01-31T12:00:00.000000Z
+                         */
+                        created_at: string;
+                        /** @description What it promises for a write. */
+                        durability: components["schemas"]["StoreDurability"];
+                        /** @description What is evicted, if it is volatile. */
+                        eviction?: components["schemas"]["Eviction"] | null;
+                        /** @description How its keys are spread. */
+                        layout: components["schemas"]["Layout"];
+                        /**
+                         * Format: uint64
+                         * @description Most bytes of its keys, if it is volatile.
+                         */
+                        memory_bytes_max?: number | null;
+                        /**
+                         * @description Its name.
+                         * @example jobs
+                         */
+                        store: string;
+                        /** @description What it holds; null while one of its shards has no leader. */
+                        usage?: components["schemas"]["StoreUsage"] | null;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    SetBudget: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                store: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": {
+                    /** @description What is evicted. */
+                    eviction?: components["schemas"]["Eviction"] | null;
+                    /**
+                     * Format: uint64
+                     * @description Most bytes of its keys, on all nodes together: 1 MiB to 1 TiB.
+                     */
+                    memory_bytes_max?: number | null;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * Format: date-time
+                         * @description When it was created.
+                         * @example 2026-01-31T12:00:00.000000Z
+                         */
+                        created_at: string;
+                        /** @description What it promises for a write. */
+                        durability: components["schemas"]["StoreDurability"];
+                        /** @description What is evicted, if it is volatile. */
+                        eviction?: components["schemas"]["Eviction"] | null;
+                        /** @description How its keys are spread. */
+                        layout: components["schemas"]["Layout"];
+                        /**
+                         * Format: uint64
+                         * @description Most bytes of its keys, if it is volatile.
+                         */
+                        memory_bytes_max?: number | null;
+                        /**
+                         * @description Its name.
+                         * @example jobs
+                         */
+                        store: string;
+                        /** @description What it holds; null while one of its shards has no leader. */
+                        usage?: components["schemas"]["StoreUsage"] | null;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `store_memory`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    DeleteStore: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                store: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ListStoreKeys: {
+        parameters: {
+            query?: {
+                cursor?: string;
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                store: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description The oldest first, at most 50. */
+                        access_keys: components["schemas"]["StoreKeyView"][];
+                        /**
+                         * @description Where to go on (`cursor`), when there are more.
+                         * @example 0000000000000g000000000001
+                         */
+                        next?: string | null;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    CreateStoreKey: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                store: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": {
+                    /**
+                     * @description Whether it can only read.
+                     * @default false
+                     */
+                    is_read_only?: boolean;
+                    /**
+                     * @description What it is for, at most 100 characters.
+                     * @default
+                     */
+                    label?: string;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * @description Names it.
+                         * @example 0000000000000g000000000001
+                         */
+                        id: string;
+                        /** @description The password of `AUTH`, and the value of `X-Api-Key`. */
+                        secret: string;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired`, `store_key_count` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `store_key_label`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    DeleteStoreKey: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                store: string;
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ListEntries: {
+        parameters: {
+            query?: {
+                cursor?: components["schemas"]["Binary"];
+                limit?: number;
+                prefix?: string;
+            };
+            header?: {
+                "X-Api-Key"?: string;
+            };
+            path: {
+                store: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description At most 100. */
+                        entries: components["schemas"]["KeyEntry"][];
+                        /** @description Where to go on (`cursor`), when there are more. */
+                        next?: components["schemas"]["Binary"] | null;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_access_denied`, `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_read_only` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_key_unknown`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_key_expiring`, `store_key_locked`, `store_key_type`, `store_volatile` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_condition_failed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large`, `store_change_size`, `store_value_size`, `store_watch_size` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `store_key_repeated`, `store_key_size`, `store_ttl`, `store_value`, `store_value_base64`, `store_watch`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    GetKey: {
+        parameters: {
+            query?: never;
+            header?: {
+                "X-Api-Key"?: string;
+            };
+            path: {
+                store: string;
+                key: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * Format: date-time
+                         * @description When it expires.
+                         * @example 2026-01-31T12:00:00.000000Z
+                         */
+                        expires_at?: string | null;
+                        /** @description Its name. */
+                        key: string;
+                        /**
+                         * @description Its value, if that is UTF-8. A list has neither this nor `value_base64` for a value above 24,000 bytes, and for a
+                         *     key that holds no string.
+                         */
+                        value?: string | null;
+                        /** @description Its value, if that is not UTF-8. */
+                        value_base64?: string | null;
+                        /**
+                         * Format: uint64
+                         * @description Rises with each change, also across deletions.
+                         */
+                        version: number;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_access_denied`, `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_read_only` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_key_unknown`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_key_expiring`, `store_key_locked`, `store_key_type`, `store_volatile` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_condition_failed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large`, `store_change_size`, `store_value_size`, `store_watch_size` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `store_key_repeated`, `store_key_size`, `store_ttl`, `store_value`, `store_value_base64`, `store_watch`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    PutKey: {
+        parameters: {
+            query?: never;
+            header?: {
+                "X-Api-Key"?: string;
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                store: string;
+                key: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": {
+                    /**
+                     * Format: uint64
+                     * @description The version that the key has to have; 0 if it must not be there.
+                     */
+                    if_version?: number | null;
+                    /**
+                     * Format: uint64
+                     * @description Milliseconds after which the key expires.
+                     */
+                    ttl_ms?: number | null;
+                    /** @description The value as text; with the key at most 48,000 bytes. */
+                    value?: string | null;
+                    /** @description The value as Base64, instead. */
+                    value_base64?: string | null;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * Format: date-time
+                         * @description When it expires.
+                         * @example 2026-01-31T12:00:00.000000Z
+                         */
+                        expires_at?: string | null;
+                        /** @description Which key. */
+                        key: string;
+                        /**
+                         * Format: uint64
+                         * @description Its version now; 0 if it was deleted.
+                         */
+                        version: number;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_access_denied`, `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_read_only` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_key_unknown`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired`, `store_key_expiring`, `store_key_locked`, `store_key_type`, `store_volatile` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_condition_failed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `store_change_size`, `store_value_size`, `store_watch_size`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `store_key_repeated`, `store_key_size`, `store_ttl`, `store_value`, `store_value_base64`, `store_watch`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full`, `store_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    DeleteEntry: {
+        parameters: {
+            query?: {
+                if_version?: number;
+            };
+            header?: {
+                "X-Api-Key"?: string;
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                store: string;
+                key: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_access_denied`, `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_read_only` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_key_unknown`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired`, `store_key_expiring`, `store_key_locked`, `store_key_type`, `store_volatile` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_condition_failed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `store_change_size`, `store_value_size`, `store_watch_size`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `store_key_repeated`, `store_key_size`, `store_ttl`, `store_value`, `store_value_base64`, `store_watch`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full`, `store_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    RenewLease: {
+        parameters: {
+            query?: never;
+            header?: {
+                "X-Api-Key"?: string;
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                store: string;
+                key: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /**
+                     * Format: uint64
+                     * @description Its token.
+                     */
+                    token: number;
+                    /**
+                     * Format: uint64
+                     * @description Milliseconds from now after which it expires.
+                     */
+                    ttl_ms: number;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * Format: date-time
+                         * @description When it expires, by the clock of the cluster.
+                         * @example 2026-01-31T12:00:00.000000Z
+                         */
+                        expires_at?: string | null;
+                        /**
+                         * Format: uint64
+                         * @description The fencing token: higher than that of every earlier holder.
+                         */
+                        token: number;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_access_denied`, `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_read_only` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_key_unknown`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired`, `store_key_expiring`, `store_key_locked`, `store_key_type`, `store_lease_held`, `store_lease_lost`, `store_volatile` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_condition_failed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `store_change_size`, `store_value_size`, `store_watch_size`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `store_key_repeated`, `store_key_size`, `store_ttl`, `store_value`, `store_value_base64`, `store_watch`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full`, `store_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    AcquireLease: {
+        parameters: {
+            query?: never;
+            header?: {
+                "X-Api-Key"?: string;
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                store: string;
+                key: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /**
+                     * @description Names the holder to others, as the value of the key.
+                     * @default
+                     */
+                    holder?: string;
+                    /**
+                     * Format: uint64
+                     * @description Milliseconds after which it expires, unless it is renewed.
+                     */
+                    ttl_ms: number;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * Format: date-time
+                         * @description When it expires, by the clock of the cluster.
+                         * @example 2026-01-31T12:00:00.000000Z
+                         */
+                        expires_at?: string | null;
+                        /**
+                         * Format: uint64
+                         * @description The fencing token: higher than that of every earlier holder.
+                         */
+                        token: number;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_access_denied`, `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_read_only` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_key_unknown`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired`, `store_key_expiring`, `store_key_locked`, `store_key_type`, `store_lease_held`, `store_lease_lost`, `store_volatile` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_condition_failed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `store_change_size`, `store_value_size`, `store_watch_size`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `store_key_repeated`, `store_key_size`, `store_ttl`, `store_value`, `store_value_base64`, `store_watch`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full`, `store_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ReleaseLease: {
+        parameters: {
+            query: {
+                token: number;
+            };
+            header?: {
+                "X-Api-Key"?: string;
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                store: string;
+                key: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_access_denied`, `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_read_only` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_key_unknown`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired`, `store_key_expiring`, `store_key_locked`, `store_key_type`, `store_lease_held`, `store_lease_lost`, `store_volatile` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_condition_failed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `store_change_size`, `store_value_size`, `store_watch_size`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `store_key_repeated`, `store_key_size`, `store_ttl`, `store_value`, `store_value_base64`, `store_watch`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full`, `store_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    Transact: {
+        parameters: {
+            query?: never;
+            header?: {
+                "X-Api-Key"?: string;
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                store: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": {
+                    /**
+                     * @description With the writes at most 128, of 48,000 bytes in all.
+                     * @default []
+                     */
+                    conditions?: components["schemas"]["KeyCondition"][];
+                    /**
+                     * @description Of different keys.
+                     * @default []
+                     */
+                    writes?: components["schemas"]["KeyWrite"][];
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description Each key that was written, in the order of the keys. */
+                        written: components["schemas"]["WrittenKey"][];
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_access_denied`, `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_read_only` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_key_unknown`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired`, `store_key_expiring`, `store_key_locked`, `store_key_type`, `store_volatile` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_condition_failed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `store_change_size`, `store_value_size`, `store_watch_size`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `store_key_repeated`, `store_key_size`, `store_ttl`, `store_value`, `store_value_base64`, `store_watch`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full`, `store_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    WatchKeys: {
+        parameters: {
+            query?: {
+                key?: string;
+                prefix?: string;
+                tag?: string;
+                wait_ms?: number;
+            };
+            header?: {
+                "X-Api-Key"?: string;
+            };
+            path: {
+                store: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description Whether it is another tag than the given one. */
+                        has_changed: boolean;
+                        /** @description Stands for their versions. */
+                        tag: string;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_access_denied`, `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_read_only` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `store_key_unknown`, `store_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_key_expiring`, `store_key_locked`, `store_key_type`, `store_volatile` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_condition_failed` */
+            412: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large`, `store_change_size`, `store_value_size`, `store_watch_size` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `store_key_repeated`, `store_key_size`, `store_ttl`, `store_value`, `store_value_base64`, `store_watch`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `store_full` */
+            507: {
                 headers: {
                     [name: string]: unknown;
                 };

@@ -9,6 +9,7 @@ import { Frame, type Tab } from './console/Frame';
 import { lasting } from './console/format';
 import { Jobs } from './console/Jobs';
 import { Queue } from './console/Queue';
+import { Stores } from './console/Stores';
 import { leave, link, open, silentMs, status, token } from './console/session';
 import { texts } from './console/texts';
 import { Video } from './console/Video';
@@ -19,6 +20,7 @@ type Route = { tab: Tab; page: ComponentChildren };
 const ROUTES: Routes<Route> = {
   '/console/jobs': () => ({ tab: 'jobsPage', page: <Jobs /> }),
   '/console/jobs/:queue': ({ queue }) => ({ tab: 'jobsPage', page: <Queue key={queue} name={queue!} /> }),
+  '/console/stores': () => ({ tab: 'storesPage', page: <Stores /> }),
   '/console/videos/:video': ({ video }) => ({ tab: 'jobsPage', page: <Video key={video} id={video!} /> }),
 };
 

@@ -13,6 +13,7 @@ const several = (count: number, one: string, many = `${one}s`) => `${count} ${co
 export const en = {
   console: 'Console',
   jobsPage: 'Jobs',
+  storesPage: 'Stores',
   docs: 'API docs',
   cancel: 'Cancel',
   pages: 'Pages',
@@ -162,6 +163,24 @@ export const en = {
   unserved: (time: string) => `not served for ${time}`,
   quarantined: (count: number) => `${count} in quarantine`,
   letters: (count: number) => several(count, 'dead letter'),
+
+  stores: {
+    store: 'Store',
+    kind: 'Kind',
+    keys: 'Keys',
+    memory: 'Memory',
+    hits: 'Hits',
+    misses: 'Misses',
+    hitRate: 'Hit rate',
+    evictions: 'Evictions',
+    durabilities: { durable: 'durable', volatile: 'volatile' },
+    layouts: { single: 'single', sharded: 'sharded' },
+    policies: { lru: 'LRU', lfu: 'LFU', expiry: 'evicts by expiry' },
+    ofBudget: (used: string, budget: string) => `${used} of ${budget}`,
+    silent: (stores: string) => `No figures while a shard has no leader: ${stores}.`,
+    none: 'No stores yet',
+    noneText: 'A store holds keys and values for Redis clients. Create one in a terminal:',
+  },
 
   jobs: {
     title: 'Jobs and events',

@@ -3,6 +3,7 @@ import type { Texts } from './en';
 export const ko: Texts = {
   console: '콘솔',
   jobsPage: '작업',
+  storesPage: '스토어',
   docs: 'API 문서',
   cancel: '취소',
   pages: '페이지',
@@ -156,6 +157,24 @@ export const ko: Texts = {
   unserved: (time) => `${time} 동안 서비스 중단`,
   quarantined: (count) => `격리 ${count}개`,
   letters: (count) => `배달 못 한 메시지 ${count}개`,
+
+  stores: {
+    store: '스토어',
+    kind: '종류',
+    keys: '키',
+    memory: '메모리',
+    hits: '적중',
+    misses: '미스',
+    hitRate: '적중률',
+    evictions: '축출',
+    durabilities: { durable: '영구', volatile: '휘발성' },
+    layouts: { single: '단일', sharded: '샤딩' },
+    policies: { lru: 'LRU', lfu: 'LFU', expiry: '만료 순 축출' },
+    ofBudget: (used, budget) => `${budget} 중 ${used}`,
+    silent: (stores) => `샤드에 리더가 없어 수치를 알 수 없어요: ${stores}.`,
+    none: '아직 스토어가 없어요',
+    noneText: '스토어는 Redis 클라이언트의 키와 값을 보관해요. 터미널에서 만들 수 있어요:',
+  },
 
   jobs: {
     title: '작업과 이벤트',
