@@ -48,6 +48,8 @@ mod rolling;
 mod s3_blobs;
 mod shared_cache;
 mod status;
+mod store_commands;
+mod stores;
 mod tour;
 mod two_nodes;
 mod uploads;

@@ -1,0 +1,11 @@
+//! Stores on the Redis port, with unmodified clients and with Redis' own test suite.
+//!
+//! - `site`: a cluster with the port, and its stores
+//! - `commands`: redis-py, ioredis and `redis-cli`
+//! - `failover`: Celery, RQ and `BullMQ` while a node is killed
+//! - `suite`: Redis' test suite, and the known differences
+
+mod commands;
+mod failover;
+mod site;
+mod suite;

@@ -1,0 +1,82 @@
+//! A cluster with the Redis port, and its stores.
+
+use axum::http::Method;
+use serde_json::{Value, json};
+use testkit::wait_until;
+use tokio::runtime::Runtime;
+use tokio::sync::watch;
+
+use crate::client::Client;
+use crate::cluster::Cluster;
+
+/// A cluster whose leaders have settled. Its nodes are numbered from 1.
+pub(super) struct Site {
+    pub(super) cluster: Cluster,
+    /// Where each node serves the Redis protocol.
+    addresses: Vec<String>,
+}
+
+/// A store with an access key.
+pub(super) struct Store {
+    name: &'static str,
+    secret: String,
+}
+
+impl Site {
+    /// Starts nodes. The store `default` is open to clients without a password.
+    pub(super) fn new(name: &str, nodes: usize) -> Self {
+        let stores = ("STORES", r#"{listen = "127.0.0.1:0", open_store = "default"}"#);
+        let cluster = Cluster::with(name, nodes, &[stores]);
+        cluster.settle();
+        let mut site = Self { cluster, addresses: Vec::new() };
+        wait_until("all nodes list their Redis port", || {
+            let listed = site.operate(Method::GET, "/v1/operator/store-ports", &Value::Null);
+            let ports = listed["ports"].as_array().expect("a list");
+            let address = |node| ports.iter().find(|it| it["node"] == node)?["address"].as_str();
+            site.addresses = (1..=nodes).filter_map(address).map(str::to_owned).collect();
+            site.addresses.len() == nodes
+        });
+        site
+    }
+
+    /// Creates a durable store.
+    pub(super) fn create(&self, name: &'static str, layout: &str) -> Store {
+        let store = json!({ "store": name, "layout": layout, "durability": "durable" });
+        self.operate(Method::POST, "/v1/stores", &store);
+        let path = format!("/v1/stores/{name}/access-keys");
+        let key = self.operate(Method::POST, &path, &json!({ "label": "tests" }));
+        Store { name, secret: key["secret"].as_str().expect("it has a secret").to_owned() }
+    }
+
+    /// The Redis port of a node, as `HOST:PORT`.
+    pub(super) fn address(&self, node: usize) -> &str {
+        &self.addresses[node - 1]
+    }
+
+    /// The URL of a store at a node.
+    pub(super) fn url(&self, store: &Store, node: usize) -> String {
+        store.url(self.address(node))
+    }
+
+    fn operate(&self, method: Method, path: &str, body: &Value) -> Value {
+        let (_sender, urls) = watch::channel(self.cluster.urls());
+        let client = Client::new(&urls).with(self.cluster.operator());
+        let key = body["store"].as_str().unwrap_or(path).replace('/', "-");
+        let runtime = Runtime::new().expect("the system has threads");
+        let answered = runtime.block_on(client.send(method, path, &key, body));
+        assert!(answered.status < 300, "{path}: {answered:?}");
+        answered.body
+    }
+}
+
+impl Store {
+    /// Its URL at an address, with the password.
+    pub(super) fn url(&self, address: &str) -> String {
+        format!("redis://{}:{}@{address}", self.name, self.secret)
+    }
+}
+
+/// Where one of the scripts in `clients` is.
+pub(super) fn script(name: &str) -> String {
+    format!("{}/tests/processes/stores/clients/{name}", env!("CARGO_MANIFEST_DIR"))
+}

@@ -1,0 +1,109 @@
+//! Redis' own test suite passes, but for the known differences.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use testkit::{runs_at_night, skip, tool};
+
+use super::site::{Site, script};
+
+/// The tests that may fail, as `UNIT: NAME`, below their reasons.
+const DIFFERENCES: &str = include_str!("differences.txt");
+
+/// The release of Redis whose tests are counted and listed here.
+const VERSION: &str = "7.0.15";
+
+/// The units, with the number of tests that pass on Redis itself. `protocol` is first, because others raise a limit
+/// that it tests.
+const UNITS: [(&str, usize); 16] = [
+    ("protocol", 19),
+    ("expire", 56),
+    ("keyspace", 42),
+    ("multi", 32),
+    ("pubsub", 29),
+    ("quit", 3),
+    ("scan", 17),
+    ("scripting", 182),
+    ("type/hash", 72),
+    ("type/incr", 23),
+    ("type/list", 219),
+    ("type/set", 94),
+    ("type/stream", 63),
+    ("type/stream-cgroups", 48),
+    ("type/string", 72),
+    ("type/zset", 270),
+];
+
+/// Units that take seconds, and do not depend on the speed of the machine.
+const QUICK_UNITS: [&str; 4] = ["keyspace", "pubsub", "quit", "type/incr"];
+
+/// Fewest tests of all units that have to pass, of 1,241.
+const PASSES_MIN: usize = 1_110;
+
+/// Longest run of one unit. Within it, `suite.tcl` limits the wait for each reply.
+const UNIT_SECONDS_MAX: &str = "900";
+
+/// Runs units against one node, and fails if a test does that is not listed. Yields the number of passes.
+fn run(name: &str, units: &[&str]) -> Option<usize> {
+    let (tclsh, tests) = (tool("ROOST_TEST_TCLSH")?, tool("ROOST_TEST_REDIS_SOURCE")?);
+    let source = Path::new(&tests).parent().expect("the tests are in the source tree");
+    let version = fs::read_to_string(source.join("src/version.h")).expect("it is Redis");
+    if !version.contains(&format!("\"{VERSION}\"")) {
+        skip(&format!("the source of Redis is not that of {VERSION}"));
+        return None;
+    }
+    let site = Site::new(name, 1);
+    let (_, port) = site.address(1).rsplit_once(':').expect("it has a port");
+
+    let known: BTreeSet<_> = DIFFERENCES.lines().collect();
+    let (mut pass_count, mut failures) = (0, Vec::new());
+    for unit in units {
+        let mut command = Command::new("timeout");
+        command.args([UNIT_SECONDS_MAX, &tclsh, &script("suite.tcl")]);
+        let output = command.args([port, &format!("unit/{unit}")]).current_dir(source).output();
+        let output = output.expect("it starts");
+        if !output.status.success() {
+            let errors = String::from_utf8_lossy(&output.stderr);
+            failures.push(format!("{unit} ended with {}: {errors}", output.status));
+        }
+        for line in String::from_utf8_lossy(&output.stdout).lines() {
+            let ["result", status, test, message] = line.split('\t').collect::<Vec<_>>()[..] else {
+                continue;
+            };
+            let test = format!("{}: {test}", unit.trim_start_matches("type/"));
+            if status == "ok" {
+                pass_count += 1;
+            } else if !known.contains(test.trim_end()) {
+                failures.push(format!("{test}\n    {message}"));
+            }
+        }
+    }
+    eprintln!("{pass_count} tests of Redis pass");
+    assert!(failures.is_empty(), "not in differences.txt:\n{}", failures.join("\n"));
+    Some(pass_count)
+}
+
+/// How many tests of a unit are listed as different.
+fn difference_count(unit: &str) -> usize {
+    let prefix = format!("{}: ", unit.trim_start_matches("type/"));
+    DIFFERENCES.lines().filter(|it| it.starts_with(&prefix)).count()
+}
+
+#[test]
+fn quick_units_pass() {
+    let Some(pass_count) = run("stores-suite-quick", &QUICK_UNITS) else { return };
+    let units = UNITS.iter().filter(|(unit, _)| QUICK_UNITS.contains(unit));
+    let expected: usize = units.map(|(unit, count)| count - difference_count(unit)).sum();
+    assert!(pass_count >= expected, "{pass_count} of {expected} have run");
+}
+
+#[test]
+fn all_units_pass() {
+    if !runs_at_night() {
+        return;
+    }
+    let Some(pass_count) = run("stores-suite", &UNITS.map(|(unit, _)| unit)) else { return };
+    assert!(pass_count >= PASSES_MIN, "{pass_count} pass");
+}
