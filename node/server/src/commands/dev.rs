@@ -25,6 +25,7 @@ use super::error::CommandError;
 use super::lag::Lag;
 use super::places::Places;
 use super::process::{check, stop_signal};
+use super::redis_ports::RedisPorts;
 use super::tls::Files;
 
 /// Starts a local development cluster: each node is a process of its own that can be killed.
@@ -64,6 +65,14 @@ Examples:
   roost dev --listen 127.0.0.1:9000 --shards 4
   ROOST_ARGON2_MEMORY_KIB=8 roost dev --config roost.toml";
 
+/// What the greeting tells besides the nodes.
+#[derive(Clone, Copy)]
+struct Facts<'a> {
+    secret: &'a Secret,
+    tls: &'a Files,
+    redis: &'a RedisPorts,
+}
+
 impl Dev {
     /// Runs until Ctrl-C or SIGTERM.
     ///
@@ -87,13 +96,16 @@ impl Dev {
         // A cluster that has run before cannot go back in time: its demo is dated now.
         let is_new_demo = self.demo && !self.data.join("n1").exists();
         let mut lag = Lag::new(if is_new_demo { Script::built_in().age() } else { Duration::ZERO });
-        for spec in self.specs(&config, &places, &tls) {
+        let redis = RedisPorts::of(&config, self.nodes)?;
+        for (at, mut spec) in (0..).zip(self.specs(&config, &places, &tls)) {
+            spec.variables.extend(redis.variable(at));
             running.spawn(keep(spec, lag.add_node(), events.clone(), stopped.clone()));
         }
         drop(events);
         let on_ready = async |address: &str| self.write_demo(address, &config, &secret, &lag).await;
+        let facts = Facts { secret: &secret, tls: &tls, redis: &redis };
         let ended = tokio::select! {
-            ended = self.watch(&mut happens, &secret, &tls, on_ready) => ended,
+            ended = self.watch(&mut happens, facts, on_ready) => ended,
             () = stopping => Ok(()),
         };
         // Without a receiver they have all ended already.
@@ -164,8 +176,7 @@ impl Dev {
     async fn watch(
         &self,
         happens: &mut mpsc::Receiver<Event>,
-        secret: &Secret,
-        tls: &Files,
+        facts: Facts<'_>,
         on_ready: impl AsyncFn(&str) -> Result<(), CommandError>,
     ) -> Result<(), CommandError> {
         let mut first = BTreeMap::new();
@@ -175,7 +186,7 @@ impl Dev {
                 Event::Serves { name, pid, address } if first.len() < usize::from(self.nodes) => {
                     first.insert(name, (pid, address));
                     if first.len() == usize::from(self.nodes) {
-                        self.greet(&mut to, &first, secret, tls)?;
+                        self.greet(&mut to, &first, facts)?;
                         drop(to);
                         on_ready(&first["n1"].1).await?;
                         continue;
@@ -231,8 +242,7 @@ impl Dev {
         &self,
         to: &mut impl Write,
         nodes: &BTreeMap<String, (u32, String)>,
-        secret: &Secret,
-        tls: &Files,
+        Facts { secret, tls, redis }: Facts<'_>,
     ) -> io::Result<()> {
         let Some((pid, address)) = nodes.values().next() else { return Ok(()) };
         writeln!(to, "roost serves {address}")?;
@@ -243,6 +253,9 @@ impl Dev {
         writeln!(to, "  routes:          {address}/docs, for programs {address}/openapi.json")?;
         writeln!(to, "  health:          {address}/livez and {address}/readyz")?;
         writeln!(to, "  console:         {address}/console, with the operator token")?;
+        if let Some(client) = redis.client() {
+            writeln!(to, "  key-value store: {client}")?;
+        }
         let certificate = tls.certificate.display();
         writeln!(to, "  certificate:     {certificate}, for https on the same ports")?;
         writeln!(to, "  operator token:  {}", OperatorToken::of(secret).text())?;

@@ -7,6 +7,7 @@
 //! - `places`: where those processes are found, the same whenever they start
 //! - `log`, `log_filter`: what a process logs, and how
 //! - `process`: what a process checks, opens and listens to before anything else
+//! - `redis_ports`: the Redis ports of `roost dev`
 //! - `tls`: the certificate of `roost dev`
 //! - `error`: why a command fails
 
@@ -19,6 +20,7 @@ mod log_filter;
 pub mod node;
 mod places;
 mod process;
+mod redis_ports;
 mod tls;
 
 pub use error::CommandError;
