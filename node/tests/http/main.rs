@@ -52,6 +52,7 @@ mod schemathesis;
 mod silence;
 mod socket;
 mod sqs;
+mod stores;
 mod streams;
 mod supervision;
 mod transcoding;

@@ -160,7 +160,7 @@ pub struct ReadChunk(pub u64);
 pub struct Listen {
     /// Names the node, for as long as its lease lasts.
     pub listener: Id,
-    /// Whether the lease begins with this command.
+    /// Whether the node had no subscribers, so that a lease may begin. One ends with its last subscriber.
     pub is_first: bool,
     /// What has changed; as many as fit into a command.
     pub changes: Vec<(Topic, u32)>,

@@ -51,7 +51,7 @@ impl Handle<AddStore> for Catalog {
         }
 
         let (partitions, budget) = (add.partitions.max(1), add.budget);
-        let store = Store { id: cx.id(), partitions, budget, access_keys: Vec::new() };
+        let store = Store { id: cx.id(), revision: 0, partitions, budget, access_keys: Vec::new() };
         self.stores += 1;
         cx.put::<Stores>(&add.store, &store);
         Ok(store)
@@ -66,7 +66,7 @@ impl Handle<SetBudget> for Catalog {
             eviction: set.eviction.unwrap_or(old.eviction),
         });
         store.budget = Some(budget.filter(|it| is_allowed(*it)).ok_or(SetBudgetError::Memory)?);
-        cx.put::<Stores>(&set.store, &store);
+        save(&set.store, &mut store, cx);
         Ok(store)
     }
 }
@@ -101,7 +101,7 @@ impl Handle<AddStoreKey> for Catalog {
 
         let view = StoreKeyView { id: cx.id(), label, is_read_only, created_at: cx.now() };
         store.access_keys.push(StoreKey { view: view.clone(), digest });
-        cx.put::<Stores>(&name, &store);
+        save(&name, &mut store, cx);
         Ok(view)
     }
 }
@@ -110,7 +110,7 @@ impl Handle<DeleteStoreKey> for Catalog {
     fn handle(&mut self, delete: DeleteStoreKey, cx: &mut Cx<'_>) -> Result<(), UnknownStoreError> {
         let mut store = cx.get::<Stores>(&delete.store).ok_or(UnknownStoreError::Unknown)?;
         store.access_keys.retain(|it| it.view.id != delete.id);
-        cx.put::<Stores>(&delete.store, &store);
+        save(&delete.store, &mut store, cx);
         Ok(())
     }
 }
@@ -131,6 +131,11 @@ impl Answer<PageStores> for Catalog {
         let without_keys = |(name, store)| (name, Store { access_keys: Vec::new(), ..store });
         Ok(StoresPage(stores.into_iter().map(without_keys).collect()))
     }
+}
+
+fn save(name: &StoreName, store: &mut Store, cx: &mut Cx<'_>) {
+    store.revision += 1;
+    cx.put::<Stores>(name, store);
 }
 
 fn is_allowed(budget: Budget) -> bool {

@@ -30,7 +30,7 @@ pub struct CreateStore {
 
 /// Asks for a store.
 #[data]
-pub struct ReadStore {
+pub struct ShowStore {
     /// Which one.
     pub store: StoreName,
 }
@@ -148,7 +148,7 @@ impl Operation for SetBudget {
     }
 }
 
-impl Operation for ReadStore {
+impl Operation for ShowStore {
     type Reply = StoreView;
 
     fn problems() -> Vec<ProblemClass> {

@@ -7,7 +7,7 @@ use crate::stores::api::{DeleteStore, DeleteStoreKey, SetBudget};
 use crate::stores::http::leases::{AcquireLease, ReleaseLease, RenewLease};
 use crate::stores::http::reads::{GetKey, ListEntries, WatchKeys};
 use crate::stores::http::writes::{DeleteEntry, PutKey, Transact};
-use crate::stores::manage::{CreateStore, CreateStoreKey, ListStoreKeys, ListStores, ReadStore};
+use crate::stores::manage::{CreateStore, CreateStoreKey, ListStoreKeys, ListStores, ShowStore};
 use crate::stores::{Catalog, Coordinator, Partition};
 
 /// The catalog.
@@ -20,7 +20,7 @@ pub fn service() -> Service {
     let of_operators = [
         Route::operation::<CreateStore>(Method::Post, all).creates(),
         Route::operation::<ListStores>(Method::Get, all),
-        Route::operation::<ReadStore>(Method::Get, one),
+        Route::operation::<ShowStore>(Method::Get, one),
         Route::operation::<SetBudget>(Method::Put, one),
         Route::command::<DeleteStore>(Method::Delete, one, CATALOG),
         Route::operation::<CreateStoreKey>(Method::Post, keys).creates(),

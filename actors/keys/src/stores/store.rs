@@ -69,6 +69,8 @@ pub struct Budget {
 pub struct Store {
     /// Tells it from earlier stores of the same name.
     pub id: Id,
+    /// Counts its changes.
+    pub revision: u64,
     /// How many partitions it has.
     pub partitions: u8,
     /// Its memory, if it is volatile.

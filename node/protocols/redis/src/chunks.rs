@@ -1,4 +1,5 @@
-//! Calls and replies that are too long for a command: they travel as chunks of their partition.
+//! Calls and replies that are too long for a command: they travel as chunks of their partition. Each step has a deadline
+//! of its own, so a slow network does not make a long value impossible.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,19 +15,17 @@ const AT_ONCE: usize = 16;
 
 impl Backend {
     /// Stores the chunks of some calls, and yields the blob that names them.
-    pub(crate) async fn stage(
-        &self,
-        partition: PartitionId,
-        calls: &[u8],
-        deadline: Instant,
-    ) -> Result<Blob, Error> {
+    pub(crate) async fn stage(&self, partition: PartitionId, calls: &[u8]) -> Result<Blob, Error> {
         let mut chunks = Vec::new();
         let mut blob = Blob::of_calls(calls, &mut |bytes| {
             chunks.push(Stage(Binary(bytes.to_vec())));
             Some(chunks.len() as u64 - 1)
         });
-        let stage = |chunk: Stage| {
-            run_until(&self.pass, deadline, move |cx| Ok(cx.call(&partition, &chunk)??))
+        let stage = async |chunk: Stage| {
+            run_until(&self.pass, Instant::now() + DEADLINE, move |cx| {
+                Ok(cx.call(&partition, &chunk)??)
+            })
+            .await
         };
         let staging: Vec<_> = chunks.into_iter().map(stage).collect();
         let ids: Vec<u64> = stream::iter(staging).buffered(AT_ONCE).try_collect().await?;
@@ -44,9 +43,9 @@ impl Backend {
         to: &mut Vec<u8>,
     ) -> Result<(), Error> {
         let ids = Vec::from_iter(blob.chunks.iter().map(|it| it.id).collect::<BTreeSet<_>>());
-        let (mut chunks, deadline) = (BTreeMap::new(), Instant::now() + DEADLINE);
+        let mut chunks = BTreeMap::new();
         for ids in ids.chunks(AT_ONCE) {
-            let read = run_until(&self.pass, deadline, |cx| {
+            let read = run_until(&self.pass, Instant::now() + DEADLINE, |cx| {
                 cx.ask_many(ids.iter().map(|it| (partition, ReadChunk(*it))))
             });
             for (id, chunk) in ids.iter().zip(read.await.or(Err(OUTCOME_UNKNOWN))?) {

@@ -1,5 +1,7 @@
 //! Problems of the cluster as errors of Redis. `TRYAGAIN` promises that nothing has happened.
 
+use std::io;
+
 use entity::Problem;
 use gateway::problem::Effect;
 use keys::stores::api::BatchError;
@@ -7,6 +9,32 @@ use keys::stores::commands::dispatch::OUT_OF_MEMORY;
 
 /// The text of an error reply, with its code.
 pub(crate) type Error = String;
+
+/// Why a call has no reply of its own.
+pub(crate) enum Failure {
+    /// It is answered with this error, and aborts a transaction that is being queued.
+    Refused(Error),
+    /// The connection ends.
+    Closed,
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self::Refused(error)
+    }
+}
+
+impl From<&str> for Failure {
+    fn from(error: &str) -> Self {
+        Self::Refused(error.to_owned())
+    }
+}
+
+impl From<io::Error> for Failure {
+    fn from(_: io::Error) -> Self {
+        Self::Closed
+    }
+}
 
 pub(crate) const TRY_AGAIN: &str =
     "TRYAGAIN the store has not answered in time; nothing has happened";

@@ -91,6 +91,7 @@ impl Hub {
         let deadline = Instant::now() + DEADLINE;
         let recorded = timeout_at(deadline, self.record(&orders, deadline)).await;
         let recorded = recorded.unwrap_or_else(|_| Err(TRY_AGAIN.to_owned()));
+        self.backend.hub_orders.send_modify(|it| it.1 += orders.len() as u64);
         for Order { client, inbox, topics, is_adding } in orders {
             for topic in topics {
                 let of_topic = self.subscribers.entry(topic.clone()).or_default();
@@ -138,12 +139,14 @@ impl Hub {
                 of_topic.remove(&order.client)
             };
         }
-        let mut changes = clients
-            .into_iter()
-            .map(|(topic, it)| (topic, it.len().try_into().unwrap_or(u32::MAX)))
-            .peekable();
+        let count =
+            |(topic, it): (_, BTreeSet<_>)| (topic, it.len().try_into().unwrap_or(u32::MAX));
+        let mut changes: Vec<_> = clients.into_iter().map(count).collect();
+        // A lease ends with its last topic.
+        changes.sort_by_key(|it| it.1 == 0);
+        let mut changes = changes.into_iter().peekable();
         loop {
-            let is_first = self.listener.is_none();
+            let is_first = self.subscribers.is_empty();
             let listener =
                 *self.listener.get_or_insert_with(|| self.backend.gateway.driver.ports.id());
             let listen = Listen {
@@ -180,8 +183,8 @@ impl Hub {
             Some(Event::Item(offset, bytes)) => match self.fetch(&bytes).await {
                 Some(messages) => {
                     self.position = Some(offset);
-                    for it in messages.into_iter() {
-                        self.deliver(&Arc::new(it));
+                    for message in messages {
+                        self.deliver(&Arc::new(message));
                     }
                 }
                 None => self.lose(),

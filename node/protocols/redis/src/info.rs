@@ -14,7 +14,6 @@ use tokio::time::Instant;
 
 use crate::errors::Error;
 use crate::part::Server;
-use crate::routing::writes;
 use crate::store::{DEADLINE, OpenStore, run_until};
 
 /// The release of Redis whose commands a store has. Clients choose their commands by it.
@@ -196,7 +195,7 @@ fn describe(command: &Command) -> Reply {
     };
     let flags = [
         ("write", command.has(WRITES)),
-        ("readonly", !writes(command) && (first > 0 || is_movable)),
+        ("readonly", !command.may_write() && (first > 0 || is_movable)),
         ("denyoom", command.has(GROWS)),
         ("noscript", command.has(NO_SCRIPT)),
         ("blocking", command.has(BLOCKS)),

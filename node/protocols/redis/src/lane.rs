@@ -4,7 +4,7 @@
 //! calls wait here too, so that nothing is popped for a client that has gone, and they try again before later commands.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use cluster::request::Failure;
@@ -59,6 +59,8 @@ pub(crate) struct Job {
     outcomes: Outcomes,
     deadline: Instant,
     reply: oneshot::Sender<Outcomes>,
+    /// For a call that may block: alive while its client waits.
+    interest: Option<Weak<()>>,
     pub(crate) wait: Option<Wait>,
 }
 
@@ -78,25 +80,21 @@ struct Lane {
 }
 
 impl Job {
-    pub(crate) fn new(works: Vec<Work>, deadline: Instant) -> (Self, oneshot::Receiver<Outcomes>) {
-        let ((reply, outcomes), capacity) = (oneshot::channel(), works.len());
-        (
-            Self {
-                works: works.into(),
-                outcomes: Vec::with_capacity(capacity),
-                deadline,
-                reply,
-                wait: None,
-            },
-            outcomes,
-        )
+    pub(crate) fn new(
+        works: Vec<Work>,
+        deadline: Instant,
+        interest: Option<Weak<()>>,
+    ) -> (Self, oneshot::Receiver<Outcomes>) {
+        let ((reply, coming), outcomes) = (oneshot::channel(), Vec::with_capacity(works.len()));
+        (Self { works: works.into(), outcomes, deadline, reply, interest, wait: None }, coming)
     }
 
     pub(crate) fn is_abandoned(&self) -> bool {
-        self.reply.is_closed()
+        self.interest.as_ref().is_some_and(|it| it.strong_count() == 0)
     }
 
-    fn fail(&mut self, error: &str) {
+    /// Has what has not run yet end with an error.
+    pub(crate) fn fail(&mut self, error: &str) {
         self.works.iter_mut().for_each(|it| _ = it.error.get_or_insert_with(|| error.to_owned()));
     }
 }
@@ -291,8 +289,8 @@ impl Lane {
             }
             if job.works.is_empty() { finished.push(job) } else { self.queue.push_front(job) }
         }
-        for it in finished.into_iter() {
-            self.finish(it);
+        for job in finished {
+            self.finish(job);
         }
         self.wake(&ran.signals);
     }
@@ -305,7 +303,7 @@ impl Lane {
     ) {
         if job.wait.is_none() {
             let mut words = split_call(&mut &work.unit.calls.inline.0[..]).unwrap_or_default();
-            for (index, word) in pinned.iter() {
+            for (index, word) in &pinned {
                 words[*index as usize] = &word.0;
             }
             (work.unit.calls, work.unit.mode) =

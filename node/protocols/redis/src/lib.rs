@@ -7,7 +7,7 @@
 //! |---|---|
 //! | [`part`] | settings, and the port |
 //! | `socket` | buffered input and output of a connection |
-//! | `connection` | one connection: its loop, and the order of its replies |
+//! | `connection`, `pipeline` | one connection; its calls that are not answered yet |
 //! | `session` | its own commands: `AUTH`, `HELLO`, `CLIENT` |
 //! | `transaction` | `MULTI`, `WATCH`, `EXEC` |
 //! | `routing` | partition of a call; commands for all partitions |
@@ -26,6 +26,7 @@ mod hub;
 mod info;
 mod lane;
 pub mod part;
+mod pipeline;
 mod routing;
 mod session;
 mod socket;

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use keys::stores::api::{Blob, Mode, Outcome, PartitionId, slot_of};
-use keys::stores::commands::dispatch::{ALL_PARTITIONS, CHANNELS, Command, MAY_WRITE, WRITES};
+use keys::stores::api::{Mode, Outcome, PartitionId, slot_of};
+use keys::stores::commands::dispatch::{ALL_PARTITIONS, CHANNELS, Command};
 use keys::stores::commands::scan;
 use resp::Reply;
 use resp::number::parse_integer;
 use resp::reply::write_array_head;
 use resp::request::Call;
 
-use crate::connection::{Closed, Connection};
-use crate::errors::{Error, OUTCOME_UNKNOWN, TOO_LARGE};
+use crate::connection::Connection;
+use crate::errors::{Error, Failure, OUTCOME_UNKNOWN, TOO_LARGE};
 use crate::socket::OUTPUT_BYTES_MAX;
 
 const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
@@ -45,170 +45,106 @@ impl Place {
     }
 }
 
-/// Whether a command is sent as a command, and not as a query.
-pub(crate) fn writes(command: &Command) -> bool {
-    command.has(WRITES) || command.has(MAY_WRITE)
-}
-
 impl Connection {
-    /// The partition that a call is sent to, and whether it writes. None: it has been answered.
+    /// The partition that a call is sent to. None: it has been answered.
     pub(crate) async fn route(
         &mut self,
         command: &'static Command,
         words: &[&[u8]],
-    ) -> Result<Option<(PartitionId, bool)>, Closed> {
+    ) -> Result<Option<PartitionId>, Failure> {
         if !command.is_stored() || matches!(command.name, "ping" | "echo" | "select" | "unwatch") {
             return Box::pin(self.run_own(command, words)).await.map(|()| None);
         }
         let (first, mut place) = (self.store().first, Place::default());
-        let partition = match command.name {
-            "keys" => return Box::pin(self.list_keys(words)).await.map(|()| None),
-            "scan" => first.sibling(scan::partition_of(words[1]).unwrap_or(0) % first.count),
+        Ok(match command.name {
+            "keys" => Box::pin(self.list_keys(words)).await.map(|()| None)?,
+            "scan" => Some(first.sibling(scan::partition_of(words[1]).unwrap_or(0) % first.count)),
             _ if command.has(ALL_PARTITIONS) && first.count > 1 => {
-                return Box::pin(self.broadcast(command, words)).await.map(|()| None);
+                Box::pin(self.broadcast(command, words)).await.map(|()| None)?
             }
             _ if command.has(CHANNELS) => {
                 // A subscriber must find what was written before the message.
-                if self.owes_other_than(first.hub()) {
+                if self.pipeline.has_other_than(first.hub()) {
                     self.settle().await?;
                 }
-                first.hub()
+                Some(first.hub())
             }
-            _ => match place.add(first, || command.keys_of(words)) {
-                Ok(()) => place.partition(first),
-                Err(error) => {
-                    return {
-                        self.refuse(error);
-                        Ok(())
-                    }
-                    .map(|()| None);
-                }
-            },
-        };
-        Ok(Some((partition, writes(command))))
+            _ => place
+                .add(first, || command.keys_of(words))
+                .map(|()| Some(place.partition(first)))?,
+        })
     }
 
-    /// Runs a call on some partitions, and yields their replies in RESP.
+    /// Runs a call on some partitions, and yields their replies in RESP, or the first error.
     async fn replies(
         &mut self,
-        partitions: impl Iterator<Item = PartitionId>,
+        partitions: impl IntoIterator<Item = PartitionId>,
         words: &[&[u8]],
         writes: bool,
-    ) -> Result<Result<Vec<Vec<u8>>, Error>, Closed> {
-        let (backend, mut replies) = (Arc::clone(&self.store().backend), Vec::new());
-        for (partition, outcome) in
-            self.ask(partitions, (&Call::of(words).into_bytes(), Mode::Single), writes).await?
-        {
-            let mut bytes = Vec::new();
-            let fetched = match outcome {
-                Ok(Outcome::Reply(reply)) => backend.fetch(partition, &reply, &mut bytes).await,
-                Ok(Outcome::Part { .. } | Outcome::Blocked(_) | Outcome::Watched(_)) => {
-                    Err(OUTCOME_UNKNOWN.to_owned())
-                }
-                Err(error) => Err(error),
+    ) -> Result<Vec<Vec<u8>>, Failure> {
+        let (backend, call) = (Arc::clone(&self.store().backend), Call::of(words).into_bytes());
+        let mut replies = Vec::new();
+        for (partition, outcome) in self.ask(partitions, (&call, Mode::Single), writes).await? {
+            let (Outcome::Reply(reply), mut bytes) = (outcome, Vec::new()) else {
+                return Err(OUTCOME_UNKNOWN.into());
             };
-            match (fetched, bytes.strip_prefix(b"-")) {
-                (Err(error), _) => return Ok(Err(error)),
-                (Ok(()), Some(error)) => {
-                    return Ok(Err(String::from_utf8_lossy(error).trim_end().to_owned()));
-                }
-                (Ok(()), None) => replies.push(bytes),
+            backend.fetch(partition, &reply, &mut bytes).await?;
+            if let Some(error) = bytes.strip_prefix(b"-") {
+                return Err(String::from_utf8_lossy(error).trim_end().into());
             }
+            replies.push(bytes);
         }
-        Ok(Ok(replies))
+        Ok(replies)
     }
 
     /// Runs a call on every partition, and merges the replies. It is not atomic.
-    async fn broadcast(&mut self, command: &Command, words: &[&[u8]]) -> Result<(), Closed> {
+    async fn broadcast(&mut self, command: &Command, words: &[&[u8]]) -> Result<(), Failure> {
         let first = self.store().first;
-        let mut replies = match self.replies(first.siblings(), words, writes(command)).await? {
-            Ok(replies) => replies,
-            // Other partitions may have run it.
-            Err(error) if writes(command) && error.starts_with("TRYAGAIN") => {
-                return {
-                    self.refuse(OUTCOME_UNKNOWN);
-                    Ok(())
-                };
-            }
-            Err(error) => {
-                return {
-                    self.refuse(error);
-                    Ok(())
-                };
-            }
-        };
-        let merged = match command.name {
-            "dbsize" => {
-                return {
-                    self.reply(&Reply::Integer(
-                        replies.iter().filter_map(|it| header(&mut &it[..])).sum(),
-                    ));
-                    Ok(())
-                };
-            }
+        let mut replies = self.replies(first.siblings(), words, command.may_write()).await?;
+        let number = |reply: &Vec<u8>| header(&mut &reply[..]);
+        let mut merged = Vec::new();
+        match command.name {
+            "dbsize" => Reply::Integer(replies.iter().filter_map(number).sum())
+                .write(self.protocol, &mut merged),
             "randomkey" => {
-                replies.rotate_left(usize::from(
-                    self.server.gateway.driver.ports.secret()[0] % first.count,
-                ));
-                replies.swap_remove(
-                    replies.iter().position(|it| header(&mut &it[..]) >= Some(0)).unwrap_or(0),
-                )
+                let random = self.server.gateway.driver.ports.secret()[0];
+                replies.rotate_left((random % first.count).into());
+                let found = replies.iter().position(|it| number(it) >= Some(0));
+                merged = replies.swap_remove(found.unwrap_or(0));
             }
             // Replies differ only in the digits of `SCRIPT EXISTS`, where a 0 of any partition counts.
-            "script" => replies
-                .into_iter()
-                .reduce(|one, other| one.into_iter().zip(other).map(|(a, b)| a.min(b)).collect())
-                .unwrap_or_default(),
-            _ => replies.swap_remove(0),
-        };
-        self.write(first, Some(Ok(Outcome::Reply(Blob::inline(merged))))).await
+            "script" => {
+                let least = |at| replies.iter().filter_map(|it| it.get(at)).min();
+                merged.extend((0..replies[0].len()).filter_map(least));
+            }
+            _ => merged = replies.swap_remove(0),
+        }
+        self.socket.output.append(&mut merged);
+        Ok(())
     }
 
     /// `KEYS`: at once where a partition can, and otherwise as a loop of `SCAN`.
-    async fn list_keys(&mut self, words: &[&[u8]]) -> Result<(), Closed> {
+    async fn list_keys(&mut self, words: &[&[u8]]) -> Result<(), Failure> {
         let first = self.store().first;
         let (mut count, mut keys) = (0, Vec::new());
         let mut add = |mut array: &[u8]| {
             count += header(&mut array).unwrap_or(0);
             keys.extend_from_slice(array);
-            keys.len() <= OUTPUT_BYTES_MAX
+            (keys.len() <= OUTPUT_BYTES_MAX).then_some(()).ok_or(TOO_LARGE)
         };
-        let mut cursor = match self.replies(first.siblings(), words, false).await? {
-            Ok(arrays) if arrays.iter().all(|it| add(it)) => None,
-            Ok(_) => {
-                return {
-                    self.refuse(TOO_LARGE);
-                    Ok(())
-                };
+        let mut cursor = match self.replies(first.siblings(), words, false).await {
+            Err(Failure::Refused(error)) if error.starts_with("ERR command too") => {
+                Some(b"0".to_vec())
             }
-            Err(error) if error.starts_with("ERR command too") => Some(b"0".to_vec()),
-            Err(error) => {
-                return {
-                    self.refuse(error);
-                    Ok(())
-                };
-            }
+            arrays => arrays?.iter().try_for_each(|it| add(it)).map(|()| None)?,
         };
         while let Some(from) = cursor {
             let partition = first.sibling(scan::partition_of(&from).unwrap_or(0));
             let call = [b"scan", &from[..], b"match", words[1], b"count", b"2000"];
-            let page = match self.replies([partition].into_iter(), &call, false).await? {
-                Ok(mut replies) => replies.remove(0),
-                Err(error) => {
-                    return {
-                        self.refuse(error);
-                        Ok(())
-                    };
-                }
-            };
+            let page = self.replies([partition], &call, false).await?.remove(0);
             // The head of the pair, the length of the cursor, the cursor, the keys.
             let lines: Vec<_> = page.splitn(4, |it| *it == b'\n').collect();
-            if !add(lines[3]) {
-                return {
-                    self.refuse(TOO_LARGE);
-                    Ok(())
-                };
-            }
+            add(lines[3])?;
             cursor = Some(lines[2].trim_ascii_end().to_vec()).filter(|it| it != b"0");
         }
         write_array_head(count.try_into().unwrap_or(0), &mut self.socket.output);

@@ -6,20 +6,23 @@ use std::sync::Arc;
 
 use entity::{Id, Operating, Stop};
 use gateway::limiter::Scope;
-use keys::stores::api::{AddStore, AddStoreError, CATALOG, FindStore, Store, StoreName};
+use keys::stores::api::{AddStore, AddStoreError, CATALOG, Store, StoreName};
 use keys::stores::commands::dispatch::{Command, arity_error, database, shown, subcommand_error};
 use resp::number::parse_integer;
 use resp::{Protocol, Reply};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::connection::{Closed, Connection};
-use crate::errors::{self, Error};
+use crate::connection::Connection;
+use crate::errors::{self, Error, Failure};
 use crate::info::{self, VERSION};
-use crate::store::{DEADLINE, OpenStore, enter, run_until};
+use crate::store::{DEADLINE, OpenStore, enter, find, run_until};
 use crate::topology;
 
 const WRONG_PASSWORD: &str = "WRONGPASS invalid username-password pair or user is disabled.";
+
+/// The connection's own commands that need not wait for the calls before them.
+const PIPELINED: [&str; 7] = ["discard", "echo", "exec", "multi", "ping", "select", "unwatch"];
 
 /// Longest name of a client or of its library, in bytes.
 const NAME_BYTES_MAX: usize = 1_000;
@@ -46,28 +49,9 @@ pub(crate) struct Client {
 /// Waits until the access key or the store of a connection is deleted.
 pub(crate) async fn revoked(grant: &mut Option<Grant>) {
     let Some(Grant { key, changes, .. }) = grant else { return std::future::pending().await };
-    // Only changes count: the store may be known from before the key was created.
-    while changes.changed().await.is_ok() {
-        let has_key = |store: &Store| {
-            key.is_none_or(|key| store.access_keys.iter().any(|it| it.view.id == key))
-        };
-        if !changes.borrow_and_update().as_ref().is_some_and(has_key) {
-            return;
-        }
-    }
-}
-
-/// Finds a store that is as wanted. The cache may lack one that has just been created, or its new key.
-fn find(
-    cx: &mut Operating<'_>,
-    name: &StoreName,
-    is_wanted: impl Fn(&Store) -> bool,
-) -> Result<Option<Store>, Stop> {
-    let find = FindStore(name.clone());
-    match cx.ask_many_recent([(CATALOG, find.clone())])?.pop() {
-        Some(Ok(store)) if is_wanted(&store) => Ok(Some(store)),
-        Some(_) | None => Ok(cx.ask(&CATALOG, &find)?.ok().filter(is_wanted)),
-    }
+    let has_key =
+        |store: &Store| key.is_none_or(|key| store.access_keys.iter().any(|it| it.view.id == key));
+    drop(changes.wait_for(|it| !it.as_ref().is_some_and(has_key)).await);
 }
 
 fn checked_name(word: &[u8]) -> Result<String, Error> {
@@ -82,60 +66,51 @@ impl Connection {
         &mut self,
         command: &'static Command,
         words: &[&[u8]],
-    ) -> Result<(), Closed> {
-        if !matches!(
-            command.name,
-            "multi" | "exec" | "discard" | "ping" | "echo" | "select" | "unwatch"
-        ) {
+    ) -> Result<(), Failure> {
+        if !PIPELINED.contains(&command.name) {
             self.settle().await?;
         }
-        let answer = match (command.name, &words[1..]) {
+        let reply = match (command.name, &words[1..]) {
             ("exec", _) => return self.exec().await,
             (name, names) if name.ends_with("subscribe") => {
                 return self.subscribe(name, names).await;
             }
             ("quit", _) => {
                 self.reply(&Reply::ok());
-                return Err(Closed);
+                return Err(Failure::Closed);
             }
             ("multi", _) => self.multi(),
-            ("discard", _) => self.discard(),
+            ("discard", _) => self.discard()?,
             ("watch", _) => self.watch(words).await?,
-            ("unwatch", _) => {
-                self.watches.clear();
-                Ok(())
-            }
-            .map(|()| Reply::ok()),
+            ("unwatch", _) => self.unwatch(),
             ("ping", [] | [_]) if self.is_subscribed() && self.protocol == Protocol::Resp2 => {
-                Ok(Reply::array(
-                    [&b"pong"[..], words.get(1).copied().unwrap_or_default()].map(Reply::bulk),
-                ))
+                Reply::array(["pong".into(), Reply::bulk(words[1..].concat())])
             }
-            ("ping", []) => Ok(Reply::Status("PONG".to_owned())),
-            ("ping" | "echo", [message]) => Ok(Reply::bulk(message)),
-            ("select", [number]) => database(number, self.store().first.count)
-                .map(|it| self.database = it)
-                .map(|()| Reply::ok())
-                .map_err(Into::into),
-            ("auth", [secret]) => self.sign_in(b"default", secret).await.map(|()| Reply::ok()),
-            ("auth", [user, secret]) => self.sign_in(user, secret).await.map(|()| Reply::ok()),
-            ("hello", options) => self.hello(options).await,
+            ("ping", []) => Reply::Status("PONG".to_owned()),
+            ("ping" | "echo", [message]) => Reply::bulk(message),
+            ("select", [number]) => {
+                self.database = database(number, self.store().first.count)?;
+                Reply::ok()
+            }
+            ("auth", [secret]) => self.sign_in(b"default", secret).await.map(|()| Reply::ok())?,
+            ("auth", [user, secret]) => self.sign_in(user, secret).await.map(|()| Reply::ok())?,
+            ("hello", options) => self.hello(options).await?,
             ("reset", _) => {
                 self.sign_out();
                 (self.protocol, self.database, self.transaction) = Default::default();
-                Ok(Reply::Status("RESET".to_owned()))
+                Reply::Status("RESET".to_owned())
             }
-            ("client", _) => self.client(words),
-            ("info", sections) => info::info(&self.server, self.store(), sections).await,
-            ("config", _) => info::config(self.store(), words),
-            ("command", _) => info::command(words),
-            ("wait", counts) => info::wait(self.store(), counts),
+            ("client", _) => self.client(words)?,
+            ("info", sections) => info::info(&self.server, self.store(), sections).await?,
+            ("config", _) => info::config(self.store(), words)?,
+            ("command", _) => info::command(words)?,
+            ("wait", counts) => info::wait(self.store(), counts)?,
             ("cluster" | "readonly" | "readwrite", _) => {
-                topology::cluster(&self.server, self.store().first, words).await
+                topology::cluster(&self.server, self.store().first, words).await?
             }
-            (name, _) => Err(arity_error(name)),
+            (name, _) => return Err(arity_error(name).into()),
         };
-        self.answer(answer);
+        self.reply(&reply);
         Ok(())
     }
 

@@ -16,6 +16,7 @@ use keys::stores::api::{CATALOG, FindStore, PartitionId, Partitions, Store, Stor
 use runtime::follow::Event;
 use tasks::Shared;
 use tokio::sync::{mpsc, watch};
+use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::errors::{self, Error, TRY_AGAIN};
@@ -41,6 +42,8 @@ pub(crate) struct Backend {
     pub(crate) store: watch::Sender<Option<Store>>,
     /// Each blocked call holds a clone.
     pub(crate) blocked: Arc<()>,
+    /// How many orders the hub has got, and how many of them it has carried out.
+    pub(crate) hub_orders: watch::Sender<(u64, u64)>,
 }
 
 /// A store that has connections.
@@ -100,6 +103,7 @@ impl OpenStore {
         let pass = pass.map_err(|it| errors::of_problem(&it))?;
         Ok(server.stores.with(|all| {
             if let Some(open) = all.get(&store.id).and_then(Weak::upgrade) {
+                open.backend.learn(Some(store));
                 return open;
             }
             let backend = Arc::new(Backend {
@@ -107,6 +111,7 @@ impl OpenStore {
                 pass,
                 store: watch::Sender::new(Some(store)),
                 blocked: Arc::default(),
+                hub_orders: watch::Sender::default(),
             });
             let lanes = (0..=first.count).map(|_| OnceLock::new()).collect();
             let (hub, clients, config) = Default::default();
@@ -142,7 +147,26 @@ impl OpenStore {
                 .spawn("redis.hubs", hub::run(Arc::clone(&self.backend), self.first.hub(), orders));
             sender
         });
-        drop(hub.send(order));
+        self.backend.hub_orders.send_modify(|it| it.0 += u64::from(hub.send(order).is_ok()));
+    }
+
+    /// Waits for the subscriptions that clients of this node have asked for so far. Celery subscribes, and reads the result
+    /// on another connection without awaiting the confirmation: a result that it does not find has to reach it as a message.
+    pub(crate) async fn await_subscriptions(&self, deadline: Instant) {
+        if self.hub.get().is_some() {
+            // The other connection may not have been read yet.
+            yield_now().await;
+        }
+        let (asked, done) = *self.backend.hub_orders.borrow();
+        if done < asked {
+            drop(
+                timeout_at(
+                    deadline,
+                    self.backend.hub_orders.subscribe().wait_for(|it| it.1 >= asked),
+                )
+                .await,
+            );
+        }
     }
 }
 
@@ -151,17 +175,39 @@ async fn refresh(open: Weak<OpenStore>) {
     loop {
         sleep(REFRESH_PERIOD).await;
         let Some(open) = open.upgrade() else { return };
-        let (Backend { pass, store, .. }, find) = (&*open.backend, FindStore(open.name.clone()));
-        let Ok(mut found) = pass.run_anew(|cx| cx.ask_many_recent([(CATALOG, find.clone())])).await
-        else {
-            continue;
-        };
-        let found = found.pop().and_then(Result::ok).filter(|it| it.id == open.first.store);
-        store.send_if_modified(|it| std::mem::replace(it, found.clone()) != found);
+        let is_same = |it: &Store| it.id == open.first.store;
+        if let Ok(found) = open.backend.pass.run_anew(|cx| find(cx, &open.name, is_same)).await {
+            open.backend.learn(found);
+        }
+    }
+}
+
+/// Finds a store that is as wanted. The cache may lack one that has just been created, or its new key.
+pub(crate) fn find(
+    cx: &mut Operating<'_>,
+    name: &StoreName,
+    is_wanted: impl Fn(&Store) -> bool,
+) -> Result<Option<Store>, Stop> {
+    let find = FindStore(name.clone());
+    match cx.ask_many_recent([(CATALOG, find.clone())])?.pop() {
+        Some(Ok(store)) if is_wanted(&store) => Ok(Some(store)),
+        Some(_) | None => Ok(cx.ask(&CATALOG, &find)?.ok().filter(is_wanted)),
     }
 }
 
 impl Backend {
+    /// Takes an answer of the catalog, unless a later one is known.
+    fn learn(&self, found: Option<Store>) {
+        let revision = |it: &Option<Store>| it.as_ref().map_or(u64::MAX, |it| it.revision);
+        self.store.send_if_modified(|known| {
+            let is_later = revision(&found) > revision(known);
+            if is_later {
+                *known = found;
+            }
+            is_later
+        });
+    }
+
     fn spawn(&self, group: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         self.gateway.client.supervisor().spawn(group, task);
     }

@@ -6,8 +6,8 @@ use keys::stores::api::{Binary, TOPIC_BYTES_MAX, Topic};
 use resp::Reply;
 use tokio::sync::mpsc;
 
-use crate::connection::{Closed, Connection};
-use crate::errors::Error;
+use crate::connection::Connection;
+use crate::errors::Failure;
 use crate::hub::{Order, Push};
 use crate::store::OpenStore;
 
@@ -16,6 +16,9 @@ const TOPICS_MAX: usize = 100_000;
 
 /// Unsent bytes above which a subscriber is closed. Source: the default of Redis.
 const UNSENT_BYTES_MAX: usize = 32 << 20;
+
+/// Bytes of messages that are sent at once.
+const WRITE_BYTES: usize = 64 << 10;
 
 /// What a connection has once it has subscribed.
 pub(crate) struct Subscriber {
@@ -56,29 +59,24 @@ impl Connection {
         &mut self,
         command: &'static str,
         names: &[&[u8]],
-    ) -> Result<(), Closed> {
+    ) -> Result<(), Failure> {
         let (is_pattern, is_adding) = (command.starts_with('p'), !command.contains("unsub"));
         let Subscriber { topics: held, sender, .. } = self.subscriber.get_or_insert_with(|| {
             let (sender, inbox) = mpsc::unbounded_channel();
             Subscriber { topics: BTreeSet::new(), sender, inbox }
         });
-        if names.iter().any(|it| it.len() > TOPIC_BYTES_MAX)
-            || is_adding && held.len() + names.len() > TOPICS_MAX
-        {
-            return {
-                self.refuse(format!("ERR a connection has at most {TOPICS_MAX} subscriptions, of {TOPIC_BYTES_MAX} bytes each"));
-                Ok(())
-            };
+        if names.iter().any(|it| it.len() > TOPIC_BYTES_MAX) {
+            return Err(format!("ERR a name has at most {TOPIC_BYTES_MAX} bytes").into());
         }
-        let given = names.iter().map(|it| Binary(it.to_vec())).map(if is_pattern {
-            Topic::Pattern
-        } else {
-            Topic::Channel
-        });
+        if is_adding && held.len() + names.len() > TOPICS_MAX {
+            return Err(format!("ERR a connection has at most {TOPICS_MAX} subscriptions").into());
+        }
+        let topic = if is_pattern { Topic::Pattern } else { Topic::Channel };
         let all = held
             .iter()
             .filter(|it| names.is_empty() && is_pattern == matches!(it, Topic::Pattern(_)));
-        let topics: Vec<_> = given.chain(all.cloned()).collect();
+        let topics: Vec<_> =
+            names.iter().map(|it| topic(Binary(it.to_vec()))).chain(all.cloned()).collect();
 
         let changed: Vec<_> =
             topics.iter().filter(|it| held.contains(it) != is_adding).cloned().collect();
@@ -86,16 +84,10 @@ impl Connection {
             let order =
                 Order { client: self.id, inbox: sender.clone(), topics: changed, is_adding };
             self.store().order_hub(order);
-            if let Err(error) = self.await_hub().await? {
-                return {
-                    self.refuse(error);
-                    Ok(())
-                };
-            }
+            self.await_hub().await?;
         }
-        let names = topics.iter().map(Some).chain(topics.is_empty().then_some(None));
-        for topic in names {
-            let held = &mut self.subscriber.as_mut().ok_or(Closed)?.topics;
+        for topic in topics.iter().map(Some).chain(topics.is_empty().then_some(None)) {
+            let held = &mut self.subscriber.as_mut().ok_or(Failure::Closed)?.topics;
             let name = topic.map(|topic| {
                 _ = if is_adding { held.insert(topic.clone()) } else { held.remove(topic) };
                 let (Topic::Channel(name) | Topic::Pattern(name)) = topic;
@@ -108,21 +100,31 @@ impl Connection {
     }
 
     /// Passes messages on until the hub has carried out an order.
-    async fn await_hub(&mut self) -> Result<Result<(), Error>, Closed> {
+    async fn await_hub(&mut self) -> Result<(), Failure> {
         loop {
             match next_push(&mut self.subscriber).await {
-                Push::Done(done) => return Ok(done),
+                Push::Done(done) => return Ok(done?),
                 push @ (Push::Message(..) | Push::Lost) => self.push(push)?,
             }
         }
     }
 
-    /// Sends a message.
-    pub(crate) fn push(&mut self, push: Push) -> Result<(), Closed> {
-        let Push::Message(message, pattern) = push else { return Err(Closed) };
+    /// Sends a message, and those that wait behind it as far as they fill one write.
+    pub(crate) fn push_all(&mut self, first: Push) -> Result<(), Failure> {
+        self.push(first)?;
+        while self.socket.unsent_bytes() < WRITE_BYTES
+            && let Some(push) = self.subscriber.as_mut().and_then(|it| it.inbox.try_recv().ok())
+        {
+            self.push(push)?;
+        }
+        Ok(())
+    }
+
+    fn push(&mut self, push: Push) -> Result<(), Failure> {
+        let Push::Message(message, pattern) = push else { return Err(Failure::Closed) };
         if self.socket.unsent_bytes() > UNSENT_BYTES_MAX {
             tracing::info!(from = %self.from, "closing a subscriber that does not read its messages");
-            return Err(Closed);
+            return Err(Failure::Closed);
         }
         let kind =
             pattern.map_or(vec!["message".into()], |it| vec!["pmessage".into(), it.0.into()]);

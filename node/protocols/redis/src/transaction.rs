@@ -6,9 +6,9 @@ use keys::stores::commands::dispatch::{ALL_PARTITIONS, Command, database};
 use resp::Reply;
 use resp::request::{CALL_BYTES_MAX, Call};
 
-use crate::connection::{Closed, Connection};
-use crate::errors::{Error, OUTCOME_UNKNOWN, TOO_LARGE};
-use crate::routing::{Place, writes};
+use crate::connection::Connection;
+use crate::errors::{Failure, OUTCOME_UNKNOWN, TOO_LARGE};
+use crate::routing::Place;
 
 /// The calls since `MULTI`.
 #[derive(Default)]
@@ -36,117 +36,84 @@ impl Transaction {
 
 impl Connection {
     /// Adds a call to the transaction.
-    pub(crate) fn enqueue(&mut self, command: &Command, words: &[&[u8]]) {
+    pub(crate) fn enqueue(&mut self, command: &Command, words: &[&[u8]]) -> Result<(), Failure> {
         let first = self.store().first;
         let transaction = self.transaction.get_or_insert_default();
         if !command.is_stored() || command.has(ALL_PARTITIONS) && first.count > 1 {
-            return self.refuse("ERR Command not allowed inside a transaction");
+            return Err("ERR Command not allowed inside a transaction".into());
         }
-        if let Err(error) = transaction.place.add(first, || command.keys_of(words)) {
-            return self.refuse(error);
-        }
+        transaction.place.add(first, || command.keys_of(words))?;
         transaction.calls.append(&mut Call::of(words).into_bytes());
         if transaction.calls.len() > CALL_BYTES_MAX {
-            return self.refuse(TOO_LARGE);
+            return Err(TOO_LARGE.into());
         }
-        transaction.writes |= writes(command);
+        transaction.writes |= command.may_write();
         if command.name == "select" {
             transaction.database = database(words[1], first.count).ok().or(transaction.database);
         }
         self.reply(&Reply::Status("QUEUED".to_owned()));
+        Ok(())
     }
 
-    pub(crate) fn multi(&mut self) -> Result<Reply, Error> {
+    pub(crate) fn multi(&mut self) -> Reply {
         if self.transaction.is_some() {
-            return Err("ERR MULTI calls can not be nested".to_owned());
+            return Reply::Error("ERR MULTI calls can not be nested".to_owned());
         }
         self.transaction = Some(Transaction::default());
-        Ok(Reply::ok())
+        Reply::ok()
     }
 
-    pub(crate) fn discard(&mut self) -> Result<Reply, Error> {
+    pub(crate) fn discard(&mut self) -> Result<Reply, Failure> {
         self.transaction.take().ok_or("ERR DISCARD without MULTI")?;
-        self.watches.clear();
-        Ok(Reply::ok())
+        Ok(self.unwatch())
     }
 
-    pub(crate) async fn watch(&mut self, words: &[&[u8]]) -> Result<Result<Reply, Error>, Closed> {
+    pub(crate) fn unwatch(&mut self) -> Reply {
+        self.watches.clear();
+        Reply::ok()
+    }
+
+    pub(crate) async fn watch(&mut self, words: &[&[u8]]) -> Result<Reply, Failure> {
         let (first, keys, mut place) = (self.store().first, &words[1..], Place::default());
         if self.transaction.is_some() {
-            return Ok(Err("ERR WATCH inside MULTI is not allowed".to_owned()));
+            return Ok(Reply::Error("ERR WATCH inside MULTI is not allowed".to_owned()));
         }
         if self.watches.len() + keys.len() > WATCHED_MAX {
-            return Ok(Err(format!("ERR a connection watches at most {WATCHED_MAX} keys")));
+            return Err(format!("ERR a connection watches at most {WATCHED_MAX} keys").into());
         }
-        if let Err(error) = place.add(first, || keys.to_vec()) {
-            return Ok(Err(error));
-        }
-        let call = Call::of(words).into_bytes();
-        let stamps = match self
-            .ask([place.partition(first)].into_iter(), (&call, Mode::Single), false)
-            .await?
-            .remove(0)
-            .1
-        {
-            Ok(Outcome::Watched(stamps)) => stamps,
-            Ok(Outcome::Reply(_) | Outcome::Part { .. } | Outcome::Blocked(_)) => {
-                return Ok(Err(OUTCOME_UNKNOWN.to_owned()));
-            }
-            Err(error) => return Ok(Err(error)),
-        };
-        let database = self.database;
-        self.watches.extend(keys.iter().zip(stamps).map(|(key, stamp)| Watch {
-            database,
-            key: key.to_vec(),
-            stamp,
-        }));
-        Ok(Ok(Reply::ok()))
+        place.add(first, || keys.to_vec())?;
+        let (partition, call) = (place.partition(first), Call::of(words).into_bytes());
+        let outcome = self.ask([partition], (&call, Mode::Single), false).await?.remove(0).1;
+        let Outcome::Watched(stamps) = outcome else { return Err(OUTCOME_UNKNOWN.into()) };
+        let watch =
+            |(key, stamp): (&&[u8], _)| Watch { database: self.database, key: key.to_vec(), stamp };
+        self.watches.extend(keys.iter().zip(stamps).map(watch));
+        Ok(Reply::ok())
     }
 
-    pub(crate) async fn exec(&mut self) -> Result<(), Closed> {
-        let Some(mut transaction) = self.transaction.take() else {
-            return {
-                self.refuse("ERR EXEC without MULTI");
-                Ok(())
-            };
-        };
+    pub(crate) async fn exec(&mut self) -> Result<(), Failure> {
+        let Transaction { calls, mut place, writes, database, is_aborted } =
+            self.transaction.take().ok_or("ERR EXEC without MULTI")?;
         let (first, watches) = (self.store().first, std::mem::take(&mut self.watches));
-        if transaction.is_aborted {
-            return {
-                self.refuse("EXECABORT Transaction discarded because of previous errors.");
-                Ok(())
-            };
+        if is_aborted {
+            return Err("EXECABORT Transaction discarded because of previous errors.".into());
         }
-        if let Err(error) =
-            transaction.place.add(first, || watches.iter().map(|it| &it.key[..]).collect())
-        {
-            return {
-                self.refuse(error);
-                Ok(())
-            };
-        }
+        place.add(first, || watches.iter().map(|it| &it.key[..]).collect())?;
         let encode = |it: &Watch| {
             Call::of(&[&[it.database][..], &it.key, &it.stamp.to_be_bytes()]).into_bytes()
         };
-        let calls = watches.iter().flat_map(encode).chain(transaction.calls).collect();
+        let calls = [watches.iter().flat_map(encode).collect(), calls].concat();
         let mode =
             Mode::Transaction { watches: watches.len().try_into().expect("within their limit") };
-        let partition = transaction.place.partition(first);
-        let Some(selected) = transaction.database else {
-            return {
-                let _: () = self.submit(partition, calls, mode, transaction.writes).await;
-                Ok(())
-            };
+        let partition = place.partition(first);
+        let Some(selected) = database else {
+            return self.submit(partition, calls, mode, writes).await;
         };
-        let outcome = self
-            .ask([partition].into_iter(), (&calls, mode), transaction.writes)
-            .await?
-            .remove(0)
-            .1;
-        if matches!(&outcome, Ok(Outcome::Reply(it)) if ![&b"*-1\r\n"[..], b"_\r\n"].contains(&&it.inline.0[..]))
-        {
+        let outcome = self.ask([partition], (&calls, mode), writes).await?.remove(0).1;
+        let is_null = |reply: &[u8]| matches!(reply, b"*-1\r\n" | b"_\r\n");
+        if matches!(&outcome, Outcome::Reply(it) if !is_null(&it.inline.0)) {
             self.database = selected;
         }
-        self.write(partition, Some(outcome)).await
+        self.write(partition, Some(Ok(outcome))).await
     }
 }

@@ -42,6 +42,8 @@ const RULES: &[(Rule, &[&str])] = &[
     (Rule::Own, &["/v1/presence", "/v1/reports", "/v1/users/{user}/relationship"]),
     (Rule::Own, &["/v1/public/posts", "/v1/tags/{tag}/posts", "/v1/trends/*"]),
     (Rule::Staff, &["/metrics", "/v1/moderation/*", "/v1/operator/*"]),
+    // Keys, leases and watches also answer to an access key of the store, as the module `stores` tests.
+    (Rule::Staff, &["/v1/stores*"]),
     (Rule::File, &["/media/*", "/v1/users/{user}/files/*", "/v1/videos/*"]),
     (Rule::Readers, &["/v1/conversations/*", "/v1/polls/*", "/v1/users/{user}/posts/*"]),
     (Rule::Unblocked, &["/v1/users/{user}/*"]),

@@ -7,5 +7,5 @@
 
 mod commands;
 mod failover;
-mod site;
+pub(crate) mod site;
 mod suite;

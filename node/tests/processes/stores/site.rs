@@ -10,21 +10,21 @@ use crate::client::Client;
 use crate::cluster::Cluster;
 
 /// A cluster whose leaders have settled. Its nodes are numbered from 1.
-pub(super) struct Site {
+pub(crate) struct Site {
     pub(super) cluster: Cluster,
     /// Where each node serves the Redis protocol.
     addresses: Vec<String>,
 }
 
 /// A store with an access key.
-pub(super) struct Store {
+pub(crate) struct Store {
     name: &'static str,
     secret: String,
 }
 
 impl Site {
     /// Starts nodes. The store `default` is open to clients without a password.
-    pub(super) fn new(name: &str, nodes: usize) -> Self {
+    pub(crate) fn new(name: &str, nodes: usize) -> Self {
         let stores = ("STORES", r#"{listen = "127.0.0.1:0", open_store = "default"}"#);
         let cluster = Cluster::with(name, nodes, &[stores]);
         cluster.settle();
@@ -41,7 +41,12 @@ impl Site {
 
     /// Creates a durable store.
     pub(super) fn create(&self, name: &'static str, layout: &str) -> Store {
-        let store = json!({ "store": name, "layout": layout, "durability": "durable" });
+        self.create_with(name, json!({ "layout": layout }))
+    }
+
+    /// Creates a store of these fields.
+    pub(crate) fn create_with(&self, name: &'static str, mut store: Value) -> Store {
+        store["store"] = name.into();
         self.operate(Method::POST, "/v1/stores", &store);
         let path = format!("/v1/stores/{name}/access-keys");
         let key = self.operate(Method::POST, &path, &json!({ "label": "tests" }));
@@ -54,7 +59,7 @@ impl Site {
     }
 
     /// The URL of a store at a node.
-    pub(super) fn url(&self, store: &Store, node: usize) -> String {
+    pub(crate) fn url(&self, store: &Store, node: usize) -> String {
         store.url(self.address(node))
     }
 

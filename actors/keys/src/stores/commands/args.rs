@@ -195,11 +195,8 @@ pub fn database(word: &[u8], partitions: u8) -> Result<u8, &'static str> {
 
 /// The error for a call whose subcommand is unknown or has the wrong number of arguments.
 pub fn subcommand_error(words: &[&[u8]]) -> String {
-    let (name, subcommand) =
-        (shown(words[0]).to_uppercase(), shown(words.get(1).unwrap_or(&words[0])));
-    format!(
-        "ERR unknown subcommand or wrong number of arguments for '{subcommand}'. Try {name} HELP."
-    )
+    let name = shown(&words[..words.len().min(2)].join(&b'|')).to_lowercase();
+    format!("ERR unknown subcommand or wrong number of arguments for '{name}' command")
 }
 
 /// The first index and the count of a range of so many elements. Negative indexes count from the end.

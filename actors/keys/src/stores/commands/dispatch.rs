@@ -90,6 +90,11 @@ impl Command {
         self.flags & flag == flag
     }
 
+    /// Whether it is sent as a command, and not as a query.
+    pub fn may_write(&self) -> bool {
+        self.has(WRITES) || self.has(MAY_WRITE)
+    }
+
     /// Whether a partition runs it, and not the connection.
     pub fn is_stored(&self) -> bool {
         self.run.is_some()
@@ -144,7 +149,7 @@ impl Tx<'_> {
     pub(crate) fn call(&mut self, words: &[&[u8]]) -> Reply {
         self.spend(CALL_STEPS.0 + CALL_STEPS.1 * words.len() as u64);
         let answer = self.admit(words).and_then(|(command, run)| {
-            self.session.is_reading = !command.has(WRITES) && !command.has(MAY_WRITE);
+            self.session.is_reading = !command.may_write();
             run(self, &mut Args::new(command.name, words))
         });
         answer.unwrap_or_else(|Error(text)| Reply::Error(text.into_owned()))

@@ -7,9 +7,9 @@ use resp::Reply;
 use super::args::{Answer, Args, Error, NO_KEY, SYNTAX};
 use crate::stores::api::{DATABASES, Signal};
 use crate::stores::partition::rows::{
-    Collection, Consumers, Elements, Groups, ID_BYTES, Pending, Raw, Stored, Value,
+    Collection, Consumers, Elements, Groups, ID_BYTES, Pending, Raw, Stored, Type, Value,
 };
-use crate::stores::partition::tx::Tx;
+use crate::stores::partition::tx::{Tx, row_bytes};
 
 const SAME_OBJECT: &str = "ERR source and destination objects are the same";
 
@@ -109,6 +109,29 @@ pub(super) fn random_key(tx: &mut Tx<'_>, _: &mut Args<'_>) -> Answer {
         }
     }
     Ok(Reply::Null)
+}
+
+/// `MEMORY USAGE`: an estimate from the first rows of a collection.
+pub(super) fn memory(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
+    fn bytes(key: &Raw, row: &impl Stored) -> u64 {
+        let chunks = row.content().1.into_iter().flatten().flat_map(|it| &it.chunks);
+        row_bytes(key, row) as u64 + chunks.map(|it| u64::from(it.bytes)).sum::<u64>()
+    }
+    if !args.flag("usage") {
+        return Err(args.subcommand_error());
+    }
+    let key = args.take()?;
+    let samples = if args.flag("samples") { args.at_least(0, SYNTAX)? } else { 5 };
+    args.end()?;
+    let entry = tx.entry(key);
+    let elements = entry.collection().map_or(0, |it| {
+        let limit = if samples == 0 { usize::MAX } else { samples };
+        let rows = tx.scan::<Elements>(Raw::of(it.id).prefixed(), Order::Up, limit);
+        let mean =
+            rows.iter().map(|(key, row)| bytes(key, row)).sum::<u64>() / rows.len().max(1) as u64;
+        mean * it.count * if it.kind == Type::SortedSet { 2 } else { 1 }
+    });
+    Ok(entry.record.map(|it| bytes(&Raw(key.to_vec()), &it) + elements).into())
 }
 
 pub(super) fn count(tx: &mut Tx<'_>, _: &mut Args<'_>) -> Answer {

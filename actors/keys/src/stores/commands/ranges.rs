@@ -1,6 +1,6 @@
 //! Commands for ranges of sorted sets: by rank, by score, or by name among members of one score.
 
-use std::ops::Bound;
+use std::ops::{Bound, RangeBounds};
 
 use entity::transaction::Order;
 use resp::Reply;
@@ -105,7 +105,15 @@ impl Range<'_> {
             Self::Scores(low, high) => scores(set, low, high),
             Self::Names(Some(low), Some(high)) => {
                 let (first, end) = scores(set, 0, u64::MAX);
-                let bits = by_rank(tx, set, Order::Up, (0, 1))[0].element.number;
+                let [bits, last] = [Order::Up, Order::Down]
+                    .map(|it| by_rank(tx, set, it, (0, 1))[0].element.number);
+                if bits != last {
+                    // Redis leaves this open. The members are in no order of names, so all are looked at.
+                    let all = read(tx, (first, end), order, ALL).into_iter();
+                    let within =
+                        all.filter(|it| RangeBounds::<[u8]>::contains(&(low, high), &it.name[..]));
+                    return within.skip(size(limit.0)).take(size(limit.1)).collect();
+                }
                 let key = |name| score_key(set, bits, name);
                 let from = match low {
                     Bound::Unbounded => first,

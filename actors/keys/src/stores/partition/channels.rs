@@ -15,6 +15,9 @@ use crate::stores::api::{
 /// An item of messages is closed above this, in bytes. One more message fits on top.
 const ITEM_BYTES: usize = 32_000;
 
+/// Most nodes with subscribers: they are in the head.
+const LISTENERS_MAX: usize = 250;
+
 impl Handle<Listen> for Partition {
     fn handle(&mut self, listen: Listen, cx: &mut Cx<'_>) -> Result<Listening, ListenError> {
         let mut tx = Tx::command(self, cx, 0);
@@ -24,7 +27,12 @@ impl Handle<Listen> for Partition {
         let known = tx.head.listeners.extract_if(.., |it| it.id == listen.listener).next();
         let mut listener = match known {
             Some(known) => Listener { until, ..known },
-            None if !listen.is_first || tx.head.is_dropped => return Err(ListenError::Expired),
+            None if !listen.is_first
+                || tx.head.is_dropped
+                || tx.head.listeners.len() == LISTENERS_MAX =>
+            {
+                return Err(ListenError::Expired);
+            }
             None => {
                 let (channels, patterns) = (tx.create(Type::Hash), tx.create(Type::Hash));
                 Listener { id: listen.listener, until, channels, patterns }
@@ -40,7 +48,9 @@ impl Handle<Listen> for Partition {
             let new = (count > 0).then(|| tx.element(&name, Blob::default(), count.into()));
             tx.replace_member(of, &name, old.as_ref(), new.as_ref());
         }
-        tx.head.listeners.push(listener);
+        if listener.channels.count + listener.patterns.count > 0 {
+            tx.head.listeners.push(listener);
+        }
         tx.finish(0);
         Ok(Listening(cx.last::<Messages>()))
     }

@@ -33,7 +33,7 @@ const TURN_MAX: (u64, usize) = (2_000_000, 300_000);
 const ROW_BYTES: usize = 160;
 
 /// How long a chunk stays without a row that holds it, in milliseconds: longer than any request takes.
-const LOOSE_MS: u64 = 15_000;
+const LOOSE_MS: u64 = 30_000;
 
 /// Why a turn is unwound.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -257,7 +257,7 @@ impl<'a> Tx<'a> {
         }
         for (row, sign) in [(new, 1), (old, -1)] {
             let Some(row) = row else { continue };
-            self.count_bytes(sign, (ROW_BYTES + key.0.len() + inline_bytes(row)) as u64);
+            self.count_bytes(sign, row_bytes(key, row) as u64);
             for chunk in row.content().1.into_iter().flatten().flat_map(|it| &it.chunks) {
                 self.hold(chunk.id, sign);
             }
@@ -372,6 +372,11 @@ impl<'a> Tx<'a> {
         self.head.usage.misses += u64::from(std::mem::take(&mut self.reads.misses));
         self.schedule_sweep();
     }
+}
+
+/// What a row takes in memory without its chunks, in bytes.
+pub(crate) fn row_bytes(key: &Raw, row: &impl Stored) -> usize {
+    ROW_BYTES + key.0.len() + inline_bytes(row)
 }
 
 fn inline_bytes(row: &impl Stored) -> usize {

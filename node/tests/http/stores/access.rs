@@ -1,0 +1,95 @@
+//! Operators manage stores; an access key opens one of them, and nothing once it is deleted.
+
+use serde_json::{Value, json};
+
+use super::site::{CLOSED, Site};
+use crate::rig::{Rig, ask, quick};
+
+#[tokio::test]
+async fn operators_create_list_change_and_delete_stores() {
+    let site = Site::start().await;
+    let cases = [
+        ("POST /v1/stores", json!({ "store": "b", "layout": "sharded" }), 201),
+        ("POST /v1/stores", json!({ "store": "a", "durability": "volatile" }), 201),
+        ("POST /v1/stores", json!({ "store": "a" }), 409),
+        ("POST /v1/stores", json!({ "store": "A b" }), 422),
+        ("POST /v1/stores", json!({ "store": "c", "eviction": "lfu" }), 422),
+        ("PUT /v1/stores/a", json!({ "memory_bytes_max": 5 }), 422),
+        ("PUT /v1/stores/b", json!({ "eviction": "lfu" }), 422),
+        ("PUT /v1/stores/a", json!({ "eviction": "lfu" }), 200),
+        ("DELETE /v1/stores/c", Value::Null, 404),
+    ];
+    for (line, body, expected) in cases {
+        assert_eq!(site.operate(line, &body).await.status, expected, "{line} {body}");
+    }
+    let page = site.operate("GET /v1/stores?limit=1", &Value::Null).await.json();
+    assert_eq!((&page["stores"][0]["eviction"], &page["next"]), (&json!("lfu"), &json!("b")));
+
+    let token = site.rig.register("ann").await.token;
+    assert_eq!(site.rig.send(ask("GET /v1/stores").token(&token)).await.status, 404);
+    let key = site.rig.send(ask("GET /v1/stores/a/keys/k").token(&token)).await;
+    assert_eq!(key.code(), "store_access_denied");
+}
+
+#[tokio::test]
+async fn no_store_is_created_before_an_upgrade_is_finalized() {
+    let rig = Rig::of_release_2(&quick()).await;
+    let create = ask("POST /v1/stores").token(&rig.operator).json(r#"{"store":"a"}"#);
+    assert_eq!(rig.send(create).await.code(), "store_upgrade_pending");
+}
+
+#[tokio::test]
+async fn an_access_key_opens_its_store_alone() {
+    let site = Site::start().await;
+    let (one, other) = (site.create("a", json!({})).await, site.create("b", json!({})).await);
+    let forged = other.replace("_b_", "_a_");
+    let cases = [
+        ("GET k", "-NOAUTH"),
+        ("HELLO 3", "-NOAUTH"),
+        (&format!("AUTH {forged}"), "-WRONGPASS"),
+        (&format!("AUTH b {one}"), "-WRONGPASS"),
+        (&format!("AUTH a {one}"), "OK"),
+        ("SET k 1", "OK"),
+        (&format!("AUTH {other}"), "OK"),
+        ("GET k", "nil"),
+        ("RESET", "RESET"),
+        ("GET k", "-NOAUTH"),
+    ];
+    site.stranger().await.check(&cases).await;
+    for secret in [&other, &forged] {
+        let asked = ask("GET /v1/stores/a/keys/k").header(format!("X-Api-Key: {secret}"));
+        assert_eq!(site.rig.send(asked).await.status, 401);
+    }
+
+    let reader = site.key("a", true).await.1;
+    let cases = [
+        ("GET k", "1"),
+        ("SET k 2", "-NOPERM"),
+        ("PUBLISH c m", "-NOPERM"),
+        ("SCRIPT FLUSH", "-NOPERM"),
+        ("EVAL \"return redis.call('del', 'k')\" 0", "-NOPERM"),
+        ("EVAL \"return redis.call('get', 'k')\" 0", "1"),
+    ];
+    site.client(&reader).await.check(&cases).await;
+    let delete = ask("DELETE /v1/stores/a/keys/k").header(format!("X-Api-Key: {reader}"));
+    assert_eq!(site.rig.send(delete).await.code(), "store_read_only");
+}
+
+#[tokio::test]
+async fn connections_end_with_their_key_and_with_their_store() {
+    let (site, mut staying) = Site::with(json!({})).await;
+    let (id, secret) = site.key("a", false).await;
+    let (mut subscriber, mut blocked) = (site.client(&secret).await, site.client(&secret).await);
+    subscriber.check(&[("SUBSCRIBE c", "[subscribe, c, 1]")]).await;
+    blocked.send("BLPOP q 0\r\n").await;
+    staying.await_blocked(1).await;
+
+    site.operate(&format!("DELETE /v1/stores/a/access-keys/{id}"), &Value::Null).await;
+    assert_eq!([subscriber.read().await, blocked.read().await], [CLOSED; 2]);
+    site.stranger().await.check(&[(&format!("AUTH {secret}"), "-WRONGPASS")]).await;
+    staying.check(&[("PUBLISH c m", "0"), ("RPUSH q job", "1"), ("LLEN q", "1")]).await;
+
+    site.operate("DELETE /v1/stores/a", &Value::Null).await;
+    assert_eq!(staying.read().await, CLOSED);
+    site.client(&site.create("a", json!({})).await).await.check(&[("DBSIZE", "0")]).await;
+}

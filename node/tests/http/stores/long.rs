@@ -1,0 +1,63 @@
+//! Values, calls and replies that are longer than a command or a row.
+
+use serde_json::json;
+
+use super::site::Site;
+
+/// A text in which no two chunks are alike.
+fn text(bytes: usize) -> String {
+    let mut text = (0..=bytes / 8).map(|it| format!("{it:08}")).collect::<Vec<_>>().concat();
+    text.truncate(bytes);
+    text
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_long_value_passes_through_every_type_and_is_freed() {
+    let (site, mut client) = Site::with(json!({})).await;
+    let (mut subscriber, long) = (site.other().await, text(130_000));
+    subscriber.check(&[("SUBSCRIBE c", "[subscribe, c, 1]")]).await;
+    let cases: [(&[&str], String); 14] = [
+        (&["SET", "s", &long], "OK".into()),
+        (&["APPEND", "s", "!"], "130001".into()),
+        (&["COPY", "s", "t"], "1".into()),
+        (&["GETDEL", "s"], format!("{long}!")),
+        (&["EVAL", "return redis.call('rpush', 'l', redis.call('get', 't'))", "0"], "1".into()),
+        (&["LMOVE", "l", "m", "LEFT", "LEFT"], format!("{long}!")),
+        (&["HSET", "h", &long, &long], "1".into()),
+        (&["HGETALL", "h"], format!("[{long}, {long}]")),
+        (&["ZADD", "z", "1", &long], "1".into()),
+        (&["ZPOPMIN", "z"], format!("[{long}, 1]")),
+        (&["XADD", "x", "1", "f", &long], "1-0".into()),
+        (&["XRANGE", "x", "-", "+"], format!("[[1-0, [f, {long}]]]")),
+        (&["PUBLISH", "c", &long], "1".into()),
+        (&["UNLINK", "t", "m", "h", "x"], "4".into()),
+    ];
+    for (words, expected) in cases {
+        let reply = client.call(words).await;
+        assert!(reply == expected, "{}: {:.100}", words[0], reply);
+    }
+    assert!(subscriber.read().await == format!("[message, c, {long}]"));
+    site.await_usage("memory_bytes", |it| it < 1_000).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn long_calls_and_replies_of_short_items_are_whole() {
+    let (_site, mut client) = Site::with(json!({})).await;
+    let items: Vec<_> = (0..1_500).map(|it| format!("{it:01000}")).collect();
+    let push: Vec<_> = ["RPUSH", "l"].into_iter().chain(items.iter().map(String::as_str)).collect();
+    assert_eq!(client.call(&push).await, "1500");
+    let all = format!("[{}]", items.join(", "));
+    assert!(client.line("LRANGE l 0 -1").await == all, "in parts");
+    let replies =
+        client.pipeline(["MULTI", "LRANGE l 0 -1", "DEL l", "EXEC"].map(String::from)).await;
+    assert!(replies[3] == format!("[{all}, 1]"), "in chunks");
+}
+
+#[tokio::test]
+async fn insertions_at_one_place_of_a_list_keep_its_order() {
+    let (_site, mut client) = Site::with(json!({})).await;
+    client.line("RPUSH l first last").await;
+    client.pipeline((0..200).map(|it| format!("LINSERT l AFTER first {it}"))).await;
+    let middle: Vec<_> = (0..200).rev().map(|it| it.to_string()).collect();
+    assert_eq!(client.line("LRANGE l 0 -1").await, format!("[first, {}, last]", middle.join(", ")));
+}

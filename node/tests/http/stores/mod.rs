@@ -1,0 +1,17 @@
+//! Key-value stores on one node.
+//!
+//! Covers: `keys`, `lua`, `redis`, `resp`.
+//!
+//! - `site`: a node with the Redis port, and a client of it
+//! - `access`: stores and their access keys; `entries`: keys, transactions and leases over HTTP
+//! - `bad_input`, `long`, `sharded`, `volatile`: the port
+//! - `peer`: random commands, with the replies of a real `redis-server`
+
+mod access;
+mod bad_input;
+mod entries;
+mod long;
+mod peer;
+mod sharded;
+mod site;
+mod volatile;

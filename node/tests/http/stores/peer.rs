@@ -1,0 +1,91 @@
+//! Random commands get the replies that a real `redis-server` gives, and leave no row behind.
+
+use std::process::Stdio;
+
+use chance::Chance;
+use serde_json::json;
+use tokio::net::UnixStream;
+use tokio::process::Command;
+
+use super::site::{Client, Site};
+use crate::rig::folder;
+
+/// Calls, with a key of each type (`L` to `X`) or of any (`K`), a word (`w`), an index (`i`), a count (`n`), a score (`f`), a
+/// bound of scores (`b`), and the id of an entry (`e`). `a|b` is one of both, where `+` stands for a space.
+const CALLS: &str = "SET T|K w |NX|XX|GET|KEEPTTL; GET T; APPEND T w; INCRBY T i; GETRANGE T i i; SETRANGE T n w; STRLEN T; \
+    DEL K; EXISTS K K; TYPE K; RENAME|RENAMENX|COPY K K; EXPIRE K 9000 |NX|XX; PERSIST K; DBSIZE; MGET K K; \
+    LPUSH|RPUSH L w w w; RPUSH L w w w w; LPUSHX L w; LPOP|RPOP L |n; LINSERT L BEFORE|AFTER w w; LREM L i w; LTRIM L n i; \
+    LRANGE L i i; LRANGE L 0 -1; LINDEX L i; LSET L i w; LPOS L w |RANK+i|COUNT+n|MAXLEN+n; LMOVE L L LEFT|RIGHT LEFT|RIGHT; \
+    LMPOP 2 L L LEFT|RIGHT |COUNT+n; SORT L|Z ALPHA |DESC |LIMIT+n+i; \
+    HSET H w w w w; HSETNX H w w; HDEL H w; HGETALL|HKEYS|HVALS|HLEN H; HMGET H w w; HINCRBY H w i; HINCRBYFLOAT H w f; \
+    SADD S w w; SREM S w; SCARD S; SMISMEMBER S w w; SMOVE S S w; SINTERSTORE|SUNIONSTORE|SDIFFSTORE S S S; SORT S ALPHA; \
+    ZADD Z |NX|XX|GT|LT |CH f w f w; ZADD Z f w f w f w; ZINCRBY Z f w; ZREM Z w; ZRANK|ZREVRANK|ZSCORE Z w; ZCOUNT Z b b; \
+    ZRANGE Z i i |REV WITHSCORES; ZRANGE Z b b BYSCORE |REV |LIMIT+n+i; ZPOPMIN|ZPOPMAX Z |n; ZREMRANGEBYSCORE Z b b; \
+    ZREMRANGEBYRANK Z i i; ZUNIONSTORE|ZINTERSTORE Z 2 Z Z|S |WEIGHTS+i+i |AGGREGATE+MAX; ZDIFF 2 Z Z WITHSCORES; \
+    XADD X |MAXLEN+n 1-* w w; XADD X 1-* w w; XDEL X e; XTRIM X MINID e; XRANGE X - e|+ |COUNT+n; XREAD STREAMS X e; \
+    XGROUP CREATE X g 0|$ MKSTREAM; XGROUP DELCONSUMER X g w; XREADGROUP GROUP g w |COUNT+1 STREAMS X >|0; XACK X g e e; \
+    XPENDING X g; XCLAIM X g w 0 e e; XAUTOCLAIM X g w 0 e JUSTID";
+
+fn draw(template: &str, chance: &mut Chance) -> String {
+    let mut words = Vec::new();
+    for part in template.split(' ') {
+        let chosen = *chance.pick(&part.split('|').collect::<Vec<_>>());
+        for word in if chosen == "+" { vec!["+"] } else { chosen.split('+').collect() } {
+            words.push(match word {
+                "K" => {
+                    format!("{}{}", chance.pick(&["T", "L", "H", "S", "Z", "X"]), chance.below(2))
+                }
+                "T" | "L" | "H" | "S" | "Z" | "X" => format!("{word}{}", chance.below(2)),
+                "w" => (*chance.pick(&["a", "b", "c", "dd", "e", "\"\"", "1", "-7"])).to_owned(),
+                "i" => (chance.below(17).cast_signed() - 8).to_string(),
+                "n" => chance.below(6).to_string(),
+                "f" => (*chance.pick(&["0", "1", "-2.5", "3", "0.25"])).to_owned(),
+                "b" => (*chance.pick(&["-inf", "+inf", "0", "(0", "1", "(3"])).to_owned(),
+                "e" => format!("1-{}", chance.below(12)),
+                _ => word.to_owned(),
+            });
+        }
+    }
+    words.join(" ")
+}
+
+/// Of an error only its code counts. Zero has no sign here.
+fn essence(reply: &str) -> String {
+    let is_error = reply.starts_with('-') && reply.contains(' ');
+    if is_error {
+        reply.split(' ').next().unwrap_or_default().to_owned()
+    } else {
+        reply.replace(" -0,", " 0,").replace(" -0]", " 0]")
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replies_are_those_of_redis() {
+    let Some(program) = testkit::tool("REDIS_SERVER") else { return };
+    let socket = folder("stores-peer").join("s");
+    let mut command = Command::new(program);
+    command
+        .args(["--port", "0", "--save", "", "--unixsocket", "s"])
+        .current_dir(socket.parent().unwrap());
+    let _server = command.stdout(Stdio::null()).kill_on_drop(true).spawn().unwrap();
+    testkit::wait_until("redis-server listens", || {
+        std::os::unix::net::UnixStream::connect(&socket).is_ok()
+    });
+    let mut peer = Client::new(UnixStream::connect(&socket).await.unwrap());
+    let (site, mut client) = Site::with(json!({})).await;
+
+    let templates: Vec<_> = CALLS.split("; ").collect();
+    for seed in 0..testkit::by_day_or_night(10, 500) {
+        let mut chance = Chance::of(seed, "commands");
+        let mut calls: Vec<_> = (0..1_000)
+            .map(|_| draw(templates[chance.index(templates.len())], &mut chance))
+            .collect();
+        calls.push("FLUSHALL".to_owned());
+        let (ours, theirs) =
+            (client.pipeline(calls.clone()).await, peer.pipeline(calls.clone()).await);
+        for (at, call) in calls.iter().enumerate() {
+            assert_eq!(essence(&ours[at]), essence(&theirs[at]), "seed {seed}, call {at}: {call}");
+        }
+    }
+    site.await_usage("memory_bytes", |it| it == 0).await;
+}

@@ -1,0 +1,50 @@
+//! A sharded store, for a client that knows nothing of clusters.
+
+use serde_json::json;
+
+use super::site::Site;
+
+#[tokio::test]
+async fn commands_are_forwarded_and_stay_within_a_slot() {
+    let (site, mut client) = Site::with(json!({ "layout": "sharded" })).await;
+    client.pipeline((10..60).map(|it| format!("SET k{it} {it}"))).await;
+    let values = client.pipeline((10..60).map(|it| format!("GET k{it}"))).await;
+    assert_eq!(values, (10..60).map(|it| it.to_string()).collect::<Vec<_>>());
+    assert_eq!(client.line("KEYS k1*").await.matches('k').count(), 10);
+    let (mut cursor, mut scanned) = ("0".to_owned(), 0);
+    for _ in 0..100 {
+        let page = client.line(&format!("SCAN {cursor} COUNT 2")).await;
+        scanned += page.matches('k').count();
+        page[1..page.find(',').unwrap()].clone_into(&mut cursor);
+        if cursor == "0" {
+            break;
+        }
+    }
+    assert_eq!((&*cursor, scanned), ("0", 50));
+
+    let mut subscriber = site.other().await;
+    subscriber.check(&[("SUBSCRIBE c", "[subscribe, c, 1]")]).await;
+    let sha1 = client.line("SCRIPT LOAD \"return redis.call('get', ARGV[1])\"").await;
+    let cases = [
+        ("DBSIZE", "50"),
+        ("MGET k10 k11", "-CROSSSLOT"),
+        ("MGET k10 {k10}b", "[10, nil]"),
+        ("SELECT 1", "-ERR SELECT is not allowed"),
+        (&format!("EVALSHA {sha1} 1 k10 k10"), "10"),
+        (&format!("EVALSHA {sha1} 1 k10 k11"), "-ERR Script attempted to access a non local key"),
+        (&format!("SCRIPT EXISTS {sha1} other"), "[1, 0]"),
+        ("MULTI", "OK"),
+        ("INCR k10", "QUEUED"),
+        ("INCR k11", "-CROSSSLOT"),
+        ("EXEC", "-EXECABORT"),
+        ("PUBLISH c one", "1"),
+        ("EVAL \"redis.call('publish', 'c', 'two')\" 1 k10", "nil"),
+        ("FLUSHALL", "OK"),
+        ("RANDOMKEY", "nil"),
+    ];
+    client.check(&cases).await;
+    assert_eq!(
+        [subscriber.read().await, subscriber.read().await],
+        ["[message, c, one]", "[message, c, two]"]
+    );
+}

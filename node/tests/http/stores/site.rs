@@ -1,0 +1,187 @@
+//! A node with the Redis port, and a client that shows replies as text.
+
+use std::pin::Pin;
+use std::time::Duration;
+
+use gateway::own_port::Stream;
+use serde_json::{Value, json};
+use testkit::TIMEOUT;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::net::TcpStream;
+use tokio::time::{sleep, timeout};
+
+use crate::rig::{Answer, Rig, ask, quick};
+
+/// What [`Client::read`] yields when the server has closed the connection.
+pub(super) const CLOSED: &str = "closed";
+
+pub(super) struct Site {
+    pub(super) rig: Rig,
+    address: String,
+}
+
+pub(super) struct Client(BufReader<Box<dyn Stream>>);
+
+impl Site {
+    pub(super) async fn start() -> Self {
+        let rig = Rig::start(&quick().with("stores", "listen", "127.0.0.1:0")).await;
+        let mut site = Self { rig, address: String::new() };
+        let ports = site.operate("GET /v1/operator/store-ports", &Value::Null).await.json();
+        site.address = ports["ports"][0]["address"].as_str().expect("it is on").into();
+        site
+    }
+
+    /// A node with a store of these fields, and a client of it.
+    pub(super) async fn with(fields: Value) -> (Self, Client) {
+        let site = Self::start().await;
+        let client = site.client(&site.create("a", fields).await).await;
+        (site, client)
+    }
+
+    pub(super) async fn operate(&self, line: &str, body: &Value) -> Answer {
+        let asked = ask(line).token(&self.rig.operator);
+        self.rig.send(if body.is_null() { asked } else { asked.json(body.to_string()) }).await
+    }
+
+    /// Creates a store, and yields the secret of an access key.
+    pub(super) async fn create(&self, name: &str, mut fields: Value) -> String {
+        fields["store"] = name.into();
+        let created = self.operate("POST /v1/stores", &fields).await;
+        assert_eq!(created.status, 201, "{created:?}");
+        self.key(name, false).await.1
+    }
+
+    /// The id and the secret of a new access key.
+    pub(super) async fn key(&self, store: &str, is_read_only: bool) -> (String, String) {
+        let line = format!("POST /v1/stores/{store}/access-keys");
+        let key = self.operate(&line, &json!({ "is_read_only": is_read_only })).await;
+        (key.field("id"), key.field("secret"))
+    }
+
+    pub(super) async fn stranger(&self) -> Client {
+        Client::new(TcpStream::connect(&self.address).await.expect("it listens"))
+    }
+
+    pub(super) async fn client(&self, secret: &str) -> Client {
+        let mut client = self.stranger().await;
+        client.check(&[(&format!("AUTH {secret}"), "OK")]).await;
+        client
+    }
+
+    /// One more client of the store of [`Site::with`].
+    pub(super) async fn other(&self) -> Client {
+        self.client(&self.key("a", false).await.1).await
+    }
+
+    /// Waits until a figure of that store is as wanted.
+    pub(super) async fn await_usage(&self, name: &str, is_wanted: impl Fn(u64) -> bool) {
+        let waiting = async {
+            loop {
+                let store = self.operate("GET /v1/stores/a", &Value::Null).await.json();
+                if store["usage"][name].as_u64().is_some_and(&is_wanted) {
+                    return;
+                }
+                sleep(Duration::from_millis(50)).await;
+            }
+        };
+        assert!(timeout(TIMEOUT, waiting).await.is_ok(), "{name} stays another");
+    }
+}
+
+/// A call in RESP.
+pub(super) fn encode(words: &[impl AsRef<[u8]>]) -> Vec<u8> {
+    let mut bytes = format!("*{}\r\n", words.len()).into_bytes();
+    for word in words.iter().map(AsRef::as_ref) {
+        bytes.extend_from_slice(
+            &[format!("${}\r\n", word.len()).as_bytes(), word, b"\r\n"].concat(),
+        );
+    }
+    bytes
+}
+
+impl Client {
+    pub(super) fn new(stream: impl Stream + 'static) -> Self {
+        Self(BufReader::new(Box::new(stream)))
+    }
+
+    /// Sends bytes, as far as the server takes them.
+    pub(super) async fn send(&mut self, bytes: impl AsRef<[u8]>) {
+        drop(self.0.write_all(bytes.as_ref()).await);
+    }
+
+    pub(super) async fn call(&mut self, words: &[impl AsRef<[u8]>]) -> String {
+        self.send(encode(words)).await;
+        self.read().await
+    }
+
+    /// Sends an inline call.
+    pub(super) async fn line(&mut self, line: &str) -> String {
+        self.send(format!("{line}\r\n")).await;
+        self.read().await
+    }
+
+    /// Sends inline calls at once, and yields their replies.
+    pub(super) async fn pipeline(
+        &mut self,
+        lines: impl IntoIterator<Item = String>,
+    ) -> Vec<String> {
+        let lines: Vec<_> = lines.into_iter().map(|it| it + "\r\n").collect();
+        self.send(lines.concat()).await;
+        let mut replies = Vec::new();
+        for _ in lines {
+            replies.push(self.read().await);
+        }
+        replies
+    }
+
+    /// Checks the reply of each inline call; of an error only the beginning.
+    pub(super) async fn check(&mut self, cases: &[(&str, &str)]) {
+        for (line, expected) in cases {
+            let reply = self.line(line).await;
+            assert!(
+                reply == *expected
+                    || reply.starts_with('-')
+                        && expected.starts_with('-')
+                        && reply.starts_with(expected),
+                "{line}: {reply}"
+            );
+        }
+    }
+
+    /// Waits until so many calls of the store block.
+    pub(super) async fn await_blocked(&mut self, count: usize) {
+        let wanted = format!("blocked_clients:{count}\r");
+        let waiting = async { while !self.line("INFO clients").await.contains(&wanted) {} };
+        assert!(timeout(TIMEOUT, waiting).await.is_ok(), "{wanted}");
+    }
+
+    /// The next reply: a text, a number, `nil`, `-` and an error, or `[a, b]`.
+    pub(super) async fn read(&mut self) -> String {
+        timeout(TIMEOUT, self.reply()).await.expect("it answers").unwrap_or(CLOSED.to_owned())
+    }
+
+    fn reply(&mut self) -> Pin<Box<dyn Future<Output = Option<String>> + Send + '_>> {
+        Box::pin(async {
+            let mut line = String::new();
+            self.0.read_line(&mut line).await.ok()?;
+            let (kind, text) = line.trim_end().split_at_checked(1)?;
+            Some(match (kind, text.parse::<usize>()) {
+                ("$" | "=", Ok(length)) => {
+                    let mut bytes = vec![0; length + 2];
+                    self.0.read_exact(&mut bytes).await.ok()?;
+                    String::from_utf8_lossy(&bytes[..length]).into_owned()
+                }
+                ("*" | "~" | ">" | "%", Ok(count)) => {
+                    let mut items = Vec::new();
+                    for _ in 0..if kind == "%" { 2 * count } else { count } {
+                        items.push(self.reply().await?);
+                    }
+                    format!("[{}]", items.join(", "))
+                }
+                ("$" | "*" | "_", _) => "nil".to_owned(),
+                ("-", _) => format!("-{text}"),
+                _ => text.to_owned(),
+            })
+        })
+    }
+}
