@@ -1,0 +1,224 @@
+//! Pipeline of a connection: the calls of one read are gathered, sent to their lanes together, and answered in their order.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures::FutureExt;
+use gateway::door::Pass;
+use gateway::limiter::Scope;
+use keys::stores::api::{Blob, INLINE_BYTES_MAX, Mode, Outcome, PartitionId, Unit};
+use resp::request::Call;
+use resp::{Protocol, Reply};
+use tokio::sync::oneshot;
+use tokio::time::Instant;
+
+use crate::connection::Connection;
+use crate::errors::{self, Error, Failure, OUTCOME_UNKNOWN};
+use crate::lane::{Job, Order, Outcomes, Work};
+use crate::socket::OUTPUT_BYTES_MAX;
+use crate::store::{DEADLINE, enter};
+
+/// The calls that are not answered yet.
+#[derive(Default)]
+pub(crate) struct Pipeline {
+    owed: Vec<Owed>,
+    works: BTreeMap<PartitionId, Vec<Work>>,
+}
+
+enum Owed {
+    Known(Vec<u8>),
+    /// The next outcome of a partition.
+    Of(PartitionId),
+}
+
+/// The outcomes that are coming from each partition.
+type Sent = Vec<(PartitionId, oneshot::Receiver<Outcomes>)>;
+
+impl Pipeline {
+    /// Whether calls wait to be sent to another partition than this one.
+    pub(crate) fn has_other_than(&self, partition: PartitionId) -> bool {
+        self.works.keys().any(|it| *it != partition)
+    }
+}
+
+impl Connection {
+    /// Answers a call, behind those before it.
+    pub(crate) fn reply(&mut self, reply: &Reply) {
+        if self.pipeline.owed.is_empty() {
+            return reply.write(self.protocol, &mut self.socket.output);
+        }
+        let mut bytes = Vec::new();
+        reply.write(self.protocol, &mut bytes);
+        self.pipeline.owed.push(Owed::Known(bytes));
+    }
+
+    /// Adds a unit to those that [`Connection::settle`] sends and answers.
+    pub(crate) async fn submit(
+        &mut self,
+        partition: PartitionId,
+        calls: Vec<u8>,
+        mode: Mode,
+        writes: bool,
+    ) -> Result<(), Failure> {
+        let work = self.work(partition, calls, mode, writes).await?;
+        self.pipeline.works.entry(partition).or_default().push(work);
+        self.pipeline.owed.push(Owed::Of(partition));
+        Ok(())
+    }
+
+    /// Runs the units that have gathered, and sends all replies that are owed.
+    pub(crate) async fn settle(&mut self) -> Result<(), Failure> {
+        if self.pipeline.owed.is_empty() {
+            return Ok(());
+        }
+        let works = std::mem::take(&mut self.pipeline.works);
+        let ((_pass, sent), mut outcomes) = (self.send(works, None).await, BTreeMap::new());
+        for (partition, coming) in sent {
+            outcomes.insert(partition, coming.await.unwrap_or_default().into_iter());
+        }
+        for owed in std::mem::take(&mut self.pipeline.owed) {
+            match owed {
+                Owed::Known(bytes) => self.socket.output.extend_from_slice(&bytes),
+                Owed::Of(partition) => {
+                    let outcome = outcomes.get_mut(&partition).and_then(Iterator::next);
+                    self.write(partition, outcome).await?;
+                }
+            }
+        }
+        Ok(self.socket.send(OUTPUT_BYTES_MAX).await?)
+    }
+
+    /// Runs a unit on some partitions, behind all others, and yields the outcomes instead of sending them.
+    pub(crate) async fn ask(
+        &mut self,
+        partitions: impl IntoIterator<Item = PartitionId>,
+        (calls, mode): (&[u8], Mode),
+        writes: bool,
+    ) -> Result<Vec<(PartitionId, Outcome)>, Failure> {
+        self.settle().await?;
+        let (mut works, mut outcomes) = (BTreeMap::new(), Vec::new());
+        for partition in partitions {
+            works
+                .insert(partition, vec![self.work(partition, calls.to_vec(), mode, writes).await?]);
+        }
+        let (_pass, sent) = self.send(works, None).await;
+        for (partition, coming) in sent {
+            let outcome = coming.await.ok().and_then(|mut it| it.pop());
+            outcomes.push(
+                outcome
+                    .unwrap_or_else(|| Err(OUTCOME_UNKNOWN.to_owned()))
+                    .map(|it| (partition, it)),
+            );
+        }
+        if writes && outcomes.iter().any(Result::is_ok) && outcomes.iter().any(Result::is_err) {
+            return Err(OUTCOME_UNKNOWN.into());
+        }
+        Ok(outcomes.into_iter().collect::<Result<_, _>>()?)
+    }
+
+    /// Runs a call that may block. It reads on meanwhile, to notice a client that goes.
+    pub(crate) async fn block(
+        &mut self,
+        partition: PartitionId,
+        call: Call,
+        writes: bool,
+    ) -> Result<(), Failure> {
+        self.settle().await?;
+        let work = self.work(partition, call.into_bytes(), Mode::Single, writes).await?;
+        let interest = Arc::new(());
+        let (_pass, mut sent) = self.send([(partition, vec![work])].into(), Some(&interest)).await;
+        let (_, mut coming) = sent.remove(0);
+        loop {
+            tokio::select! {
+                biased;
+                outcomes = &mut coming => return self.write(partition, outcomes.ok().and_then(|mut it| it.pop())).await,
+                waited = self.wait() => if waited.is_err() { break },
+            }
+        }
+        drop(interest);
+        self.store().order(partition, Order::Abandoned);
+        // A pop that is under way while the node stops still reaches its client.
+        if let Some(outcome @ Ok(_)) = coming.await.ok().and_then(|mut it| it.pop()) {
+            self.write(partition, Some(outcome)).await?;
+        }
+        Err(Failure::Closed)
+    }
+
+    async fn work(
+        &mut self,
+        partition: PartitionId,
+        calls: Vec<u8>,
+        mode: Mode,
+        writes: bool,
+    ) -> Result<Work, Failure> {
+        let calls = if calls.len() <= INLINE_BYTES_MAX {
+            Blob::inline(calls)
+        } else {
+            Box::pin(self.stage(partition, &calls)).await?
+        };
+        let is_read_only = self.grant.as_ref().is_none_or(|it| it.is_read_only);
+        let is_resp3 = self.protocol == Protocol::Resp3;
+        let unit = Unit { calls, mode, database: self.database, is_resp3, is_read_only };
+        Ok(Work { unit, writes: writes && !is_read_only, error: None })
+    }
+
+    /// Stores long calls. That may take longer than their client waits, and one that has gone will send them again.
+    async fn stage(&mut self, partition: PartitionId, calls: &[u8]) -> Result<Blob, Failure> {
+        self.settle().await?;
+        let began = Instant::now();
+        let blob = self.store().backend.stage(partition, calls).await?;
+        if began.elapsed() > DEADLINE / 4 {
+            self.socket.receive().now_or_never().transpose()?;
+        }
+        Ok(blob)
+    }
+
+    /// Sends works to their lanes, as one request to the rate limits.
+    async fn send(
+        &mut self,
+        works: BTreeMap<PartitionId, Vec<Work>>,
+        interest: Option<&Arc<()>>,
+    ) -> (Option<Pass>, Sent) {
+        let (deadline, secret) =
+            (Instant::now() + DEADLINE, self.grant.as_ref().and_then(|it| it.secret.as_deref()));
+        let pass = enter(&self.server.gateway, &self.visitor, secret, Scope::All).await;
+        self.store().await_subscriptions(deadline).await;
+        let mut sent = Vec::new();
+        for (partition, works) in works {
+            let (mut job, outcomes) = Job::new(works, deadline, interest.map(Arc::downgrade));
+            if let Err(problem) = &pass {
+                job.fail(&errors::of_problem(problem));
+            }
+            self.store().order(partition, Order::Run(job));
+            sent.push((partition, outcomes));
+        }
+        (pass.ok(), sent)
+    }
+
+    /// Sends the reply of an outcome. There is none if its lane has panicked.
+    pub(crate) async fn write(
+        &mut self,
+        partition: PartitionId,
+        outcome: Option<Result<Outcome, Error>>,
+    ) -> Result<(), Failure> {
+        let written = match outcome {
+            Some(Ok(Outcome::Reply(reply))) if reply.chunks.is_empty() => {
+                self.socket.output.extend_from_slice(&reply.inline.0);
+                return Ok(());
+            }
+            Some(Ok(Outcome::Reply(reply))) => {
+                self.socket.send(OUTPUT_BYTES_MAX).await?;
+                let backend = Arc::clone(&self.store().backend);
+                Box::pin(backend.fetch(partition, &reply, &mut self.socket.output)).await
+            }
+            Some(Err(error)) => Err(error),
+            Some(Ok(Outcome::Part { .. } | Outcome::Blocked(_) | Outcome::Watched(_))) | None => {
+                Err(OUTCOME_UNKNOWN.to_owned())
+            }
+        };
+        if let Err(error) = written {
+            Reply::Error(error).write(self.protocol, &mut self.socket.output);
+        }
+        Ok(())
+    }
+}
