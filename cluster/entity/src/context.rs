@@ -63,7 +63,7 @@ impl<'a, E: Entity> Context<'a, E> {
         self.transaction.settings().get::<S>()
     }
 
-    /// The same context, for a value that has to own it.
+    /// Lends this context to a value that has to own one.
     pub fn reborrow(&mut self) -> Context<'_, E> {
         Context::new(self.transaction.reborrow())
     }

@@ -1,7 +1,7 @@
 //! Registry of entity kinds, type-erased for the executor.
 
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bytes::Bytes;
@@ -43,11 +43,10 @@ impl Registry {
     fn insert(&mut self, family: Family) {
         assert_ne!(family.tag, 0, "{}: tag 0 is reserved for the shard itself", family.name);
         let unique = |tags: Vec<u16>| {
-            let mut sorted = tags.clone();
-            sorted.sort_unstable();
-            sorted.dedup();
-            sorted.len() == tags.len()
+            let count = tags.len();
+            BTreeSet::from_iter(tags).len() == count
         };
+        let tags = |entries: &[Entry]| entries.iter().map(|it| it.tag).collect();
         assert!(unique(tags(&family.commands)), "{}: a command's tag is used twice", family.name);
         assert!(unique(tags(&family.queries)), "{}: a query's tag is used twice", family.name);
         let tables = family.tables.iter().map(|it| u16::from(it.tag)).collect();
@@ -65,10 +64,6 @@ impl Registry {
     pub fn kinds(&self) -> impl Iterator<Item = &Family> {
         self.kinds.values()
     }
-}
-
-fn tags(entries: &[Entry]) -> Vec<u16> {
-    entries.iter().map(|it| it.tag).collect()
 }
 
 /// One kind: a table of functions.

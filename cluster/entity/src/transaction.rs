@@ -281,8 +281,14 @@ impl<'a> Transaction<'a> {
         if !self.effects.is_bulk {
             stop_above(ROWS_WRITTEN_MAX, self.effects.rows.len() + 1, Limit::RowsWritten);
         }
-        self.charge(self.scope.key.len() + key.len() + row.as_ref().map_or(0, Bytes::len));
-        self.effects.rows.insert(key, row);
+        let key_bytes = self.scope.key.len() + key.len();
+        let bytes = |row: &Option<Bytes>| key_bytes + row.as_ref().map_or(0, Bytes::len);
+        let added = bytes(&row);
+        // Of several writes of a row only the last one is recorded.
+        if let Some(replaced) = self.effects.rows.insert(key, row) {
+            self.effects.bytes -= bytes(&replaced) + EFFECT_BYTES;
+        }
+        self.charge(added);
     }
 
     pub(crate) fn scan(

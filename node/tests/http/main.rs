@@ -1,5 +1,4 @@
 //! A node tested through its HTTP interface: a real server, real sockets, real shards on disk.
-//!
 //! `./dev check` runs a module when the service or crate of its name has changed, or one that its line `Covers:` names.
 
 mod access;

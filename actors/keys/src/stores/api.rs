@@ -54,6 +54,7 @@ contract! {
             4: Sweep -> (),
             #[frees_space]
             5: DropPartition -> (),
+            #[frees_space]
             6: CountReads -> (),
             7: Ready -> (),
             #[frees_space]
@@ -233,6 +234,6 @@ pub struct ReadUsage {}
 pub struct PartitionUsage {
     /// In all.
     pub usage: StoreUsage,
-    /// Keys, and keys with an expiry, in each of at most [`DATABASES`].
+    /// Keys, and keys with an expiry, in each database: at most 16.
     pub databases: Vec<(u64, u64)>,
 }

@@ -14,6 +14,7 @@ pub const SLOTS: u16 = 16_384;
 #[data]
 #[derive(Copy, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend("examples" = ["0000000000000g000000000001.3.16"]))]
 pub struct PartitionId {
     /// Whether its keys are in the leader's memory alone.
     pub is_volatile: bool,

@@ -180,6 +180,10 @@ impl Hub {
     async fn hear(&mut self, event: Option<Event>) {
         match event {
             Some(Event::Begin(offset)) => self.position = Some(offset),
+            // The deadline of an order has ended the wait for the chunks of an item.
+            Some(Event::Item(offset, _)) if self.position.is_some_and(|it| it.0 + 1 < offset.0) => {
+                self.lose()
+            }
             Some(Event::Item(offset, bytes)) => match self.fetch(&bytes).await {
                 Some(messages) => {
                     self.position = Some(offset);

@@ -1,4 +1,4 @@
-//! What clients ask about their server: `INFO`, `CONFIG`, `COMMAND` and `WAIT`.
+//! Introspection commands: `INFO`, `CONFIG`, `COMMAND` and `WAIT`.
 
 use std::sync::Arc;
 

@@ -13,7 +13,7 @@
 //! | `routing` | partition of a call; commands for all partitions |
 //! | `subscriptions` | `SUBSCRIBE` and its relatives |
 //! | `info`, `topology` | `INFO`, `CONFIG`, `COMMAND`; `CLUSTER` |
-//! | `store` | what the connections of a node to one store share |
+//! | `store` | shared state of the connections to one store |
 //! | `lane`, `waiters` | batches to one partition; its blocked calls |
 //! | `chunks` | long calls and replies |
 //! | `hub` | the subscribers of a node |

@@ -1,4 +1,4 @@
-//! What the connections of a node to one store share. Its tasks end with the last of them.
+//! Shared state of the connections of a node to one store. Its tasks end with the last of them.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;

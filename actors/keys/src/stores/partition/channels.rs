@@ -87,6 +87,7 @@ impl Tx<'_> {
             if !is_hub && !message.chunks.is_empty() {
                 Interrupt::TooLarge.raise();
             }
+            self.published_bytes += channel.len() + message.size();
             self.published.push((Binary(channel.to_vec()), message));
         }
         receivers

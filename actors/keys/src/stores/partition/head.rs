@@ -28,8 +28,8 @@ pub struct Partition {
     pub(crate) next_deadline: Option<u64>,
     /// No garbage is due before this.
     pub(crate) next_garbage: Option<u64>,
-    /// The earliest wake-up that is set.
-    pub(crate) wakes_at: Option<u64>,
+    /// The wake-ups that are set, the earliest last.
+    pub(crate) wake_ups: Vec<u64>,
     /// Whether a call has ever blocked. Signals cost nothing until then.
     pub(crate) is_awaited: bool,
     /// Whether a missing key has ever been watched. [`Creations`] cost nothing until then.

@@ -155,7 +155,7 @@ pub(crate) struct Collection {
 #[data]
 #[derive(Copy, Default, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
-#[schemars(with = "String")]
+#[schemars(inline, extend("examples" = ["7-1"]))]
 pub(crate) struct Position(pub(crate) u128);
 
 /// An element of a collection.

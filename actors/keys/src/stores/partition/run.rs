@@ -93,13 +93,11 @@ impl Tx<'_> {
         if self.head.is_dropped {
             return Err(BatchError::Dropped);
         }
-        let mut outcomes = Vec::with_capacity(batch.units.len());
-        let ran = Interrupt::catch(|| self.run_units(batch, skip_bytes, &mut outcomes));
+        let (mut outcomes, mut unit) = (Vec::with_capacity(batch.units.len()), 0);
+        let ran = Interrupt::catch(|| self.run_units(batch, skip_bytes, &mut outcomes, &mut unit));
         let Err(interrupt) = ran else {
             return Ok(Ran { outcomes, signals: self.signals, reads: self.reads });
         };
-        let unit = outcomes.len().min(batch.units.len().saturating_sub(1));
-        let unit = unit.try_into().expect("a batch fits into a command");
         Err(match interrupt {
             Interrupt::Writes => BatchError::Writes,
             Interrupt::Locked => BatchError::Locked { unit },
@@ -111,7 +109,14 @@ impl Tx<'_> {
         })
     }
 
-    fn run_units(&mut self, batch: &Batch, skip_bytes: usize, outcomes: &mut Vec<Outcome>) {
+    /// `last` is the index of the last unit that has begun, which is the one that a limit is due to.
+    fn run_units(
+        &mut self,
+        batch: &Batch,
+        skip_bytes: usize,
+        outcomes: &mut Vec<Outcome>,
+        last: &mut u32,
+    ) {
         if self.id.is_volatile {
             self.change().budget = batch.budget;
             self.sweep();
@@ -119,15 +124,19 @@ impl Tx<'_> {
         let enough = if self.is_query() { ANSWER_BYTES.1 } else { REPLY_BYTES.1 };
         let (is_disk_full, mut bytes) = (self.is_full, 0);
         self.make_room();
-        for unit in &batch.units {
+        for (index, unit) in (0..).zip(&batch.units) {
             if bytes > enough || self.is_long() {
                 break;
             }
+            *last = index;
             let outcome = match self.run_unit(unit) {
                 Ok(reply) => self.encode(&reply, bytes, skip_bytes),
                 Err(outcome) => outcome,
             };
             bytes += size(&outcome);
+            if !self.is_query() && bytes > REPLY_BYTES.0 {
+                Interrupt::TooLarge.raise();
+            }
             outcomes.push(outcome);
             self.is_full = is_disk_full;
             self.make_room();
@@ -196,9 +205,6 @@ impl Tx<'_> {
         }
         if used_bytes + reply.size() > REPLY_BYTES.0 {
             reply = reply.spill(SPILLED_BYTES_MAX, &mut |it| Some(self.chunk(it)));
-        }
-        if used_bytes + reply.size() > REPLY_BYTES.0 {
-            Interrupt::TooLarge.raise();
         }
         Outcome::Reply(reply)
     }

@@ -1,4 +1,4 @@
-//! Sweep: removes expired keys and garbage, a turn at a time. A durable partition has one wake-up for the earliest of them.
+//! Sweep: removes expired keys and garbage, a turn at a time. A durable partition wakes itself for the earliest of them.
 //! A volatile one has no wake-ups, and sweeps before each batch.
 
 use entity::transaction::Order;
@@ -15,8 +15,8 @@ use crate::stores::api::{Binary, DATABASES, DropPartition, Sweep};
 /// Sweeps begin at multiples of this, in milliseconds, so that keys which expire one after the other share a record.
 const PERIOD_MS: u64 = 100;
 
-/// Longest time until a wake-up, in milliseconds. They are never cancelled, so distant ones would pile up.
-const WAKE_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
+/// Longest time until a wake-up, in milliseconds: about a day.
+const WAKE_MS_MAX: u64 = 1 << 26;
 
 /// Most bytes of loose chunks in a volatile partition. Above it they are removed early, and their readers try again.
 const LOOSE_BYTES_MAX: u64 = 64 << 20;
@@ -27,7 +27,7 @@ impl Handle<Sweep> for Partition {
     fn handle(&mut self, _: Sweep, cx: &mut Cx<'_>) -> Result<(), Never> {
         let mut tx = Tx::command(self, cx, 0);
         let now = tx.now;
-        tx.head.wakes_at.take_if(|it| *it <= now || tx.id.is_volatile);
+        tx.head.wake_ups.retain(|it| *it > now && !tx.id.is_volatile);
         tx.sweep();
         tx.finish(0);
         Ok(())
@@ -141,6 +141,9 @@ impl Tx<'_> {
 
     /// Sets a wake-up for the next sweep, unless an earlier one is set. A volatile partition goes on with what is due by
     /// a message to itself.
+    ///
+    /// Wake-ups are never cancelled. Each is set a power of two ahead, so a nearer one at least halves the distance, and a
+    /// few dozen are set at most.
     pub(super) fn schedule_sweep(&mut self) {
         let (id, now) = (self.id, self.now);
         let Some(due) = self.head.next_deadline.into_iter().chain(self.head.next_garbage).min()
@@ -148,12 +151,16 @@ impl Tx<'_> {
             return;
         };
         let is_behind = (due <= now || self.head.is_dropped && id.is_volatile) && self.is_long();
-        let at = due.clamp(now + 1, now + WAKE_MS_MAX).next_multiple_of(PERIOD_MS);
-        let at = if is_behind { now } else { at };
-        if self.head.wakes_at.is_some_and(|it| it <= at) || id.is_volatile && !is_behind {
+        let ahead = due.saturating_sub(now).clamp(1, WAKE_MS_MAX);
+        let round =
+            |ahead: u64| if is_behind { now } else { (now + ahead).next_multiple_of(PERIOD_MS) };
+        let is_set =
+            self.head.wake_ups.last().is_some_and(|it| *it <= round(ahead) || ahead == WAKE_MS_MAX);
+        if is_set || id.is_volatile && !is_behind {
             return;
         }
-        self.head.wakes_at = Some(at);
+        let at = round(1 << ahead.ilog2());
+        self.head.wake_ups.push(at);
         if id.is_volatile {
             self.cx().send(&id, &Sweep {});
         } else {

@@ -20,7 +20,7 @@ use crate::stores::api::{
 /// their threads with Raft.
 pub(crate) const STEPS_MAX: u64 = 20_000_000;
 
-/// Steps for reading a row by its key, and for each row of a scan.
+/// Steps for reading a row by its key, and for each row that is scanned or written.
 const ROW_STEPS: (u64, u64) = (250, 80);
 
 /// Bytes that are read or copied in a step.
@@ -96,6 +96,8 @@ pub(crate) struct Tx<'a> {
     known: BTreeMap<Vec<u8>, u64>,
     pub(crate) signals: Vec<Signal>,
     pub(crate) published: Vec<(Binary, Blob)>,
+    /// What those add to the effects when the turn ends.
+    pub(crate) published_bytes: usize,
     pub(crate) reads: CountReads,
     /// Set by a call that waits.
     pub(crate) blocked: Option<Blocked>,
@@ -155,6 +157,7 @@ impl<'a> Tx<'a> {
             known: BTreeMap::new(),
             signals: Vec::new(),
             published: Vec::new(),
+            published_bytes: 0,
             reads: CountReads::default(),
             blocked: None,
         }
@@ -194,7 +197,8 @@ impl<'a> Tx<'a> {
 
     /// Whether the turn has done so much that further work should wait for the next one.
     pub(crate) fn is_long(&self) -> bool {
-        self.spent + STEPS_MAX - self.steps > TURN_MAX.0 || self.view().effects_bytes() > TURN_MAX.1
+        let bytes = self.view().effects_bytes() + self.published_bytes;
+        self.spent + STEPS_MAX - self.steps > TURN_MAX.0 || bytes > TURN_MAX.1
     }
 
     pub(crate) fn spend(&mut self, steps: u64) {
@@ -251,6 +255,7 @@ impl<'a> Tx<'a> {
         old: Option<&T::Row>,
         new: Option<&T::Row>,
     ) {
+        self.spend(ROW_STEPS.1);
         match new {
             Some(row) => self.cx().put::<T>(key, row),
             None => self.cx().remove::<T>(key),

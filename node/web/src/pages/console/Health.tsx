@@ -116,8 +116,11 @@ export const Health = ({ status, onLook }: { status: Status; onLook: () => void 
   );
 };
 
-export const cacheOf = ({ cache: { hits, misses, memory_bytes, disk_bytes } }: Status) =>
-  texts.value.cache(number(hits), number(misses), bytes(memory_bytes), bytes(disk_bytes));
+export const cacheOf = ({ cache: { hits, misses, memory_bytes, disk_bytes, shared } }: Status) =>
+  texts.value.cache(number(hits), number(misses), bytes(memory_bytes), bytes(disk_bytes)) +
+  (shared
+    ? texts.value.sharedCache(shared.is_up, number(shared.hits), number(shared.misses), number(shared.errors))
+    : '');
 
 export const Totals = ({ status: { totals } }: { status: Status }) => (
   <dl class="totals" aria-describedby="over-time">

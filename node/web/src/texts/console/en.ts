@@ -73,6 +73,8 @@ export const en = {
 
   cache: (hits: string, misses: string, memory: string, disk: string) =>
     `Edge cache of this node: hits ${hits}, misses ${misses}, memory ${memory}, disk ${disk}.`,
+  sharedCache: (isUp: boolean, hits: string, misses: string, errors: string) =>
+    ` Shared cache: ${isUp ? 'connected' : 'not connected'}, hits ${hits}, misses ${misses}, errors ${errors}.`,
 
   store: (space: string, blobs: string, damaged: string, at: string) =>
     `Blob store at its last check (${at}): ${space}, blobs ${blobs}, damaged ${damaged}.`,

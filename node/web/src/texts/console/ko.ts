@@ -68,6 +68,8 @@ export const ko: Texts = {
 
   cache: (hits, misses, memory, disk) =>
     `이 노드의 에지 캐시: 적중 ${hits}, 실패 ${misses}, 메모리 ${memory}, 디스크 ${disk}.`,
+  sharedCache: (isUp, hits, misses, errors) =>
+    ` 공유 캐시: ${isUp ? '연결됨' : '연결 안 됨'}, 적중 ${hits}, 실패 ${misses}, 오류 ${errors}.`,
 
   store: (space, blobs, damaged, at) =>
     `마지막 검사(${at}) 때의 블롭 저장소: ${space}, 블롭 ${blobs}, 손상 ${damaged}.`,
