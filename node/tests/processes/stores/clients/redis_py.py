@@ -11,7 +11,8 @@ from urllib.parse import urlsplit
 
 import redis
 from redis.backoff import NoBackoff
-from redis.exceptions import AuthenticationError, ClusterCrossSlotError, LockNotOwnedError, ResponseError, WatchError
+from redis.exceptions import AuthenticationError, ClusterCrossSlotError, LockNotOwnedError
+from redis.exceptions import ResponseError, TryAgainError, WatchError
 from redis.retry import Retry
 
 sharded_url, url, other_url = sys.argv[1:]
@@ -130,12 +131,22 @@ def channels(one, other):
     until(lambda: one.publish("news", "to nobody") == 0)
 
 
+def is_in_time(call):
+    """A busy machine can take longer for a call than a node waits before it answers."""
+    try:
+        call()
+    except ResponseError as error:
+        assert isinstance(error, TryAgainError) or "outcome unknown" in str(error), error
+        print(error, file=sys.stderr)
+        return False
+    return True
+
+
 def largest_value():
     one, other = redis.from_url(url, **STRICT), redis.from_url(other_url, **STRICT)
     value = random.Random(0).randbytes(VALUE_BYTES_MAX)
-    one.set("large", value)
-    same(other.strlen("large"), VALUE_BYTES_MAX)
-    assert other.get("large") == value
+    until(lambda: is_in_time(lambda: one.set("large", value)))
+    until(lambda: is_in_time(lambda: same(other.get("large") == value, True)))
 
 
 def passwords():
@@ -163,7 +174,8 @@ def cluster():
     plain = redis.from_url(sharded_url, **STRICT)
     same([plain.get(it) for it in list(values)[:20]], list(values.values())[:20])
     refused(ClusterCrossSlotError, "", plain.mget, "key:1", "key:2")
-    same(client.dbsize(target_nodes=client.PRIMARIES), plain.dbsize())
+    # Unlike in Redis Cluster, every node counts the whole store.
+    same(plain.dbsize(), len(values) + 2)
 
 
 for protocol in (2, 3):
