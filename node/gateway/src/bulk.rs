@@ -146,7 +146,8 @@ impl Bulk {
 
     async fn serve(&self, number: u64, line: &Bytes) -> Result<Box<RawValue>, Problem> {
         let Self { gateway, endpoint, arrival, caller, visitor, head, parts, key } = self;
-        let input = endpoint.input(parts.iter().cloned(), "", line)?;
+        let mut input = endpoint.input(parts.iter().cloned(), "", line)?;
+        input.fields.extend(endpoint.header_fields(&head.headers));
         // The request has counted as one already.
         let scope = if number == 1 { Scope::Input } else { Scope::All };
         let (target, access) = (endpoint.target(&input), endpoint.route.access);

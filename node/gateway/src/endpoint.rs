@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 
 use crate::door::Target;
 use crate::fields::{Fields, Shape, shape};
+use crate::idempotency::{SentKey, sent_key};
 use crate::json;
 use crate::open_schemas::open;
 use crate::paging::Paging;
@@ -78,6 +79,14 @@ impl Endpoint {
             Some(((*field).to_owned(), Value::String(text)))
         };
         self.route.headers.iter().filter_map(field).collect()
+    }
+
+    /// The `Idempotency-Key` of a request. Clients with different API keys do not share theirs.
+    pub(crate) fn sent_key(&self, headers: &HeaderMap) -> Result<Option<SentKey>, Problem> {
+        let header = self.route.headers.iter().find(|it| it.0.eq_ignore_ascii_case("x-api-key"));
+        let key = sent_key(headers)?;
+        let Some(api_key) = header.and_then(|it| headers.get(it.0)) else { return Ok(key) };
+        Ok(key.map(|it| it.under(api_key.as_bytes())))
     }
 
     /// A request to it, as rate limits see it.

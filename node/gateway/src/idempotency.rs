@@ -24,6 +24,8 @@ pub struct SentKey {
     plain: String,
     /// As it came, if it had quotes.
     quoted: Option<String>,
+    /// Stands before it: whose it is, if the caller does not say that.
+    owner: String,
 }
 
 /// The key of a request, with what it is compared with.
@@ -72,7 +74,11 @@ pub fn sent_key(headers: &HeaderMap) -> Result<Option<SentKey>, Problem> {
     let text = first.to_str().ok().filter(|_| given.next().is_none()).unwrap_or_default();
     let plain = unquoted(text);
     let quoted = plain.is_some().then(|| text.to_owned());
-    Ok(Some(SentKey { plain: checked_key(plain.as_deref().unwrap_or(text))?, quoted }))
+    Ok(Some(SentKey {
+        plain: checked_key(plain.as_deref().unwrap_or(text))?,
+        quoted,
+        owner: String::new(),
+    }))
 }
 
 /// The key in quotes, as a string of structured fields has them (RFC 9651, 4.2.5): this is how the draft of the header
@@ -94,7 +100,13 @@ impl SentKey {
     /// The key of a line of a bulk request.
     pub(crate) fn line(&self, number: u64) -> Result<Self, Problem> {
         let quoted = self.quoted.as_ref().map(|it| format!("{it}/{number}"));
-        Ok(Self { plain: checked_key(&format!("{}/{number}", self.plain))?, quoted })
+        let plain = checked_key(&format!("{}/{number}", self.plain))?;
+        Ok(Self { plain, quoted, owner: self.owner.clone() })
+    }
+
+    /// The key among those of an API key that the operation checks itself.
+    pub(crate) fn under(self, api_key: &[u8]) -> Self {
+        Self { owner: hex(&sha256(api_key)) + " ", ..self }
     }
 
     /// The key of a request. Earlier releases took quotes for a part of it: a request that came to one of them has the
@@ -110,8 +122,8 @@ impl SentKey {
         fingerprint: [u8; DIGEST_BYTES],
     ) -> Result<IdempotencyKey, Problem> {
         let key = |text: &str| {
-            let (scope, text) = (scope(caller, text), text.to_owned());
-            IdempotencyKey { scope, text, fingerprint }
+            let text = [&self.owner, text].concat();
+            IdempotencyKey { scope: scope(caller, &text), text, fingerprint }
         };
         if let Some(before) = self.quoted.as_deref().map(key)
             && driver.knows(caller, &before).await?
@@ -216,7 +228,7 @@ mod tests {
             let Ok(value) = HeaderValue::from_bytes(bytes) else { return };
             let headers = HeaderMap::from_iter([(HEADER.parse().expect("a name"), value)]);
             if let Ok(key) = sent_key(&headers) {
-                let SentKey { plain, quoted } = key.expect("there is a header");
+                let SentKey { plain, quoted, .. } = key.expect("there is a header");
                 assert_eq!(quoted.as_ref().unwrap_or(&plain).as_bytes(), bytes);
                 assert!((1..=KEY_CHARS_MAX).contains(&plain.len()));
             }

@@ -18,7 +18,7 @@ use crate::bulk::Bulk;
 use crate::compression::Compression;
 use crate::door::{Credentials, Entry};
 use crate::endpoint::Endpoint;
-use crate::idempotency::{IdempotencyKey, fingerprint, sent_key};
+use crate::idempotency::{IdempotencyKey, fingerprint};
 use crate::limiter::{Scope, Visitor};
 use crate::middleware::Arrival;
 use crate::problem::{NOT_FOUND, late, respond};
@@ -66,7 +66,7 @@ async fn attempt(
             caller,
             visitor: Visitor::of(&head).without_headers(),
             parts: parts.collect(),
-            key: sent_key(&head.headers)?,
+            key: endpoint.sent_key(&head.headers)?,
             head,
         };
         return Ok(bulk.respond(body));
@@ -122,7 +122,7 @@ async fn idempotency_key(
     if endpoint.route.method == Method::Get {
         return Ok(None);
     }
-    let Some(key) = sent_key(&head.headers)? else { return Ok(None) };
+    let Some(key) = endpoint.sent_key(&head.headers)? else { return Ok(None) };
     let fingerprint = fingerprint(&head.method, &head.uri, body);
     key.of(&gateway.driver, caller, fingerprint).await.map(Some)
 }

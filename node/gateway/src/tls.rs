@@ -213,8 +213,10 @@ mod tests {
         let (stream, server) = pair().await;
         let name = ServerName::try_from("localhost").unwrap();
         let connector = TlsConnector::from(Arc::new(client));
-        let (client, greeted) =
-            tokio::join!(connector.connect(name, stream), tls.greet(server, ELSEWHERE, PLAIN_REFUSED));
+        let (client, greeted) = tokio::join!(
+            connector.connect(name, stream),
+            tls.greet(server, ELSEWHERE, PLAIN_REFUSED)
+        );
         let (Ok(mut client), Ok(Greeted::Secured(mut server))) = (client, greeted) else {
             return false;
         };

@@ -165,7 +165,17 @@ impl Serving {
         let workers = Pool::start(&running.client(), workers);
         let workers = workers.map_err(|error| LaunchError::Io("threads".to_owned(), error))?;
         let operator = OperatorToken::of(secret);
-        Ok(Self { running, router, batcher, connections, workers, operator, number, nodes, _lock: lock })
+        Ok(Self {
+            running,
+            router,
+            batcher,
+            connections,
+            workers,
+            operator,
+            number,
+            nodes,
+            _lock: lock,
+        })
     }
 
     /// The operator token.

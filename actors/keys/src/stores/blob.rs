@@ -13,7 +13,7 @@ pub const INLINE_BYTES_MAX: usize = 24_000;
 /// Longest chunk, in bytes: it has to fit into a command and into a row.
 pub const CHUNK_BYTES_MAX: usize = 60_000;
 
-/// Bytes, at most a row of them. As text, those that are not printable ASCII are percent-encoded.
+/// Bytes, at most a row of them. Its text fits into a URL as it is: other bytes are `~` and two hexadecimal digits.
 #[data]
 #[derive(Default, Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
@@ -140,8 +140,10 @@ fn count(bytes: &[u8]) -> u32 {
 impl fmt::Display for Binary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|byte| match byte {
-            b' '..=b'~' if *byte != b'%' => write!(f, "{}", char::from(*byte)),
-            _ => write!(f, "%{byte:02x}"),
+            b'0'..=b':' | b'A'..=b'Z' | b'a'..=b'z' | b'-' | b'.' | b'_' => {
+                write!(f, "{}", char::from(*byte))
+            }
+            _ => write!(f, "~{byte:02x}"),
         })
     }
 }
@@ -150,12 +152,12 @@ impl FromStr for Binary {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let mut parts = text.split('%');
+        let mut parts = text.split('~');
         let mut bytes = parts.next().unwrap_or_default().as_bytes().to_vec();
         for part in parts {
             let escape =
                 part.split_at_checked(2).and_then(|(it, rest)| Some((read_hex(it)?, rest)));
-            let ([byte], rest) = escape.ok_or("expected two hexadecimal digits behind %")?;
+            let ([byte], rest) = escape.ok_or("expected two hexadecimal digits behind ~")?;
             bytes.push(byte);
             bytes.extend_from_slice(rest.as_bytes());
         }

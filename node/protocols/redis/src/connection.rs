@@ -96,6 +96,7 @@ impl Connection {
     async fn run(&mut self) -> Result<Infallible, Failure> {
         loop {
             self.wait().await?;
+            self.pipeline.is_late = false;
             let answered = self.answer_all().await;
             self.settle().await?;
             answered?;

@@ -42,7 +42,7 @@ pub(crate) const OUTCOME_UNKNOWN: &str =
     "ERR outcome unknown: the store has not confirmed the command in time, and may still apply it";
 pub(crate) const NO_STORE: &str = "ERR the store has been deleted";
 pub(crate) const TOO_LARGE: &str =
-    "ERR command too large: it writes or replies more than a transaction may; nothing has happened";
+    "ERR command too large: its key, its writes or its reply exceed a limit; nothing has happened";
 
 pub(crate) fn of_problem(problem: &Problem) -> Error {
     match problem.class.status {

@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::connection::Connection;
-use crate::errors::{self, Error, Failure, OUTCOME_UNKNOWN};
+use crate::errors::{self, Error, Failure, OUTCOME_UNKNOWN, TRY_AGAIN};
 use crate::lane::{Job, Order, Outcomes, Work};
 use crate::socket::OUTPUT_BYTES_MAX;
 use crate::store::{DEADLINE, enter};
@@ -23,6 +23,8 @@ use crate::store::{DEADLINE, enter};
 pub(crate) struct Pipeline {
     owed: Vec<Owed>,
     works: BTreeMap<PartitionId, Vec<Work>>,
+    /// Whether a call of this read has timed out. The later ones are refused: their client may have given up.
+    pub(crate) is_late: bool,
 }
 
 enum Owed {
@@ -72,10 +74,7 @@ impl Connection {
             return Ok(());
         }
         let works = std::mem::take(&mut self.pipeline.works);
-        let ((_pass, sent), mut outcomes) = (self.send(works, None).await, BTreeMap::new());
-        for (partition, coming) in sent {
-            outcomes.insert(partition, coming.await.unwrap_or_default().into_iter());
-        }
+        let mut outcomes = self.run_works(works).await;
         for owed in std::mem::take(&mut self.pipeline.owed) {
             match owed {
                 Owed::Known(bytes) => self.socket.output.extend_from_slice(&bytes),
@@ -101,11 +100,10 @@ impl Connection {
             works
                 .insert(partition, vec![self.work(partition, calls.to_vec(), mode, writes).await?]);
         }
-        let (_pass, sent) = self.send(works, None).await;
-        for (partition, coming) in sent {
-            let outcome = coming.await.ok().and_then(|mut it| it.pop());
+        for (partition, mut outcome) in self.run_works(works).await {
             outcomes.push(
                 outcome
+                    .next()
                     .unwrap_or_else(|| Err(OUTCOME_UNKNOWN.to_owned()))
                     .map(|it| (partition, it)),
             );
@@ -165,12 +163,28 @@ impl Connection {
     /// Stores long calls. That may take longer than their client waits, and one that has gone will send them again.
     async fn stage(&mut self, partition: PartitionId, calls: &[u8]) -> Result<Blob, Failure> {
         self.settle().await?;
+        if self.pipeline.is_late {
+            return Err(TRY_AGAIN.into());
+        }
         let began = Instant::now();
         let blob = self.store().backend.stage(partition, calls).await?;
         if began.elapsed() > DEADLINE / 4 {
             self.socket.receive().now_or_never().transpose()?;
         }
         Ok(blob)
+    }
+
+    async fn run_works(
+        &mut self,
+        works: BTreeMap<PartitionId, Vec<Work>>,
+    ) -> BTreeMap<PartitionId, <Outcomes as IntoIterator>::IntoIter> {
+        let (began, mut outcomes) = (Instant::now(), BTreeMap::new());
+        let (_pass, sent) = self.send(works, None).await;
+        for (partition, coming) in sent {
+            outcomes.insert(partition, coming.await.unwrap_or_default().into_iter());
+        }
+        self.pipeline.is_late |= began.elapsed() >= DEADLINE;
+        outcomes
     }
 
     /// Sends works to their lanes, as one request to the rate limits.
@@ -188,6 +202,9 @@ impl Connection {
             let (mut job, outcomes) = Job::new(works, deadline, interest.map(Arc::downgrade));
             if let Err(problem) = &pass {
                 job.fail(&errors::of_problem(problem));
+            }
+            if self.pipeline.is_late {
+                job.fail(TRY_AGAIN);
             }
             self.store().order(partition, Order::Run(job));
             sent.push((partition, outcomes));

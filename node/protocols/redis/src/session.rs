@@ -100,6 +100,7 @@ impl Connection {
                 (self.protocol, self.database, self.transaction) = Default::default();
                 Reply::Status("RESET".to_owned())
             }
+            ("info", _) if self.pipeline.is_late => return Err(errors::TRY_AGAIN.into()),
             ("client", _) => self.client(words)?,
             ("info", sections) => info::info(&self.server, self.store(), sections).await?,
             ("config", _) => info::config(self.store(), words)?,

@@ -61,12 +61,20 @@ async fn an_access_key_opens_its_store_alone() {
         assert_eq!(site.rig.send(asked).await.status, 401);
     }
 
+    for (store, secret) in [("a", &one), ("b", &other)] {
+        let put = ask(&format!("PUT /v1/stores/{store}/keys/i")).json(r#"{"value": "1"}"#);
+        let put = put.header(format!("X-Api-Key: {secret}")).header("Idempotency-Key: first");
+        assert_eq!(site.rig.send(put).await.status, 200, "each has its own idempotency keys");
+    }
+
     let reader = site.key("a", true).await.1;
     let cases = [
         ("GET k", "1"),
         ("SET k 2", "-NOPERM"),
         ("PUBLISH c m", "-NOPERM"),
         ("SCRIPT FLUSH", "-NOPERM"),
+        ("EVAL \"return 1\" 0", "1"),
+        ("SCRIPT LOAD \"return 1\"", "-NOPERM"),
         ("EVAL \"return redis.call('del', 'k')\" 0", "-NOPERM"),
         ("EVAL \"return redis.call('get', 'k')\" 0", "1"),
     ];

@@ -71,7 +71,7 @@ async fn a_prefix_is_listed_in_order_and_watched() {
     let (site, secret) = sharded().await;
     let get = async |line: &str| send(&site, &secret, &format!("GET {line}"), Value::Null).await;
     let mut client = site.client(&secret).await;
-    let expected: Vec<_> = (100..125).map(|it| format!("p:{it}")).collect();
+    let expected: Vec<_> = (100..125).map(|it| format!("p:{it}&+%")).collect();
     client
         .pipeline(
             expected.iter().map(String::as_str).chain(["p", "q"]).map(|it| format!("SET {it} 1")),
@@ -85,7 +85,7 @@ async fn a_prefix_is_listed_in_order_and_watched() {
     }
     assert_eq!(listed, expected);
 
-    for (watched, change) in [("prefix=p:", "DEL p:110"), ("key=p", "PEXPIRE p 1")] {
+    for (watched, change) in [("prefix=p:", "DEL p:110&+%"), ("key=p", "PEXPIRE p 1")] {
         let tag = get(&format!("watch?{watched}")).await.field("tag");
         client.check(&[("INCRBY q 0", "1")]).await;
         assert_eq!(

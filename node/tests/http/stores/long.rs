@@ -61,3 +61,22 @@ async fn insertions_at_one_place_of_a_list_keep_its_order() {
     let middle: Vec<_> = (0..200).rev().map(|it| it.to_string()).collect();
     assert_eq!(client.line("LRANGE l 0 -1").await, format!("[first, {}, last]", middle.join(", ")));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn many_entries_of_a_stream_are_trimmed_at_once_and_freed() {
+    let (site, mut client) = Site::with(json!({})).await;
+    let fill = "for id = 1, 1000 do redis.call('xadd', 's', id, 'f', 'v') end";
+    client.call(&["EVAL", fill, "0"]).await;
+    let cases = [
+        ("XGROUP CREATE s g 0", "OK"),
+        ("XREADGROUP GROUP g c COUNT 1 STREAMS s >", "[[s, [[1-0, [f, v]]]]]"),
+        ("XTRIM s MINID 201", "200"),
+        ("XREADGROUP GROUP g c STREAMS s 0", "[[s, [[1-0, nil]]]]"),
+        ("XDEL s 2", "0"),
+        ("XTRIM s MAXLEN 2", "798"),
+        ("COPY s t", "1"),
+        ("XRANGE t - +", "[[999-0, [f, v]], [1000-0, [f, v]]]"),
+    ];
+    client.check(&cases).await;
+    site.await_usage("memory_bytes", |it| it < 5_000).await;
+}

@@ -52,6 +52,18 @@ async fn by_expiry_the_nearest_keys_go_and_then_writes_are_refused() {
 }
 
 #[tokio::test]
+async fn neither_scripts_nor_a_huge_value_displace_all_keys() {
+    let (_site, mut client) = cache("lru").await;
+    fill(&mut client, "k", 50, "").await;
+    for number in 0..12 {
+        let script = format!("return {number} --{}", format!("{number:04}").repeat(50_000));
+        assert_eq!(client.call(&["EVAL", &script, "0"]).await, number.to_string());
+    }
+    assert!(client.call(&["SET", "huge", &"v".repeat(2 << 20)]).await.starts_with("-OOM"));
+    client.check(&[("DBSIZE", "50"), ("SET k 1", "OK")]).await;
+}
+
+#[tokio::test]
 async fn pops_block_and_messages_arrive() {
     let (site, mut client) = cache("lru").await;
     let mut other = site.other().await;

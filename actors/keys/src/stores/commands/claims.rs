@@ -8,7 +8,7 @@ use super::groups::{OpenGroup, name};
 use super::stream_info::consumers;
 use super::streams::{self, parse_bound, parse_id, show_id};
 use crate::stores::api::Binary;
-use crate::stores::partition::rows::{Delivery, Elements, Pending, Position};
+use crate::stores::partition::rows::{Delivery, Pending, Position};
 use crate::stores::partition::tx::Tx;
 
 /// Pending entries that `XAUTOCLAIM` looks at for each that it may claim. Source: Redis.
@@ -45,7 +45,7 @@ impl<'a> Claim<'a> {
 
     fn apply(&self, tx: &mut Tx<'_>, group: &mut OpenGroup, id: Position) -> Claimed {
         let old = group.delivery(tx, id);
-        let Some(element) = tx.get::<Elements>(&group.stream.item(id)) else {
+        let Some(element) = streams::find(tx, &group.stream, id) else {
             old.inspect(|it| group.replace(tx, id, Some(it), None));
             return Claimed::Deleted;
         };

@@ -9,8 +9,7 @@ use super::stream_info::{entries_up_to, has_deleted_from};
 use super::streams::{self, Reading, parse_bound, parse_id, parse_ids, show_id};
 use crate::stores::api::{Binary, TOPIC_BYTES_MAX};
 use crate::stores::partition::rows::{
-    Collection, Consumer, Consumers, Delivery, Elements, Group, Groups, Pending, Position, Raw,
-    Type,
+    Collection, Consumer, Consumers, Delivery, Group, Groups, Pending, Position, Raw, Type,
 };
 use crate::stores::partition::tx::{Cursor, Tx};
 
@@ -167,7 +166,7 @@ impl OpenGroup {
         let ids = (Position(after.0.saturating_add(1)), Position::MAX);
         let pending = self.select(tx, ids, count, |it| it.consumer.0 == consumer);
         Reply::array(pending.into_iter().map(|(id, old)| {
-            let Some(element) = tx.get::<Elements>(&self.stream.item(id)) else {
+            let Some(element) = streams::find(tx, &self.stream, id) else {
                 return Reply::array([show_id(id), Reply::NullArray]);
             };
             let new = Delivery { at: tx.now, count: old.count.saturating_add(1), ..old.clone() };

@@ -73,13 +73,9 @@ pub(super) fn copy(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     };
     if let Value::Collection(collection) = &mut record.value {
         let copy = Collection { id: tx.next_id(), ..**collection };
-        for copy_rows in [
-            copy_rows::<Elements>,
-            copy_rows::<Groups>,
-            copy_rows::<Consumers>,
-            copy_rows::<Pending>,
-        ] {
-            copy_rows(tx, collection.id, copy.id);
+        copy_rows::<Elements>(tx, collection.elements(), copy.id);
+        for copy_rows in [copy_rows::<Groups>, copy_rows::<Consumers>, copy_rows::<Pending>] {
+            copy_rows(tx, Raw::of(collection.id).prefixed(), copy.id);
         }
         **collection = copy;
     }
@@ -87,8 +83,8 @@ pub(super) fn copy(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     Ok(true.into())
 }
 
-fn copy_rows<T: Table<Key = Raw, Row: Stored>>(tx: &mut Tx<'_>, from: u64, to: u64) {
-    for (key, row) in tx.scan::<T>(Raw::of(from).prefixed(), Order::Up, usize::MAX) {
+fn copy_rows<T: Table<Key = Raw, Row: Stored>>(tx: &mut Tx<'_>, from: (Raw, Raw), to: u64) {
+    for (key, row) in tx.scan::<T>(from, Order::Up, usize::MAX) {
         tx.insert::<T>(&Raw::of(to).with(&key.0[ID_BYTES..]), &row);
     }
 }
@@ -126,7 +122,7 @@ pub(super) fn memory(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let entry = tx.entry(key);
     let elements = entry.collection().map_or(0, |it| {
         let limit = if samples == 0 { usize::MAX } else { samples };
-        let rows = tx.scan::<Elements>(Raw::of(it.id).prefixed(), Order::Up, limit);
+        let rows = tx.scan::<Elements>(it.elements(), Order::Up, limit);
         let mean =
             rows.iter().map(|(key, row)| bytes(key, row)).sum::<u64>() / rows.len().max(1) as u64;
         mean * it.count * if it.kind == Type::SortedSet { 2 } else { 1 }
@@ -158,6 +154,11 @@ pub(super) fn flush_mode(args: &mut Args<'_>) -> Result<(), Error> {
 
 pub(super) fn swap_databases(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (one, other) = (args.database(tx.id.count)?, args.database(tx.id.count)?);
+    if one.min(other) == 0 && one != other {
+        return Err(
+            "ERR database 0 cannot be swapped: the versions of its keys must not fall".into()
+        );
+    }
     tx.change().database_mut(one.max(other));
     tx.head.databases.swap(one.into(), other.into());
     tx.signal(Signal::ALL);

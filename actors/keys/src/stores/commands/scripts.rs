@@ -7,10 +7,14 @@ use super::args::{Answer, Args, Error};
 use super::dispatch::OUT_OF_MEMORY;
 use super::keys::flush_mode;
 use crate::stores::partition::rows::{Collection, Type};
-use crate::stores::partition::tx::{Interrupt, Session, Tx};
+use crate::stores::partition::tx::{Interrupt, ROW_BYTES, Session, Tx};
 
 /// Most scripts of a partition. A random one makes room for a new one, and its users get `NOSCRIPT`.
 const SCRIPTS_MAX: u64 = 10_000;
+
+/// Most bytes of their sources. Scripts are never evicted for keys, so they get a share of a budget at most.
+const SCRIPT_BYTES_MAX: u64 = 64 << 20;
+const BUDGET_SHARE: u64 = 4;
 
 const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
 
@@ -26,7 +30,7 @@ fn scripts(tx: &Tx<'_>) -> Collection {
     tx.head.scripts.as_deref().copied().unwrap_or(Collection::new(0, Type::Hash))
 }
 
-/// Stores a script unless it is there, and yields its name.
+/// Stores a script unless it is there or the client only reads, and yields its name.
 fn load(tx: &mut Tx<'_>, source: &[u8]) -> Result<String, Error> {
     tx.spend_bytes(source.len());
     let (sha1, mut scripts) = (lua::sha1_hex(source), scripts(tx));
@@ -36,13 +40,21 @@ fn load(tx: &mut Tx<'_>, source: &[u8]) -> Result<String, Error> {
     // Compiling takes some steps for each byte.
     tx.spend(5 * source.len() as u64);
     lua::check_script(source)?;
-    if scripts.id == 0 {
-        scripts = tx.create(Type::Hash);
+    if tx.check_writable().is_err() {
+        return Ok(sha1);
     }
-    if scripts.count == SCRIPTS_MAX {
+    let bytes_max = SCRIPT_BYTES_MAX.min(tx.budget_bytes() / BUDGET_SHARE);
+    let bytes = (ROW_BYTES + source.len()) as u64;
+    let room = bytes_max.checked_sub(bytes).ok_or(OUT_OF_MEMORY)?;
+    if scripts.id == 0 {
+        (scripts, tx.head.script_bytes) = (tx.create(Type::Hash), 0);
+    }
+    while scripts.count == SCRIPTS_MAX || tx.head.script_bytes > room {
         let evicted = tx.random_members(&scripts, 1).remove(0);
         tx.remove_member(&mut scripts, &evicted.name);
+        tx.head.script_bytes -= (ROW_BYTES + evicted.element.value.bytes()) as u64;
     }
+    tx.head.script_bytes += bytes;
     tx.put_member(&mut scripts, sha1.as_bytes(), source);
     tx.head.scripts = Some(Box::new(scripts));
     Ok(sha1)
@@ -119,7 +131,13 @@ pub(super) fn within_steps<'a, T>(
 /// `SCRIPT`
 pub(super) fn manage(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     match (args.option().as_deref(), args.left()) {
-        (Some("load"), 1) => load(tx, args.take()?).map(Reply::bulk),
+        (Some("load"), 1) => {
+            let sha1 = load(tx, args.take()?)?;
+            if tx.member(&scripts(tx), sha1.as_bytes()).is_none() {
+                tx.check_writable()?;
+            }
+            Ok(Reply::bulk(sha1))
+        }
         (Some("exists"), 1..) => {
             let scripts = scripts(tx);
             Ok(Reply::array(

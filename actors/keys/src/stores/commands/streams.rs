@@ -18,6 +18,9 @@ const TRIM_STEP: usize = 100;
 /// Most entries that `~` trims at once, unless a limit is given.
 const TRIM_LIMIT: usize = 10_000;
 
+/// Most entries whose rows a trim removes itself.
+const TRIM_AT_ONCE_MAX: usize = 100;
+
 pub(super) type StreamEntry = (Position, Element);
 
 /// What is trimmed.
@@ -80,6 +83,10 @@ pub(super) fn entries(
     rows.into_iter().map(|(key, element)| (key.position(), element)).collect()
 }
 
+pub(super) fn find(tx: &mut Tx<'_>, stream: &Collection, id: Position) -> Option<Element> {
+    tx.get::<Elements>(&stream.item(id)).filter(|_| id >= stream.low)
+}
+
 /// At most so many entries behind an id.
 pub(super) fn entries_after(
     tx: &mut Tx<'_>,
@@ -120,27 +127,38 @@ fn trim_options(args: &mut Args<'_>) -> Result<Option<Trim>, Error> {
     Ok(Some(trim))
 }
 
+/// Yields how many entries have gone. Many of them are only cut off by `low`, and left to the sweep.
 fn trim_by(tx: &mut Tx<'_>, stream: &mut Collection, trim: &Trim) -> usize {
-    let step = if trim.limit.is_some() { TRIM_STEP } else { 1 };
-    let excess = size(stream.count.saturating_sub(trim.length_max));
-    let excess = if trim.length_max == 0 { excess } else { excess - excess % step };
-    if excess == 0 && trim.id_min <= stream.low {
+    let (all, limit) = (size(stream.count), trim.limit.unwrap_or(usize::MAX));
+    let mut count = all.saturating_sub(size(trim.length_max)).min(limit);
+    if trim.id_min > stream.low {
+        let range = (stream.item(stream.low), stream.item(trim.id_min));
+        let mut older = Cursor::<Elements>::new(range, Order::Up, 8);
+        count = std::iter::from_fn(|| older.next(tx)).take(limit).count();
+    }
+    if trim.limit.is_some() && count < all {
+        count -= count % TRIM_STEP;
+    }
+    if count == 0 {
         return 0;
     }
-    let mut cursor =
-        Cursor::<Elements>::new(stream.items(stream.low, stream.high), Order::Up, excess);
-    let rows = std::iter::from_fn(|| cursor.next(tx)).take(trim.limit.unwrap_or(usize::MAX));
-    let rows = rows.take(if excess > 0 { excess } else { usize::MAX });
-    let mut rows: Vec<_> =
-        rows.take_while(|it| excess > 0 || it.0.position() < trim.id_min).collect();
-    if rows.len() as u64 != stream.count {
-        rows.truncate(rows.len() - rows.len() % step);
+    let ids = (stream.low, stream.high);
+    let gone = if count <= TRIM_AT_ONCE_MAX {
+        entries(tx, stream, ids, Order::Up, count)
+    } else {
+        let (order, skipped) =
+            if count <= all / 2 { (Order::Up, count - 1) } else { (Order::Down, all - count) };
+        let mut rows = Cursor::<Elements>::new(stream.items(ids.0, ids.1), order, skipped + 1);
+        let (last, element) = std::iter::from_fn(|| rows.next(tx)).nth(skipped).expect("counted");
+        tx.discard_range::<Elements>((stream.item(stream.low), last.clone()));
+        vec![(last.position(), element)]
+    };
+    for (id, element) in gone {
+        tx.remove::<Elements>(&stream.item(id), &element);
+        stream.low = id;
     }
-    for (key, element) in &rows {
-        tx.remove::<Elements>(key, element);
-        (stream.low, stream.count) = (key.position(), stream.count - 1);
-    }
-    rows.len()
+    stream.count -= count as u64;
+    count
 }
 
 pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
@@ -205,7 +223,7 @@ pub(super) fn delete(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     };
     let count = stream.it.count;
     for id in parse_ids(args)? {
-        if let Some(element) = tx.get::<Elements>(&stream.it.item(id)) {
+        if let Some(element) = find(tx, &stream.it, id) {
             tx.remove::<Elements>(&stream.it.item(id), &element);
             (stream.it.count, stream.it.deleted) = (stream.it.count - 1, stream.it.deleted.max(id));
         }
@@ -267,6 +285,10 @@ pub(super) fn set_id(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
             "ERR The entries_added specified in XSETID is smaller than the target stream length"
                 .into(),
         );
+    }
+    let trimmed = (stream.it.item(Position(0)), stream.it.item(stream.it.low));
+    if id < stream.it.low && !tx.scan::<Elements>(trimmed, Order::Up, 1).is_empty() {
+        return Err("TRYAGAIN trimmed entries of the stream are still being removed".into());
     }
     (stream.it.high, stream.it.added) = (id, added.unwrap_or(stream.it.added));
     stream.it.deleted = if deleted == Position(0) { stream.it.deleted } else { deleted };

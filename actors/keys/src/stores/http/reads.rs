@@ -154,6 +154,7 @@ impl Operation for WatchKeys {
             let tag = tag(cx, &store, &question, is_cached)?;
             let has_changed = self.tag.as_ref() != Some(&tag);
             if has_changed || left_ms == 0 {
+                enter(cx, &self.store, self.api_key.as_deref(), Use::Read)?;
                 return Ok(WatchedKeys { tag, has_changed });
             }
             cx.pause(Duration::from_millis(left_ms.min(LOOK_PERIOD_MS)))?;

@@ -22,8 +22,8 @@ const USES_PER_STEP: u64 = 10;
 impl Tx<'_> {
     /// Evicts until the partition is within its budget or the turn is long. It is full if nothing can be evicted.
     pub(crate) fn make_room(&mut self) {
-        let Some(budget) = self.head.budget.filter(|_| self.id.is_volatile) else { return };
-        while self.head.usage.memory_bytes > budget.bytes && !self.is_long() {
+        let Some(budget) = self.head.budget else { return };
+        while self.is_above_budget() && !self.is_long() {
             if self.collect() {
                 continue;
             }
@@ -38,6 +38,15 @@ impl Tx<'_> {
             }
             self.head.usage.evicted_keys += 1;
         }
+    }
+
+    pub(super) fn is_above_budget(&self) -> bool {
+        self.head.usage.memory_bytes > self.budget_bytes()
+    }
+
+    /// Unlimited in a durable partition.
+    pub(crate) fn budget_bytes(&self) -> u64 {
+        self.head.budget.filter(|_| self.id.is_volatile).map_or(u64::MAX, |it| it.bytes)
     }
 
     /// Evicts the key of a sample with the highest rank, which follows from its idle ticks and its uses.

@@ -39,6 +39,8 @@ pub struct Partition {
     pub(crate) prepared: u32,
     /// Sources by SHA-1.
     pub(crate) scripts: Option<Box<Collection>>,
+    /// What those take, as long as there are any.
+    pub(crate) script_bytes: u64,
     /// Sources of libraries by name, and the names of libraries by those of their functions.
     pub(crate) functions: Option<Box<Collection>>,
     pub(crate) listeners: Vec<Listener>,

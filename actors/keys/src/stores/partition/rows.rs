@@ -214,14 +214,14 @@ pub struct Holding {
 pub enum Refuse {
     /// A chunk, unless a row holds it again.
     Chunk(u64),
-    /// The rows of a table with a prefix.
+    /// A range of the rows of a table.
     Rows {
         /// Tag of the table.
         table: u8,
-        /// The prefix.
-        prefix: Binary,
         /// Those before this key are gone.
         from: Binary,
+        /// The first key that stays.
+        to: Binary,
     },
 }
 
@@ -334,6 +334,15 @@ impl Collection {
     /// What the keys of a part of its elements begin with.
     pub(crate) fn part(&self, part: Part) -> Raw {
         Raw::of(self.id).with([part as u8])
+    }
+
+    /// The range of its elements, without the trimmed entries of a stream.
+    pub(crate) fn elements(&self) -> (Raw, Raw) {
+        if self.kind == Type::Stream {
+            self.items(self.low, self.high)
+        } else {
+            Raw::of(self.id).prefixed()
+        }
     }
 
     /// The key of the item or entry at a position.

@@ -155,6 +155,8 @@ impl Tx<'_> {
             is_retry: matches!(unit.mode, Mode::Retry),
             ..Session::default()
         });
+        // It would evict all keys, and then itself.
+        self.is_full |= unit.calls.bytes() as u64 > self.budget_bytes();
         let loaded = (!unit.calls.chunks.is_empty()).then(|| self.load(&unit.calls));
         let mut bytes = loaded.as_deref().unwrap_or(&unit.calls.inline.0);
         let mut calls = std::iter::from_fn(|| split_call(&mut bytes));

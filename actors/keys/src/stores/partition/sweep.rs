@@ -1,5 +1,5 @@
 //! Sweep: removes expired keys and garbage, a turn at a time. A durable partition wakes itself for the earliest of them.
-//! A volatile one has no wake-ups, and sweeps before each batch.
+//! A volatile one has no wake-ups: it sweeps and evicts before each batch.
 
 use entity::transaction::Order;
 use entity::{Handle, Never, Table, Time};
@@ -29,6 +29,7 @@ impl Handle<Sweep> for Partition {
         let now = tx.now;
         tx.head.wake_ups.retain(|it| *it > now && !tx.id.is_volatile);
         tx.sweep();
+        tx.make_room();
         tx.finish(0);
         Ok(())
     }
@@ -99,8 +100,8 @@ impl Tx<'_> {
 
     /// Yields what is left of it.
     fn remove_some(&mut self, refuse: Refuse, horizon: u64) -> Option<Refuse> {
-        let (table, prefix, from) = match refuse {
-            Refuse::Rows { table, prefix, from } => (table, prefix, from),
+        let (table, from, to) = match refuse {
+            Refuse::Rows { table, from, to } => (table, from, to),
             Refuse::Chunk(id) => {
                 let key = Raw::of(id);
                 let holding = self.get::<Holders>(&key)?;
@@ -112,7 +113,7 @@ impl Tx<'_> {
                 return None;
             }
         };
-        let range = (Raw(from.0), Raw(prefix.0.clone()).prefixed().1);
+        let range = (Raw(from.0), Raw(to.0.clone()));
         let rest = match table {
             Keys::TAG => self.remove_rows::<Keys>(range, Self::drop_key),
             Groups::TAG => self.remove_rows::<Groups>(range, Self::remove::<Groups>),
@@ -120,7 +121,7 @@ impl Tx<'_> {
             Pending::TAG => self.remove_rows::<Pending>(range, Self::remove::<Pending>),
             _ => self.remove_rows::<Elements>(range, Self::remove::<Elements>),
         };
-        rest.map(|from| Refuse::Rows { table, prefix, from: Binary(from.0) })
+        rest.map(|from| Refuse::Rows { table, from: Binary(from.0), to })
     }
 
     /// Yields the key of the first row that is left.
@@ -146,10 +147,9 @@ impl Tx<'_> {
     /// few dozen are set at most.
     pub(super) fn schedule_sweep(&mut self) {
         let (id, now) = (self.id, self.now);
-        let Some(due) = self.head.next_deadline.into_iter().chain(self.head.next_garbage).min()
-        else {
-            return;
-        };
+        let eviction = self.is_above_budget().then_some(now);
+        let dues = [self.head.next_deadline, self.head.next_garbage, eviction];
+        let Some(due) = dues.into_iter().flatten().min() else { return };
         let is_behind = (due <= now || self.head.is_dropped && id.is_volatile) && self.is_long();
         let ahead = due.saturating_sub(now).clamp(1, WAKE_MS_MAX);
         let round =

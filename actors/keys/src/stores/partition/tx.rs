@@ -30,7 +30,7 @@ const STEP_BYTES: usize = 4;
 const TURN_MAX: (u64, usize) = (2_000_000, 300_000);
 
 /// What a row takes in memory besides its key and content, in bytes.
-const ROW_BYTES: usize = 160;
+pub(crate) const ROW_BYTES: usize = 160;
 
 /// How long a chunk stays without a row that holds it, in milliseconds: longer than any request takes.
 const LOOSE_MS: u64 = 30_000;
@@ -307,8 +307,12 @@ impl<'a> Tx<'a> {
 
     /// Leaves the rows of a table with a prefix to the sweep.
     pub(crate) fn discard<T: Table>(&mut self, prefix: Raw) {
-        let (from, prefix) = (Binary(prefix.0.clone()), Binary(prefix.0));
-        self.discard_at(self.now, &Refuse::Rows { table: T::TAG, prefix, from });
+        self.discard_range::<T>(prefix.prefixed());
+    }
+
+    pub(crate) fn discard_range<T: Table>(&mut self, (from, to): (Raw, Raw)) {
+        let rows = Refuse::Rows { table: T::TAG, from: Binary(from.0), to: Binary(to.0) };
+        self.discard_at(self.now, &rows);
     }
 
     fn discard_at(&mut self, due: u64, refuse: &Refuse) {
