@@ -10,13 +10,47 @@ use entity::transaction::{Order, Range, Read, Want};
 use crate::ledger::{Completion, Fetched, Ledger};
 use crate::record::{Fence, Record, Write};
 
+/// How often a case lets time pass for one completion.
+const SETTLINGS_MAX: usize = 2_000;
+
 /// A shard that a case can work on from two nodes.
 pub trait Bench {
     /// The shard as node 0 or 1 sees it.
     fn node(&mut self, node: u32) -> Box<dyn Ledger + '_>;
 
-    /// Lets time pass until whatever was started may have ended.
+    /// Lets some time pass.
     fn settle(&mut self);
+}
+
+/// A ledger that a bench lends.
+impl<L: Ledger> Ledger for &mut L {
+    fn claim(&mut self) {
+        L::claim(self);
+    }
+
+    fn commit(&mut self, record: Record) {
+        L::commit(self, record);
+    }
+
+    fn barrier(&mut self, ticket: u64) {
+        L::barrier(self, ticket);
+    }
+
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        L::get(self, key)
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        L::scan(self, range)
+    }
+
+    fn fetch(&mut self, ticket: u64, want: Want) {
+        L::fetch(self, ticket, want);
+    }
+
+    fn poll(&mut self) -> Option<Completion> {
+        L::poll(self)
+    }
 }
 
 /// A named conformance case.
@@ -34,7 +68,7 @@ pub const CASES: &[Case] = &[
     ("fetching finds what reading finds", fetching),
     ("a barrier holds until the next claim", barriers),
     ("a new activation sees what was committed, and its time", takeover),
-    ("a snapshot is every row in order", snapshots),
+    ("long rows and long ranges are whole", long_rows),
     ("a lost record leaves nothing behind", lost_records_leave_nothing),
 ];
 
@@ -143,13 +177,18 @@ fn takeover(bench: &mut dyn Bench) {
     assert_eq!(keys(bench, 1), ["a", "b"]);
 }
 
-fn snapshots(bench: &mut dyn Bench) {
+fn long_rows(bench: &mut dyn Bench) {
     let (activation, _) = claim(bench, 0);
-    commit(bench, 0, activation, 1, [put("b", "2"), put("a", "1")]);
-    let ledger = bench.node(0);
-    let rows: Vec<_> = ledger.snapshot().collect();
-    let expected = [("a", "1"), ("b", "2")].map(|(key, row)| (Bytes::from(key), Bytes::from(row)));
-    assert_eq!(rows, expected);
+    let row = |bytes: u32| (0..bytes / 9).map(|it| format!("{it:09}")).collect::<Vec<_>>().concat();
+    let (long, shorter) = (row(900_000), row(200_000));
+    let mut written: Vec<_> =
+        (1_000..1_300).map(|it| put(&format!("k{it}"), &row(2_000))).collect();
+    written.extend([put("a", &long), put("b", &long)]);
+    commit(bench, 0, activation, 1, written);
+    commit(bench, 0, activation, 2, [put("b", &shorter)]);
+    claim(bench, 1);
+    assert!(get(bench, 1, "a") == Some(long.into()) && get(bench, 1, "b") == Some(shorter.into()));
+    assert_eq!(keys(bench, 1).len(), 302);
 }
 
 fn lost_records_leave_nothing(bench: &mut dyn Bench) {
@@ -232,13 +271,16 @@ fn scan(bench: &mut dyn Bench, node: u32, range: Range) -> Vec<(String, Bytes)> 
 }
 
 fn keys(bench: &mut dyn Bench, node: u32) -> Vec<String> {
-    let ledger = bench.node(node);
-    ledger.snapshot().map(|(key, _)| String::from_utf8_lossy(&key).into()).collect()
+    let all = Range { from: Vec::new(), to: b"z".to_vec(), order: Order::Up, limit: 1_000 };
+    scan(bench, node, all).into_iter().map(|(key, _)| key).collect()
 }
 
 fn ended(bench: &mut dyn Bench, node: u32) -> Completion {
-    bench.settle();
-    let completion = bench.node(node).poll().expect("what was started has ended");
+    let completion = (0..SETTLINGS_MAX).find_map(|_| {
+        bench.settle();
+        bench.node(node).poll()
+    });
+    let completion = completion.expect("what was started has ended");
     assert_eq!(bench.node(node).poll(), None, "one completion each");
     completion
 }

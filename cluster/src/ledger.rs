@@ -8,8 +8,8 @@ use crate::record::{Fence, Record};
 
 /// The durable history and state of one shard, as one node sees it.
 ///
-/// There are two: replicated by Raft, and in memory. Neither blocks: what takes time is started
-/// here and ends as a [`Completion`]. [`crate::conformance`] specifies both.
+/// There are three: replicated by Raft, in `FoundationDB`, and in memory. None blocks: what takes time is started
+/// here and ends as a [`Completion`]. [`crate::conformance`] specifies them.
 pub trait Ledger {
     /// Asks to take the shard over. Ends as [`Completion::Claimed`] or [`Completion::NotClaimed`].
     fn claim(&mut self);
@@ -31,15 +31,12 @@ pub trait Ledger {
     /// Brings committed rows into memory. Ends as [`Completion::Fetched`] or [`Completion::Unreadable`].
     fn fetch(&mut self, ticket: u64, want: Want);
 
+    /// Hints that a row will soon be read. Nothing ends for it.
+    fn prefetch(&mut self, _key: &[u8]) {}
+
     /// What ended since the last call.
     fn poll(&mut self) -> Option<Completion>;
-
-    /// Every committed row at one moment, in the order of keys.
-    fn snapshot(&self) -> Snapshot<'_>;
 }
-
-/// The rows of a shard at one moment.
-pub type Snapshot<'a> = Box<dyn Iterator<Item = (Bytes, Bytes)> + 'a>;
 
 /// The end of what a [`Ledger`] was asked for.
 ///
@@ -61,7 +58,7 @@ pub enum Completion {
         /// Which record.
         fence: Fence,
     },
-    /// The fence refused the record: another activation has begun. It has no effect.
+    /// The record was refused, mostly because another activation has begun. It has no effect.
     Lost {
         /// Which record.
         fence: Fence,

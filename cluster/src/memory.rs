@@ -10,7 +10,7 @@ use entity::Time;
 use entity::limits::RECORD_BYTES_MAX;
 use entity::transaction::{Order, Range, Read, Want};
 
-use crate::ledger::{Completion, Fetched, Ledger, Snapshot};
+use crate::ledger::{Completion, Fetched, Ledger};
 use crate::record::{Fence, Record};
 
 /// What happens to a record.
@@ -300,9 +300,5 @@ impl Ledger for Seat<'_> {
 
     fn poll(&mut self) -> Option<Completion> {
         self.shard.seats.get_mut(&self.number)?.completions.pop_front()
-    }
-
-    fn snapshot(&self) -> Snapshot<'_> {
-        Box::new(self.shard.rows.iter().map(|(key, row)| (key.clone(), row.clone())))
     }
 }

@@ -20,11 +20,11 @@ pub struct Record {
 /// The pair of numbers that stops an old activation.
 ///
 /// Applying a record checks that its activation is the current one and its sequence the next one, on
-/// every replica. A claim starts a new activation, whose number is its place in the log: unique.
+/// every replica. A claim starts a new activation, with a number above all earlier ones.
 #[data]
 #[derive(Copy, Default, Ord, PartialOrd)]
 pub struct Fence {
-    /// Log index at which the claim was applied.
+    /// With Raft, the log index at which the claim was applied.
     pub activation: u64,
     /// Counts the activation's records from 1.
     pub sequence: u64,

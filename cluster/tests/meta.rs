@@ -7,7 +7,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use cluster::executor::{Executor, Input, Knobs, Output, Setup};
-use cluster::ledger::Ledger;
 use cluster::memory::MemoryShard;
 use cluster::meta::api::{
     Assign, BeginLife, Describe, Description, Drain, FOUNDERS_MAX, Finalize, Found,
@@ -99,7 +98,7 @@ impl Alone {
     }
 
     fn rows(&mut self) -> Vec<(bytes::Bytes, bytes::Bytes)> {
-        self.memory.seat(0).snapshot().collect()
+        self.memory.rows().map(|(key, row)| (key.clone(), row.clone())).collect()
     }
 
     fn roster(&mut self) -> Roster {

@@ -1,6 +1,7 @@
 //! Names and allowed values of all settings.
 
 use std::ops::RangeInclusive;
+use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -31,7 +32,7 @@ const TIMEOUT_SECONDS: RangeInclusive<u64> = 1..=300;
 const IDLE_SECONDS: RangeInclusive<u64> = 1..=7_200;
 
 /// Every setting but those of the services, in the order of [`Config`].
-pub const FIELDS: [Field; 31] = [
+pub const FIELDS: [Field; 33] = [
     Field { name: "listen", set: |config, text| set(&mut config.listen, text, LISTEN) },
     Field { name: "log", set: |config, text| set(&mut config.log, text, "text") },
     Field {
@@ -53,6 +54,8 @@ pub const FIELDS: [Field; 31] = [
     },
     Field { name: "shards", set: |config, text| number(&mut config.shards, text, 1..=SHARDS_MAX) },
     Field { name: "copies", set: |config, text| copies(&mut config.copies, text) },
+    Field { name: "ledger", set: |config, text| ledger(&mut config.foundationdb, text) },
+    Field { name: "ledger_prefix", set: |config, text| prefix(&mut config.ledger_prefix, text) },
     Field { name: "threads", set: |config, text| number(&mut config.threads, text, 0..=1_024) },
     Field {
         name: "rows_memory_mib",
@@ -123,6 +126,9 @@ const WEIGHT_MAX: u32 = 1_000;
 /// Longest name, in bytes.
 const NAME_BYTES_MAX: usize = 63;
 
+/// Longest prefix in `FoundationDB`, in bytes. With it the largest record of the smallest rows still fits into a transaction.
+const LEDGER_PREFIX_BYTES_MAX: usize = 32;
+
 /// Most sites whose pages may call the API.
 const ORIGINS_MAX: usize = 64;
 
@@ -159,6 +165,25 @@ fn name(to: &mut String, text: &str) -> Result<(), String> {
         return Err(format!(
             "1 to {NAME_BYTES_MAX} letters, digits, dots, hyphens and underscores"
         ));
+    }
+    text.clone_into(to);
+    Ok(())
+}
+
+fn ledger(cluster_file: &mut Option<PathBuf>, text: &str) -> Result<(), String> {
+    *cluster_file = match text.split_once(':') {
+        None if text == "raft" => None,
+        Some(("foundationdb", file)) if !file.is_empty() => Some(file.into()),
+        None | Some(_) => return Err("raft, or foundationdb:CLUSTER-FILE".to_owned()),
+    };
+    Ok(())
+}
+
+fn prefix(to: &mut String, text: &str) -> Result<(), String> {
+    if !(1..=LEDGER_PREFIX_BYTES_MAX).contains(&text.len())
+        || !text.bytes().all(|it| it.is_ascii_graphic())
+    {
+        return Err(format!("1 to {LEDGER_PREFIX_BYTES_MAX} visible ASCII characters"));
     }
     text.clone_into(to);
     Ok(())

@@ -45,6 +45,10 @@ pub struct Config {
     /// How many copies of each shard there are to be, as far as there are nodes: 1, 3 or 5. As
     /// [`Config::shards`].
     pub copies: u8,
+    /// The cluster file, if the setting `ledger` names `FoundationDB`.
+    pub foundationdb: Option<PathBuf>,
+    /// What all keys of the cluster begin with there.
+    pub ledger_prefix: String,
     /// Threads that replicate and run shards. 0: as many as the machine has processors.
     pub threads: usize,
     /// Memory for rows, in MiB.
@@ -129,6 +133,8 @@ impl Default for Config {
             second_secret_file: PathBuf::new(),
             shards: 8,
             copies: 3,
+            foundationdb: None,
+            ledger_prefix: "roost".to_owned(),
             threads: 0,
             rows_memory_mib: 512,
             disk_free_min_mib: 2_048,

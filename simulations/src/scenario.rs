@@ -31,6 +31,9 @@ pub struct Scenario {
     /// How many shards there are.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shards: Option<u32>,
+    /// Whether the ledger of nodes is a model of `FoundationDB`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub foundationdb: bool,
     /// How long things go wrong, in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lasting: Option<u64>,

@@ -177,6 +177,16 @@ named! {
         LockOutlivesExpiry,
         /// A key that a transaction has prepared is read and written by others.
         PreparedKeyUnlocked,
+        /// A commit to `FoundationDB` that may have landed is reported as lost.
+        DoubtCountedAsLost,
+        /// A commit reads the fence without a conflict range.
+        FenceReadAsSnapshot,
+        /// A short page is taken for the end of its range.
+        ShortPageEndsRange,
+        /// A barrier is answered from an earlier read version.
+        BarrierVersionOld,
+        /// A page enters the cache without the records that have committed since it was read.
+        LateFetchCached,
         /// A blob is acknowledged before a majority of its nodes has synced it.
         BlobAckEarly,
         /// A copy of a blob is removed before its successors have confirmed theirs.

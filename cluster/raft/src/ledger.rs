@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::ledger::{Completion, Fetched, Ledger, Snapshot};
+use cluster::ledger::{Completion, Fetched, Ledger};
 use cluster::record::{Fence, Record};
 use engine::EngineError;
 use entity::limits::RECORD_BYTES_MAX;
@@ -32,16 +32,13 @@ pub struct RaftLedger {
 #[derive(Default)]
 struct CompletionQueue {
     completions: Shared<VecDeque<Completion>>,
-    news: Notify,
+    news: Arc<Notify>,
     /// The ledger has been dropped.
     is_over: AtomicBool,
 }
 
 /// Delay that simulations inject.
 const LATE: Duration = Duration::from_millis(15);
-
-/// Rows of a snapshot that are read at once, in bytes.
-const SNAPSHOT_CHUNK_BYTES: usize = 256 * 1024;
 
 impl CompletionQueue {
     fn push(&self, completion: Completion) {
@@ -59,10 +56,9 @@ impl RaftLedger {
         Self { group, records, completed, activation: 0 }
     }
 
-    /// Waits until a completion may be ready.
-    pub fn news(&self) -> impl Future<Output = ()> + Send + 'static {
-        let completed = Arc::clone(&self.completed);
-        async move { completed.news.notified().await }
+    /// Notified when a completion may be ready.
+    pub fn news(&self) -> Arc<Notify> {
+        Arc::clone(&self.completed.news)
     }
 
     /// Reads rows on a thread that may wait for a disk.
@@ -238,14 +234,6 @@ impl Ledger for RaftLedger {
             self.activation = activation;
         }
         Some(completion)
-    }
-
-    fn snapshot(&self) -> Snapshot<'_> {
-        let view = self.group.engine().snapshot(self.group.id());
-        let chunks = view.into_iter().flat_map(|mut view| {
-            iter::from_fn(move || view.next_chunk(SNAPSHOT_CHUNK_BYTES).ok().flatten())
-        });
-        Box::new(chunks.flatten())
     }
 }
 

@@ -10,6 +10,7 @@ use cluster::meta::{Member, Roster};
 use cluster::slots::{META, ShardId};
 use engine::{Engine, State};
 use entity::registry::Registry;
+use fdb::Fdb;
 use raft::machine::Watch;
 use raft::timing::Timing;
 use tasks::{Moment, Offload, Shared};
@@ -47,6 +48,8 @@ pub struct Parts {
     pub is_log_broken: bool,
     /// The rows of the node.
     pub engine: Arc<dyn Engine>,
+    /// `FoundationDB`, if the rows of all shards but the meta group are there.
+    pub fdb: Option<Fdb>,
     /// Runs blocking disk work.
     pub offload: Offload,
     /// The time of day.

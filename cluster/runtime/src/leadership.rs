@@ -109,7 +109,8 @@ impl Leadership<'_> {
             Said::Frame(node, frame) => router.send_frame(node, shard, frame),
         });
         let (clock, disk) = (Arc::clone(&parts.clock), Arc::clone(&parts.disk));
-        Life { setup, group: group.clone(), clock, outlet, disk }
+        let fdb = parts.fdb.clone().filter(|_| shard != META);
+        Life { setup, group: group.clone(), fdb, clock, outlet, disk }
     }
 }
 

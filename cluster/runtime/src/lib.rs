@@ -5,6 +5,7 @@
 //! | module                  | is                                                                               |
 //! |-------------------------|----------------------------------------------------------------------------------|
 //! | [`node`]                | a running node: puts all of this together, and takes the messages of other nodes |
+//! | `duties`                | its supervised tasks                                                             |
 //! | [`wire`]                | messages between nodes                                                           |
 //! | [`client`]              | client for entities, on whatever node their shard is led                         |
 //! | [`calls`]               | typed requests on top of it                                                      |
@@ -44,6 +45,7 @@ mod compactor;
 mod detector;
 pub mod disk;
 mod driver;
+mod duties;
 mod elections;
 pub mod follow;
 mod health;

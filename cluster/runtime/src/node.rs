@@ -12,9 +12,10 @@ use cluster::meta::{Member, Roster};
 use cluster::slots::{META, ShardId};
 use cluster::transport::{Lane, NodeId, Transport};
 use engine::Engine;
-use entity::Release;
 use entity::registry::Registry;
 use entity::transaction::{Order, Range};
+use entity::{Release, Time};
+use fdb::Fdb;
 use futures::future::join_all;
 use raft::machine::{Changed, Watch};
 use raft::peers::{Incoming, Peers, Question, Topic};
@@ -36,10 +37,10 @@ use crate::report::NodeReport;
 use crate::router::{ATTEMPT_TIMEOUT, Router};
 use crate::rpc::Rpc;
 use crate::shard::Item;
-use crate::supervisor::{Child, Supervisor};
+use crate::supervisor::Supervisor;
 use crate::traffic::Counters;
 use crate::wire::{Message, Reply};
-use crate::{compactor, detector, progress};
+use crate::{detector, duties};
 
 /// Parts and settings of a node.
 pub struct Setup {
@@ -62,6 +63,8 @@ pub struct Setup {
     pub is_log_broken: bool,
     /// The rows.
     pub engine: Arc<dyn Engine>,
+    /// `FoundationDB`, if the rows of all shards but the meta group are there.
+    pub fdb: Option<Fdb>,
     /// Runs blocking disk work.
     pub offload: Offload,
     /// The registered kinds.
@@ -128,6 +131,7 @@ impl Node {
             router: shards,
             appender: setup.appender,
             engine: setup.engine,
+            fdb: setup.fdb,
             offload: setup.offload,
             clock: setup.clock,
             registry: setup.registry,
@@ -145,24 +149,7 @@ impl Node {
             counters: Arc::default(),
         });
         let top = Supervisor::start(&context, on_failure).await?;
-        let shards = host.clone();
-        top.branch("shards", move |branch| {
-            let shards = shards.clone();
-            async move { host_all(&shards, &branch) }
-        });
-        keep(&top, "compactor", &host, |it| async move {
-            compactor::keep_short(&it).await;
-            Ok(())
-        });
-        keep(&top, "rows", &host, |it| async move { Err(it.rows_failed().await) });
-        keep(&top, "detector", &host, |it| async move {
-            detector::watch(it.router().clone(), Arc::clone(it.health())).await;
-            Ok(())
-        });
-        keep(&top, "progress", &host, |it| async move {
-            progress::watch(it.router().clone(), Arc::clone(it.health()), it.clock()).await;
-            Ok(())
-        });
+        duties::start(&top, &host);
         let rpc = Rpc::new(host.router().clone(), Arc::clone(host.health()));
         Ok(Self { host, context, top, mailboxes: Mailboxes::default(), rpc })
     }
@@ -190,6 +177,15 @@ impl Node {
     /// Calls between the parts of nodes.
     pub fn rpc(&self) -> &Rpc {
         &self.rpc
+    }
+
+    /// `FoundationDB`, if it is the ledger.
+    pub fn fdb(&self) -> Option<&Fdb> {
+        self.host.0.fdb.as_ref()
+    }
+
+    pub(crate) fn now(&self) -> Time {
+        self.host.clock().now()
     }
 
     pub(crate) fn log_holds(&self) -> &LogHolds {
@@ -397,59 +393,8 @@ impl Node {
     }
 }
 
-/// Runs `work` under supervision for as long as the node lives.
-fn keep<W, F>(top: &Supervisor, name: &str, host: &Host, work: W)
-where
-    W: Fn(Host) -> F + Send + Sync + 'static,
-    F: Future<Output = Result<(), String>> + Send + 'static,
-{
-    let host = host.clone();
-    top.run(Child::permanent(name, move || work(host.clone())));
-}
-
 /// Delay that simulations inject.
-const LATE: Duration = Duration::from_millis(300);
-
-/// Poll interval for the replicas that this node holds, even if the roster has not changed.
-const PERIOD: Duration = Duration::from_secs(5);
-
-/// Hosts the meta group, and whatever the roster says, from now on.
-fn host_all(host: &Host, branch: &Supervisor) {
-    run(branch, host, META);
-    let (all, host) = (branch.clone(), host.clone());
-    branch.run(Child::permanent("hosting", move || {
-        let (host, all) = (host.clone(), all.clone());
-        async move {
-            let (mut roster, context) = (host.router().rosters(), host.router().peers().context());
-            loop {
-                if probe::buggify!(RosterLate) {
-                    context.sleep(LATE).await;
-                }
-                let now = roster.borrow_and_update().clone();
-                for shard in host.shards(&now) {
-                    run(&all, &host, shard);
-                }
-                tokio::select! {
-                    biased;
-                    changed = roster.changed() => if changed.is_err() {
-                        return Err("the roster task stopped".to_owned());
-                    },
-                    // A shard that came back while this node was still leaving it.
-                    () = context.sleep(PERIOD) => {}
-                }
-            }
-        }
-    }));
-}
-
-/// Hosts a shard, unless a child of this name does already.
-fn run(branch: &Supervisor, host: &Host, shard: ShardId) {
-    let host = host.clone();
-    branch.run(Child::transient(format!("shard {}", shard.0), move || {
-        let host = host.clone();
-        async move { host.host(shard).await }
-    }));
-}
+pub(crate) const LATE: Duration = Duration::from_millis(300);
 
 /// What the node knows of the cluster when it starts, if it may be a part of it.
 fn first_roster(engine: &dyn Engine) -> Result<Roster, String> {

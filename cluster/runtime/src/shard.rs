@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::executor::{Admission, Executor, Input, Output, Setup, Status};
+use cluster::ledger::Ledger;
 use cluster::operator::Shards;
 use cluster::request::{Answer, Failure, Request, Trace, Verb};
 use cluster::slots::ShardId;
@@ -14,9 +15,10 @@ use cluster::transport::NodeId;
 use engine::Pressure;
 use entity::registry::Outcome;
 use entity::{Address, Caller, Data, Key, Kind, Query, Release, Time};
+use fdb::{Fdb, FdbLedger};
 use raft::group::Group;
 use raft::ledger::RaftLedger;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot};
 
 use crate::asker::ReplyHandle;
 use crate::clock::Clock;
@@ -71,6 +73,8 @@ pub struct Life {
     pub setup: Setup,
     /// The group of the shard.
     pub group: Group,
+    /// Where its rows are, unless its group has them.
+    pub fdb: Option<Fdb>,
     /// The time of day.
     pub clock: Arc<dyn Clock>,
     /// Receives the shard's output.
@@ -148,7 +152,7 @@ impl Life {
     /// Runs the shard until this node loses it. Requests that wait then are answered: the shard has moved, or the
     /// outcome is unknown.
     pub async fn live(self, items: &mut mpsc::Receiver<Item>) {
-        let mut ledger = RaftLedger::new(self.group.clone());
+        let (mut ledger, news) = self.ledger();
         let executor = Executor::new(self.setup.clone());
         let (waiting, audience) = (Waiting::default(), Subscribers::default());
         let mut living = Living { life: self, executor, waiting, audience };
@@ -157,7 +161,7 @@ impl Life {
         loop {
             let now = living.life.clock.now();
             living.executor.admit_only(living.life.admission());
-            living.executor.step(&mut ledger, now);
+            living.executor.step(&mut *ledger, now);
             tracing::trace!(
                 node = living.life.group.member().node,
                 ?now,
@@ -179,7 +183,7 @@ impl Life {
             probe::sometimes!(OpeningAwaited, !takes && !items.is_empty());
             tokio::select! {
                 biased;
-                () = ledger.news() => {}
+                () = news.notified() => {}
                 item = items.recv(), if takes => {
                     let Some(item) = item else { return };
                     living.take(item);
@@ -188,6 +192,19 @@ impl Life {
                 () = context.sleep(sleep) => {}
             }
         }
+    }
+
+    /// A new ledger, and what says when it may have a completion.
+    fn ledger(&self) -> (Box<dyn Ledger + Send>, Arc<Notify>) {
+        let context = self.group.context();
+        if let Some(fdb) = self.fdb.clone() {
+            let ledger = FdbLedger::new(fdb, self.setup.shard, context).with_heartbeat(context);
+            let news = ledger.news();
+            return (Box::new(ledger), news);
+        }
+        let ledger = RaftLedger::new(self.group.clone());
+        let news = ledger.news();
+        (Box::new(ledger), news)
     }
 
     fn admission(&self) -> Admission {

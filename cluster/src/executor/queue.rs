@@ -48,7 +48,7 @@ pub(super) struct Queue {
 
 #[derive(Debug)]
 struct Blocked {
-    /// The last record committed when its first fetch began.
+    /// The last record committed when the turn of its first waiter began.
     since: u64,
     waiters: VecDeque<Work>,
     fetched: FetchedRows,
@@ -152,8 +152,10 @@ impl Queue {
     }
 
     /// The first waiter of an entity has run. The next one can, if there is one.
-    pub(super) fn unblock(&mut self, address: &Address) {
-        let blocked = self.blocked.get(address).expect("resumable entities are blocked");
+    pub(super) fn unblock(&mut self, address: &Address, committed: u64) {
+        let blocked = self.blocked.get_mut(address).expect("resumable entities are blocked");
+        // Or the overlay would grow for as long as the entity has waiters.
+        blocked.since = committed;
         if blocked.waiters.is_empty() {
             self.blocked.remove(address);
         } else if !probe::mutant!(WakeUpLost, one in 20) {

@@ -9,6 +9,11 @@ use super::queue::{Next, Turn, Work};
 use super::shard::Executor;
 use crate::ledger::Ledger;
 use crate::request::Verb;
+use crate::slots::ShardId;
+use crate::storage;
+
+/// Most receivers of an envelope whose heads are fetched ahead.
+const PREFETCHED_MAX: usize = 128;
 
 /// How an attempt to handle some work ended.
 pub(super) enum Attempt {
@@ -70,11 +75,11 @@ impl Executor {
 
     fn resume(&mut self, ledger: &mut dyn Ledger, address: &Address, turn: Turn) {
         match self.attempt(ledger, &turn) {
-            Attempt::Done => self.queue.unblock(address),
+            Attempt::Done => self.queue.unblock(address, self.flight.committed),
             Attempt::Miss(want) => self.block(ledger, address, turn, want),
             Attempt::Postpone => {
                 self.queue.postpone(turn.work, self.now);
-                self.queue.unblock(address);
+                self.queue.unblock(address, self.flight.committed);
             }
         }
     }
@@ -87,9 +92,21 @@ impl Executor {
             Want::Row(key) => Want::Row(key.clone()),
             Want::Rows(range) => Want::Rows(self.reader(ledger, &turn.fetched).widened(range)),
         };
+        ledger.fetch(ticket, widened);
+        if let Work::Link(from) = turn.work {
+            self.prefetch_receivers(ledger, from);
+        }
         self.queue.block(address, turn, self.flight.committed);
         self.queue.fetching(ticket, address, want);
-        ledger.fetch(ticket, widened);
+    }
+
+    /// A link is handled in order, so each cold receiver would cost it a round trip of its own.
+    fn prefetch_receivers(&self, ledger: &mut dyn Ledger, from: ShardId) {
+        let Some((envelope, first)) = self.inbox.head(from) else { return };
+        for (parcel, key) in (first + 1..=first + PREFETCHED_MAX).map_while(|n| envelope.message(n))
+        {
+            ledger.prefetch(&storage::head(&Address { kind: parcel.kind, key: key.to_vec() }));
+        }
     }
 
     /// The entity that some work concerns; the shard's own work concerns an address of its own.

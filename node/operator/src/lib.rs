@@ -13,6 +13,7 @@
 //! | `placement` | where shards are and should be, and what moves wait for |
 //! | `moves`     | routes that drain, remove and weigh nodes, move shards  |
 //! | `load`      | load of nodes, and how many there should be             |
+//! | `ledger`    | figures of `FoundationDB`                               |
 //! | `consumers` | consumers of the event logs, and their lag              |
 //! | `console`   | live status for the console                             |
 //! | `waiting`   | responses of a node that has not joined its cluster yet |
@@ -20,6 +21,7 @@
 mod app;
 mod console;
 mod consumers;
+mod ledger;
 mod load;
 mod moves;
 mod overview;

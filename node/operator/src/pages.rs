@@ -56,13 +56,18 @@ pub(crate) fn add_public(node: &mut Mount<'_>) {
         Page::json("OpenApi", "/openapi.json", "Describes all routes, as this document does.");
     node.page(&page, async |request: AdapterRequest| Ok(body(request.gateway.openapi())));
     let summary = "Readiness probe: succeeds if every shard of this node has a known leader and a reachable quorum, \
-                   its replica applies committed entries, no task keeps failing, and the node is not drained.";
+                   its replica applies committed entries, no task keeps failing, the node is not drained, and \
+                   FoundationDB answers if it is the ledger.";
     let page = Page { problems: &[TIMEOUT], ..Page::json("Ready", "/readyz", summary) };
     node.page(&page, async |request: AdapterRequest| {
         if request.gateway.client.router().is_drained() {
             return Err(
                 NOT_READY.because("This node is drained; use another one, or `roost undrain` it.")
             );
+        }
+        if let Some(error) = request.gateway.client.node().fdb().and_then(|it| it.health().failure)
+        {
+            return Err(NOT_READY.because(format!("The ledger is unavailable: {error}.")));
         }
         ready(&readiness(&request.gateway.client).await).map(body)
     });

@@ -8,7 +8,7 @@ use gateway::part::{Mount, OpenError, Part};
 use gateway::status::StatusChannel;
 
 use crate::console::{CHANNEL, ClusterStatus, Observer};
-use crate::{app, load, moves, pages, preview};
+use crate::{app, ledger, load, moves, pages, preview};
 
 /// Health checks, metrics, the console and the web app. It shows the figures of the parts before it, and provides the
 /// console's [`StatusChannel`].
@@ -26,6 +26,7 @@ impl Part for Operator {
         moves::add(node);
         load::measure(&node.gateway.client);
         preview::add(node);
+        ledger::add_figures(node);
         node.fallback =
             |request| app::find(request.method(), request.uri().path(), request.headers());
         node.workers.push(pool::probe::worker());

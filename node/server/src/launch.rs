@@ -44,7 +44,7 @@ use runtime::client::Client;
 use tokio::time::sleep;
 use wal::disk::{DiskFolder, RESERVE_BYTES};
 
-use crate::settings;
+use crate::{ledger, settings};
 
 /// Poll interval for readiness.
 const READY_PERIOD: Duration = Duration::from_millis(50);
@@ -99,6 +99,9 @@ pub enum LaunchError {
     /// Founding or joining failed.
     #[error(transparent)]
     Meeting(#[from] MeetingError),
+    /// `FoundationDB` cannot be the ledger.
+    #[error("{0}")]
+    Ledger(String),
     /// The log, the rows or the network do not start.
     #[error(transparent)]
     Start(#[from] StartError),
@@ -241,6 +244,7 @@ fn join_cluster(
     begin: Begin<'_>,
     restorer: &Restorer<'_>,
 ) -> Result<Joined, LaunchError> {
+    let database = ledger::database(config)?;
     let authority = Arc::new(secret.authority(&config.cluster)?);
     let (socket, name) = (bind(config)?, name(config)?);
     let mut stamp = Stamp::check(&config.data, &config.cluster, &name, world::disk())?;
@@ -262,11 +266,16 @@ fn join_cluster(
         restore: begin.restore.and(Some(prepare)),
     })?;
     let founding = stamp.founding.clone();
+    let fdb = database.map(|it| ledger::register(it, config, &stamp)).transpose()?;
+    let me = Presence { foundationdb: stamp.foundationdb.clone(), ..me };
     let reception = Reception::new(me.clone(), founding.clone());
     let (addresses, answer) = (reception.addresses(), reception.answer());
     let line = Line { authority, node: number, socket, addresses, answer };
     let founders = founding.as_ref().map(members).unwrap_or_default();
-    let running = Running::start(plan(config, number, name, founders, Arc::new(registry), line))?;
+    let running = Running::start(Plan {
+        fdb,
+        ..plan(config, number, name, founders, Arc::new(registry), line)
+    })?;
     let router = running.node().router().clone();
     reception.open(router.clone());
     let announcement = Announcement {
@@ -333,7 +342,8 @@ fn presence(
     let (zone, weight) = (config.zone.clone(), config.weight);
     let (shards, copies, disk) = (config.shards, config.copies, stamp.disk.clone());
     let (release, stage) = (Release::NEWEST.0, Stage::Empty);
-    Ok(Presence { name, disk, zone, weight, peers, shards, copies, release, stage })
+    let foundationdb = config.foundationdb.as_ref().map(|_| String::new());
+    Ok(Presence { name, disk, zone, weight, peers, shards, copies, release, foundationdb, stage })
 }
 
 /// The members that begin the meta group: those that the cluster will assign to it.
@@ -369,6 +379,7 @@ fn plan(
             files_max: Files::share(world::files_max()).rows,
             ..engine_fjall::Options::default()
         },
+        fdb: None,
         threads: if config.threads == 0 { cores } else { config.threads },
         connect: over_quic(line),
         registry,

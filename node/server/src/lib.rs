@@ -6,10 +6,12 @@
 //! |--------------|----------------------------------------|
 //! | [`commands`] | `roost node` and `roost dev`           |
 //! | [`launch`]   | start of a node from its configuration |
+//! | `ledger`     | `FoundationDB`, by the settings        |
 //! | [`parts`]    | the list of protocols and workers      |
 //! | [`settings`] | settings of the services               |
 
 pub mod commands;
 pub mod launch;
+mod ledger;
 pub mod parts;
 pub mod settings;

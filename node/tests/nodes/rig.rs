@@ -113,6 +113,7 @@ impl Nodes {
                 free_bytes_min,
                 ..engine_fjall::Options::default()
             },
+            fdb: None,
             threads: 1,
             connect: self.connect(NodeId(node)),
             registry: Arc::new(registry),

@@ -94,7 +94,7 @@ impl Author {
     }
 
     /// The texts of all posts, oldest first.
-    async fn posts(&self) -> Vec<String> {
+    pub(crate) async fn posts(&self) -> Vec<String> {
         let (mut texts, mut before) = (Vec::new(), String::new());
         loop {
             let path = format!("/v1/users/{}/posts?limit=100{before}", self.user);

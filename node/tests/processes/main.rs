@@ -25,6 +25,7 @@ mod disk_loss;
 mod drains;
 mod faults;
 mod follower;
+mod foundationdb;
 mod import;
 mod jobs;
 mod join_refusals;

@@ -28,7 +28,7 @@ const SIZES: [usize; 2] = [20_000, 9_000_000];
 
 const TRACE: &str = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
 
-fn client(nodes: &str) -> Client {
+pub(crate) fn client(nodes: &str) -> Client {
     Client::new(&watch::channel(nodes.chars().map(url).collect()).1)
 }
 
@@ -42,7 +42,7 @@ fn alone(name: &str) -> Machines {
 }
 
 /// Loses nodes with their disks. Those that start next belong to another cluster, and have these flags.
-fn lose(machines: &mut Machines, nodes: &str, flags: &str) {
+pub(crate) fn lose(machines: &mut Machines, nodes: &str, flags: &str) {
     for name in nodes.chars() {
         machines.kill(name);
         fs::remove_dir_all(machines.folder.join(name.to_string())).expect("it has data");
@@ -106,7 +106,11 @@ async fn epoch(node: char) -> Option<String> {
 }
 
 /// Makes two backups while authors publish, and kills `c` in the first. Returns how many posts the second must have.
-fn back_up_under_load(machines: &mut Machines, runtime: &Runtime, authors: &[Author]) -> usize {
+pub(crate) fn back_up_under_load(
+    machines: &mut Machines,
+    runtime: &Runtime,
+    authors: &[Author],
+) -> usize {
     let (is_over, count) = (AtomicBool::new(false), AtomicUsize::new(0));
     let publish =
         || runtime.block_on(join_all(authors.iter().map(|it| it.publish_until(&is_over, &count))));

@@ -57,7 +57,13 @@ impl Game {
         let faults = self.faults.map(|it| it.iter().map(|it| (*it).to_owned()).collect());
         let lasting = self.faults.map(|_| DURATION_MILLIS);
         let workloads = self.workload.map(|it| [it.to_owned()].into());
-        let scenario = Scenario { lasting, workloads, faults, ..Scenario::default() };
+        let scenario = Scenario {
+            lasting,
+            workloads,
+            faults,
+            foundationdb: self.foundationdb,
+            ..Scenario::default()
+        };
         Case { scenario, ..Case::new(self.realm, seed) }
     }
 

@@ -21,14 +21,32 @@ pub struct Game {
     pub faults: Option<&'static [&'static str]>,
     /// The workload that notices it, if others would only take its time.
     pub workload: Option<&'static str>,
+    /// Whether the ledger is a model of `FoundationDB`.
+    pub foundationdb: bool,
 }
 
 const fn nodes(mutant: Mutant, budget: u64, oracles: &'static [&'static str]) -> Game {
-    Game { mutant, realm: Realm::Nodes, budget, oracles, faults: None, workload: None }
+    Game {
+        mutant,
+        realm: Realm::Nodes,
+        budget,
+        oracles,
+        faults: None,
+        workload: None,
+        foundationdb: false,
+    }
 }
 
 const fn executors(mutant: Mutant, budget: u64, oracles: &'static [&'static str]) -> Game {
-    Game { mutant, realm: Realm::Executors, budget, oracles, faults: None, workload: None }
+    Game {
+        mutant,
+        realm: Realm::Executors,
+        budget,
+        oracles,
+        faults: None,
+        workload: None,
+        foundationdb: false,
+    }
 }
 
 /// A way out that does not ask the access rule. It takes no fault to see that.
@@ -39,6 +57,11 @@ const fn privacy(mutant: Mutant) -> Game {
 /// A defect in the moves that operators ask for.
 const fn moves(mutant: Mutant, oracles: &'static [&'static str]) -> Game {
     nodes(mutant, 100, oracles).of("register").under(&["drain"])
+}
+
+/// A defect of the ledger in `FoundationDB`.
+const fn foundationdb(mutant: Mutant, oracles: &'static [&'static str]) -> Game {
+    Game { foundationdb: true, ..nodes(mutant, 200, oracles).under(&["cut", "hand-over", "pause"]) }
 }
 
 impl Game {
@@ -152,6 +175,11 @@ pub const GAMES: &[Game] = &[
     executors(Mutant::KeyReadStale, 100, &["stores"]).of("stores"),
     executors(Mutant::LockOutlivesExpiry, 100, &["stores"]).of("stores"),
     executors(Mutant::PreparedKeyUnlocked, 100, &["stores"]).of("stores"),
+    foundationdb(Mutant::DoubtCountedAsLost, ONCE).of("counter"),
+    foundationdb(Mutant::FenceReadAsSnapshot, &["order"]).of("register"),
+    foundationdb(Mutant::ShortPageEndsRange, &["links", "once", "bank", "settling"]).of("bank"),
+    foundationdb(Mutant::BarrierVersionOld, &["register"]).of("register"),
+    foundationdb(Mutant::LateFetchCached, ONCE).of("bank"),
 ];
 
 /// The game of a mutant.

@@ -14,6 +14,7 @@ use cluster::placement::{Candidate, place};
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use engine::State;
+use fdb::model::Model;
 use raft::group::Group;
 use raft::machine::Changed;
 use runtime::meta;
@@ -22,6 +23,7 @@ use tasks::Shared;
 use tokio::time::Instant;
 
 use super::bustle::Bustle;
+use super::database::CALM;
 use super::laws::{Applied, Laws};
 use super::load::{Counts, Crews};
 use super::machine::{Machine, Parts, Running};
@@ -115,7 +117,9 @@ impl World {
         let sockets = plan.sockets.clone().map(|it| Rc::new(Sockets::new(it)));
         let privacy = plan.has_privacy().then(Rc::default);
         let (net, bustle) = (Net::new(plan.seed), Arc::new(Bustle::begin()));
-        let parts = Parts { began: Instant::now(), plan, net, bustle, registry, founders };
+        let database = plan.scenario.foundationdb.then(|| Model::new(plan.seed, CALM));
+        let parts =
+            Parts { began: Instant::now(), plan, net, database, bustle, registry, founders };
         let machines = nodes.iter().map(|it| (*it, Machine::new(&parts, *it))).collect();
         Rc::new(Self {
             parts,
@@ -151,6 +155,7 @@ impl World {
                 |from: NodeId, to: NodeId, message: &Bytes| net.carried(from, to, message);
             net.parts.net.carry(&net.up, carried).await;
         });
+        self.open_database().await;
         for node in self.nodes() {
             self.switch_on(node).await;
         }

@@ -21,6 +21,7 @@ use tokio::task::LocalSet;
 use workload::{Asked, Call};
 
 use super::cluster::{Phase, World};
+use super::database::CALM;
 use super::load::attempt;
 use crate::finding::Oracle;
 use crate::timeline::Colour;
@@ -39,6 +40,7 @@ impl World {
         self.note("calm", &[], &[]);
         self.draw(|it, now| it.mark("world", now, Colour::Fault, "calm".to_owned()));
         self.parts.net.heal();
+        self.parts.database.as_ref().inspect(|it| it.set(CALM));
         self.parts.net.suffer(&self.parts.plan.faults.calm());
         for machine in self.machines.borrow().values() {
             machine.suffer(1_000);

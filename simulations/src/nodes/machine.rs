@@ -9,6 +9,7 @@ use cluster::transport::NodeId;
 use engine::{Engine, MemoryDisk};
 use entity::Time;
 use entity::registry::Registry;
+use fdb::model::Model;
 use raft::machine::Watch;
 use runtime::client::Client;
 use runtime::clock::Clock;
@@ -110,6 +111,8 @@ pub struct Parts {
     pub plan: Plan,
     /// The network.
     pub net: Net,
+    /// `FoundationDB`, if it is the ledger.
+    pub database: Option<Model>,
     /// How busy the world is.
     pub bustle: Arc<Bustle>,
     /// What can be run.
@@ -199,6 +202,7 @@ impl Machine {
             appender: appender.clone(),
             is_log_broken,
             engine,
+            fdb: parts.fdb(),
             offload: Offload::inline(),
             registry: Arc::clone(&parts.registry),
             knobs: parts.plan.knobs.clone(),

@@ -7,6 +7,7 @@
 //! - [`faults`]: what goes wrong, and how much of it
 //! - [`machine`]: one machine: its disk, its clock, and the node that runs on it
 //! - [`net`]: messages between nodes, with delay, loss and cuts
+//! - `database`: `FoundationDB` and its faults, if it is the ledger
 //! - [`watch`]: what must be true of every entry that any replica applies
 //! - [`placement`]: the same of every change of the roster
 //! - [`laws`]: the laws of Raft, looked at from outside; `matching`: one of them
@@ -31,6 +32,7 @@
 mod atlas;
 pub mod bustle;
 pub mod cluster;
+mod database;
 pub mod ending;
 pub mod faults;
 pub mod laws;

@@ -175,6 +175,7 @@ async fn live(world: &Rc<World>) {
     }
     world.phase.set(Phase::Faults);
     world.begin_mishaps();
+    world.trouble_database();
     if let Some(sockets) = &sockets {
         sockets.begin_closing(world);
     }

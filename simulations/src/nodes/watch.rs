@@ -80,6 +80,12 @@ impl Witness {
             return Err(Oracle::Agreement.finds(what));
         }
         history.seen.insert(step.index, seen);
+        self.took_effect(group, step)
+    }
+
+    /// A claim or a record has taken effect. The index of a claim is its activation.
+    pub(super) fn took_effect(&mut self, group: u32, step: &Step) -> Result<(), Finding> {
+        let history = self.groups.entry(group).or_default();
         match (&step.record, step.verdict) {
             (Some(record), _) => {
                 let in_group =

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::ledger::{Completion, Fetched, Ledger, Snapshot};
+use cluster::ledger::{Completion, Fetched, Ledger};
 use cluster::memory::{Fate, MemoryShard, Reads};
 use cluster::record::{Fence, Record};
 use cluster::storage;
@@ -191,12 +191,6 @@ impl Ledger for Desk<'_> {
             self.ends.faults += 1;
             self.ends.late.push((delay, completion));
         }
-    }
-
-    fn snapshot(&self) -> Snapshot<'_> {
-        let memory = self.memory.borrow();
-        let rows: Vec<_> = memory.rows().map(|(key, row)| (key.clone(), row.clone())).collect();
-        Box::new(rows.into_iter())
     }
 }
 

@@ -12,7 +12,7 @@ const RUNTIME: &str = "cluster config entity probe runtime tasks";
 
 /// Folders of crates, and which of our crates those are built with: names, or folders. `a/*` stands for the crates
 /// directly in `a`. The first row that fits counts. A new edge is a decision; what tests use is free.
-const LAYERS: [(&str, &[&str]); 33] = [
+const LAYERS: [(&str, &[&str]); 35] = [
     ("cluster/entity", &["entity-derive"]),
     ("cluster", &["entity probe"]),
     ("cluster/wal", &["probe"]),
@@ -20,7 +20,9 @@ const LAYERS: [(&str, &[&str]); 33] = [
     ("cluster/engine/fjall", &["engine entity"]),
     ("cluster/raft", &["cluster engine entity probe tasks wal"]),
     ("cluster/quic", &["cluster entity tasks"]),
-    ("cluster/runtime", &["cluster engine entity probe raft tasks wal"]),
+    ("cluster/fdb", &["cluster entity probe tasks"]),
+    ("cluster/fdb/client", &["entity fdb tasks"]),
+    ("cluster/runtime", &["cluster engine entity fdb probe raft tasks wal"]),
     ("simulations/workload", &["chance entity"]),
     // What a service is simulated with is in its folder, and in nothing that ships.
     ("actors/keys", &["actors/* actors/keys/* entity probe workload"]),
@@ -33,7 +35,7 @@ const LAYERS: [(&str, &[&str]); 33] = [
     ("node/libs/*", &[RUNTIME, "actors/* node/libs/*"]),
     ("node/workers/pool", &[RUNTIME, "base"]),
     ("node/gateway", &[RUNTIME, "base boot pool"]),
-    ("node/operator", &[RUNTIME, "base boot client files gateway pool social web"]),
+    ("node/operator", &[RUNTIME, "base boot client fdb files gateway pool social web"]),
     ("node/workers/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool"]),
     // Protocols do not use each other, but for the cache and for responses with the bytes of a file.
     ("node/protocols/streaming", &[RUNTIME, "files gateway moderation node/libs/* proxy uploads"]),
@@ -49,7 +51,7 @@ const LAYERS: [(&str, &[&str]); 33] = [
         "node/server",
         &[
             RUNTIME,
-            "actors actors/* cluster/* engine-fjall node/* node/libs/* node/protocols/* node/workers/*",
+            "actors actors/* cluster/* engine-fjall fdb-client node/* node/libs/* node/protocols/* node/workers/*",
         ],
     ),
     ("node", &["client node/tools/* probe server"]),

@@ -2,28 +2,24 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
 use cluster::conformance::{self, Bench};
-use cluster::ledger::{Completion, Ledger, Snapshot};
-use cluster::record::Record;
+use cluster::ledger::Ledger;
 use engine::MemoryDisk;
-use entity::transaction::{Range, Read, Want};
 use raft::ledger::RaftLedger;
-use tokio::runtime::{Handle, Runtime};
+use tokio::runtime::Runtime;
 use wal::memory::MemoryFolder;
 
 use crate::rig::{Network, Node, members, runtime, until};
 
 /// Two executors on the leader of a group.
-struct Leader {
-    runtime: Runtime,
+struct Leader<'a> {
+    runtime: &'a Runtime,
     ledgers: Vec<RaftLedger>,
     _nodes: Vec<Node>,
 }
 
-impl Leader {
-    fn of(nodes: u32) -> Self {
-        let runtime = runtime();
+impl<'a> Leader<'a> {
+    fn of(runtime: &'a Runtime, nodes: u32) -> Self {
         let (nodes, ledgers) = runtime.block_on(async {
             let (network, mut started) = (Network::default(), Vec::new());
             for member in members(1..=nodes) {
@@ -41,13 +37,9 @@ impl Leader {
     }
 }
 
-/// A ledger, used from outside of the runtime.
-struct Seat<'a>(&'a mut RaftLedger, Handle);
-
-impl Bench for Leader {
+impl Bench for Leader<'_> {
     fn node(&mut self, node: u32) -> Box<dyn Ledger + '_> {
-        let handle = self.runtime.handle().clone();
-        Box::new(Seat(&mut self.ledgers[node as usize], handle))
+        Box::new(&mut self.ledgers[node as usize])
     }
 
     fn settle(&mut self) {
@@ -55,50 +47,13 @@ impl Bench for Leader {
     }
 }
 
-impl Ledger for Seat<'_> {
-    fn claim(&mut self) {
-        let _guard = self.1.enter();
-        self.0.claim();
-    }
-
-    fn commit(&mut self, record: Record) {
-        let _guard = self.1.enter();
-        self.0.commit(record);
-    }
-
-    fn barrier(&mut self, ticket: u64) {
-        let _guard = self.1.enter();
-        self.0.barrier(ticket);
-    }
-
-    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        self.0.get(key)
-    }
-
-    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
-        self.0.scan(range)
-    }
-
-    fn fetch(&mut self, ticket: u64, want: Want) {
-        let _guard = self.1.enter();
-        self.0.fetch(ticket, want);
-    }
-
-    fn poll(&mut self) -> Option<Completion> {
-        self.0.poll()
-    }
-
-    fn snapshot(&self) -> Snapshot<'_> {
-        self.0.snapshot()
-    }
-}
-
 #[test]
-fn a_group_of_one_is_a_ledger() {
-    conformance::run(|| Leader::of(1));
-}
-
-#[test]
-fn a_group_of_three_is_a_ledger() {
-    conformance::run(|| Leader::of(3));
+fn groups_of_one_and_of_three_are_ledgers() {
+    for nodes in [1, 3] {
+        for (_, case) in conformance::CASES {
+            let runtime = runtime();
+            let _entered = runtime.enter();
+            case(&mut Leader::of(&runtime, nodes));
+        }
+    }
 }

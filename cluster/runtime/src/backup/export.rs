@@ -1,4 +1,5 @@
-//! Export of shards: any replica yields a snapshot of its rows, and the records behind a position.
+//! Export of shards: any replica yields a snapshot of its rows, and the records behind a position. With
+//! `FoundationDB` the node reads them itself, and a snapshot has rows of later moments too, until the records even that out.
 
 use std::convert::Infallible;
 use std::io;
@@ -51,6 +52,12 @@ pub enum ExportError {
     Unavailable(String),
 }
 
+impl From<fdb::port::Error> for ExportError {
+    fn from(error: fdb::port::Error) -> Self {
+        Self::Unavailable(error.to_string())
+    }
+}
+
 /// The reading side, for one backup target.
 pub struct Export {
     /// The node that reads.
@@ -68,6 +75,8 @@ pub struct RemoteSnapshot {
     replica: NodeId,
     shard: ShardId,
     part: u64,
+    /// The next key, in `FoundationDB`.
+    from: Vec<u8>,
 }
 
 impl Export {
@@ -77,13 +86,22 @@ impl Export {
     ///
     /// [`ExportError::Unavailable`]
     pub async fn snapshot(&self, shard: ShardId) -> Result<RemoteSnapshot, ExportError> {
+        let at = |replica, position| RemoteSnapshot {
+            position,
+            replica,
+            shard,
+            part: 0,
+            from: Vec::new(),
+        };
+        if let Some(fdb) = self.node.fdb() {
+            let position = fdb.hold(shard, &self.target, 0, self.hold_until()).await?;
+            return Ok(at(self.node.router().peers().me(), position));
+        }
         let open = Request::Open { shard, target: self.target.clone(), hold: self.hold_seconds };
         let mut failure = no_replica(shard);
         for replica in self.replicas(shard) {
             match self.call(replica, &open).await {
-                Ok((_, position)) => {
-                    return Ok(RemoteSnapshot { position, replica, shard, part: 0 });
-                }
+                Ok((_, position)) => return Ok(at(replica, position)),
                 Err(error) => failure = error,
             }
         }
@@ -96,6 +114,14 @@ impl Export {
     ///
     /// [`ExportError::Unavailable`]; the snapshot is lost then.
     pub async fn rows(&self, of: &mut RemoteSnapshot) -> Result<Option<Vec<Write>>, ExportError> {
+        if let Some(fdb) = self.node.fdb() {
+            let rows = fdb.rows_from(of.shard, of.from.clone()).await?;
+            let Some((last, _)) = rows.last() else { return Ok(None) };
+            of.from = [&last[..], &[0]].concat();
+            return Ok(Some(
+                rows.into_iter().map(|(key, row)| Write { key, value: Some(row) }).collect(),
+            ));
+        }
         let rows = Request::Rows { shard: of.shard, index: of.position.index, part: of.part };
         of.part += 1;
         let read = self.call(of.replica, &rows).await?.0.pop();
@@ -113,6 +139,9 @@ impl Export {
         shard: ShardId,
         after: Position,
     ) -> Result<(Vec<Bytes>, Position), ExportError> {
+        if let Some(fdb) = self.node.fdb() {
+            return fdb.records(shard, after).await?.ok_or(ExportError::Purged);
+        }
         let mut best = Err(no_replica(shard));
         for replica in self.replicas(shard) {
             match (self.call(replica, &Request::Records { shard, after }).await, &best) {
@@ -127,10 +156,20 @@ impl Export {
 
     /// Has all replicas that answer keep their logs behind these entries.
     pub async fn hold(&self, read: Vec<(ShardId, u64)>) {
+        if let Some(fdb) = self.node.fdb() {
+            // If a hold is not renewed and runs out, reading says so.
+            join_all(read.iter().map(|it| fdb.hold(it.0, &self.target, it.1, self.hold_until())))
+                .await;
+            return;
+        }
         let hold = Request::Hold { read, target: self.target.clone(), hold: self.hold_seconds };
         let nodes: Vec<_> = self.node.router().roster().nodes.keys().copied().collect();
         // One replica with the entries is enough; if there is none, reading says so.
         join_all(nodes.into_iter().map(|node| self.call(node, &hold))).await;
+    }
+
+    fn hold_until(&self) -> Time {
+        Time(self.node.now().0 + u64::from(self.hold_seconds) * 1_000_000)
     }
 
     /// This node first, then followers: the leader has most to do.

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::ledger::Completion;
 use cluster::meta::backups::RestoreStage;
 use cluster::record::{Fence, Record, Write};
 use cluster::slots::ShardId;
@@ -114,6 +115,16 @@ async fn respond(node: &Node, body: Bytes) -> Option<(Fence, Time)> {
     let Request { shard, record } = Request::decode(&body).ok()?;
     let is_open = node.router().roster().restore == RestoreStage::Rows;
     let group = node.router().hosted(shard)?.group.filter(|_| is_open)?;
+    if let Some(fdb) = node.fdb() {
+        let Some(record) = record else {
+            let claimed = fdb.claim(shard, group.context().seed()).await.ok()?;
+            return Some((claimed.fence, claimed.time));
+        };
+        let record = Record::decode(&record.into()).ok()?;
+        let (fence, time) = (record.fence, record.time);
+        let ends = fdb.commit(shard, &[record]).await;
+        return (ends == [Completion::Committed { fence }]).then_some((fence, time));
+    }
     let Some(record) = record else {
         let (activation, time) = group.claim(|| true).await?;
         return Some((Fence { activation, sequence: 0 }, time));

@@ -10,6 +10,7 @@ use cluster::meta::Member;
 use cluster::transport::{NodeId, Transport};
 use engine::EngineError;
 use entity::registry::Registry;
+use fdb::Fdb;
 use quic::endpoint::Deliver;
 use quic::identity::IdentityError;
 use raft::machine::Watch;
@@ -36,6 +37,8 @@ pub struct Plan {
     pub log: LogFolder,
     /// How rows are kept.
     pub engine: engine_fjall::Options,
+    /// `FoundationDB`, if it is the ledger.
+    pub fdb: Option<Fdb>,
     /// Threads that run groups and shards, 1 at least.
     pub threads: usize,
     /// Opens the transport to the other nodes.

@@ -111,6 +111,7 @@ impl Running {
                 appender: appender.clone(),
                 is_log_broken: recovered.may_lack_groups(),
                 engine,
+                fdb: plan.fdb,
                 offload: Offload::to(move |work| drop(handle.spawn_blocking(work))),
                 registry: plan.registry,
                 knobs: plan.knobs,

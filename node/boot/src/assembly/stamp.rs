@@ -41,6 +41,9 @@ pub struct Stamp {
     /// Whether the node was started for a restore, and has no number yet.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_restore: bool,
+    /// The id of the cluster in `FoundationDB`, if that is its ledger.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub foundationdb: Option<String>,
     /// Checksum of the other fields.
     checksum: String,
 }
@@ -221,6 +224,7 @@ impl Stamp {
             founding,
             starts,
             awaits_restore,
+            foundationdb: None,
             checksum,
         };
         stamp.put(folder)?;

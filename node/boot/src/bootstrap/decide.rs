@@ -33,6 +33,13 @@ pub fn decide(me: &Presence, said: &[Said]) -> Decision {
             me.name
         ));
     }
+    if let Some((address, _)) =
+        there().find(|(_, it)| it.foundationdb.is_some() != me.foundationdb.is_some())
+    {
+        return Decision::Wait(format!(
+            "the node at {address} has another `ledger`: all need the same"
+        ));
+    }
     if let Some((address, _)) = there().find(|(_, it)| it.stage == Stage::Founded) {
         return Decision::Join(address.clone());
     }
@@ -112,6 +119,7 @@ mod tests {
             shards: 8,
             release: 1,
             copies: 3,
+            foundationdb: None,
             stage: Stage::Empty,
         }
     }
@@ -186,6 +194,12 @@ mod tests {
         let other = Presence { peers: vec!["b".to_owned()], ..node("c") };
         let why = wait(decide(&node("a"), &said([a.clone(), b.clone(), Some(other)])));
         assert!(why.contains("started with other peers"), "{why}");
+        let other =
+            Presence { foundationdb: Some("id".to_owned()), stage: Stage::Founded, ..node("c") };
+        assert!(
+            wait(decide(&node("a"), &said([a.clone(), b, Some(other)])))
+                .contains("another `ledger`")
+        );
         let why = wait(decide(&node("a"), &said([a.clone(), a, c])));
         assert_eq!(why, "a and b are the same node");
     }

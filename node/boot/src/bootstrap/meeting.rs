@@ -93,7 +93,16 @@ pub enum MeetingError {
          with --restore again, or empty its data folder to do without."
     )]
     RestoreNotBegun,
+    /// The setting names another ledger than the cluster was founded with.
+    #[error(
+        "ledger_changed: this cluster was founded with another `ledger`. Set that again. To change it, restore a \
+         backup into a new cluster."
+    )]
+    LedgerChanged,
 }
+
+/// The number of a node, the founding if it takes part in one, and the id of the cluster in `FoundationDB`.
+type Met = (u32, Option<Founding>, Option<String>);
 
 /// Runs peer discovery until this node has a number. A folder that has one already needs no peer, but peers
 /// that answer may know that the folder is outdated.
@@ -106,6 +115,9 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
     let identity = authority.issue(stamp.number.map_or(UNASSIGNED, NodeId), world::wall())?;
     let way = DiscoveryEndpoint { identity, socket, here: encode(&Answer::Here(me.clone())) };
     if let Some(number) = stamp.number {
+        if stamp.foundationdb.is_some() != me.foundationdb.is_some() {
+            return Err(MeetingError::LedgerChanged);
+        }
         if let Err(error) = stamp.start(folder, world::chance()) {
             // Where the disk is full, room can only be made by a node that runs.
             tracing::warn!(%error, "writing the start count to the data folder failed");
@@ -126,7 +138,7 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
         let join = Some(advertise).filter(|_| restore.is_none());
         ask_until_clear(quic, context, &me, join, waits).await
     };
-    let decided = way.open(meet)?.and_then(|(number, mut founding)| {
+    let decided = way.open(meet)?.and_then(|(number, mut founding, id)| {
         if let (Some(prepare), Some(founding @ Founding { restore: None, .. })) =
             (restore, &mut founding)
         {
@@ -136,12 +148,13 @@ pub fn meet(meeting: Meeting<'_>) -> Result<NodeId, MeetingError> {
             }
             prepare(founding).map_err(MeetingError::Restore)?;
         }
-        Ok((number, founding))
+        Ok((number, founding, id))
     });
     if matches!(decided, Err(MeetingError::ClusterExists(_))) {
         stamp.await_restore(folder, false)?;
     }
-    let (number, founding) = decided?;
+    let (number, founding, id) = decided?;
+    stamp.foundationdb = id;
     stamp.settle(folder, number, founding)?;
     stamp.start(folder, world::chance())?;
     Ok(NodeId(number))
@@ -199,12 +212,16 @@ async fn ask_until_clear(
     me: &Presence,
     advertise: Option<&str>,
     waits: &dyn Fn(&str),
-) -> Result<(u32, Option<Founding>), MeetingError> {
+) -> Result<Met, MeetingError> {
     let (mut reported, mut at) = (String::new(), context.now());
     loop {
         let said = join_all(me.peers.iter().map(|peer| who(quic, peer))).await;
         let why = match decide(me, &said) {
-            Decision::Begin { number, founding } => return Ok((number, Some(founding))),
+            Decision::Begin { number, founding } => {
+                // Random, and no other founding has it.
+                let id = me.foundationdb.as_ref().map(|_| founding.founders[0].disk.clone());
+                return Ok((number, Some(founding), id));
+            }
             Decision::Join(address) => {
                 let exists = || {
                     MeetingError::ClusterExists(format!(
@@ -212,7 +229,13 @@ async fn ask_until_clear(
                     ))
                 };
                 match join(quic, &address, me, advertise.ok_or_else(exists)?, &said).await {
-                    Ok(number) => return Ok((number, None)),
+                    Ok(number) => {
+                        let host = said
+                            .iter()
+                            .find(|it| it.0 == address)
+                            .and_then(|it| it.1.as_ref().ok());
+                        return Ok((number, None, host.and_then(|it| it.foundationdb.clone())));
+                    }
                     Err(why) => format!("the node at {address} refuses this node: {why}"),
                 }
             }

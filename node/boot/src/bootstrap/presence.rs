@@ -52,6 +52,9 @@ pub struct Presence {
     pub copies: u8,
     /// The newest release whose layouts its program can read.
     pub release: u16,
+    /// Set if its ledger is `FoundationDB`: the id of the cluster there, or empty if it belongs to none yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub foundationdb: Option<String>,
     /// Its bootstrap stage.
     pub stage: Stage,
 }
@@ -107,6 +110,7 @@ mod tests {
             shards: 8,
             copies: 3,
             release: 1,
+            foundationdb: None,
             stage: Stage::Empty,
         };
         let join = Question::Join(presence.at("a:7400"));

@@ -182,7 +182,7 @@ impl Hub {
             Some(Event::Begin(offset)) => self.position = Some(offset),
             // The deadline of an order has ended the wait for the chunks of an item.
             Some(Event::Item(offset, _)) if self.position.is_some_and(|it| it.0 + 1 < offset.0) => {
-                self.lose()
+                self.lose();
             }
             Some(Event::Item(offset, bytes)) => match self.fetch(&bytes).await {
                 Some(messages) => {

@@ -83,9 +83,14 @@ impl<'a> Scan<'a> {
 
         let (engine, id) = (Arc::clone(group.engine()), group.id());
         let range = Range { from, to: SLOTS.to_bytes(), order: Order::Up, limit: ROWS_MAX };
-        let rows = group.offload().run(move || engine.scan(id, &range)).await;
-        let rows = rows.map_err(|error| ScanError::Rows(error.to_string()))?;
-        let rows = rows.map_err(|error| ScanError::Rows(error.to_string()))?;
+        let rows = if let Some(fdb) = self.client.node().fdb() {
+            fdb.rows(self.shard, &range).await.map_err(|error| error.to_string())
+        } else {
+            let rows =
+                group.offload().run(move || engine.scan(id, &range).map_err(|it| it.to_string()));
+            rows.await.unwrap_or_else(|error| Err(error.to_string()))
+        };
+        let rows = rows.map_err(ScanError::Rows)?;
 
         self.from = rows.last().map(|(key, _)| next_key(key, self.kinds));
         let heads = rows.into_iter().filter_map(|(key, row)| {

@@ -82,6 +82,7 @@ impl Nodes {
                     Ok(Arc::new(Counted { folder, tally: counting }))
                 }),
                 engine: engine_fjall::Options::default(),
+                fdb: None,
                 threads: load.threads,
                 connect: by_quic.pop().unwrap_or(through_queues),
                 registry: Arc::clone(&registry),

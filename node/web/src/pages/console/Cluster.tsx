@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { Choice } from '../../parts/Choice';
 import { Changes } from './Changes';
-import { cacheOf, Health, sentenceOf, Totals } from './Health';
+import { cacheOf, Health, ledgerOf, sentenceOf, Totals } from './Health';
 import { Nodes } from './Nodes';
 import { isShardMeant, Shards } from './Shards';
 import { Copies, Store } from './Store';
@@ -30,7 +30,7 @@ const Board = ({ status: now }: { status: Status }) => {
       <Health status={now} onLook={showAll} />
       <Totals status={now} />
       <p id="over-time">
-        {texts.value.overTime} {cacheOf(now)}
+        {texts.value.overTime} {cacheOf(now)} {ledgerOf(now)}
       </p>
       <Store />
       <Copies />

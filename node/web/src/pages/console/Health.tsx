@@ -122,6 +122,13 @@ export const cacheOf = ({ cache: { hits, misses, memory_bytes, disk_bytes, share
     ? texts.value.sharedCache(shared.is_up, number(shared.hits), number(shared.misses), number(shared.errors))
     : '');
 
+export function ledgerOf({ ledger }: Status) {
+  if (!ledger) return '';
+  const [said, { state, latency_ms, commits, conflicts, throttled }] = [texts.value, ledger];
+  const counts = said.ledgerCounts(number(commits), number(conflicts), number(throttled));
+  return said.ledger(said.ledgerStates[state] ?? state, milliseconds(Math.ceil(latency_ms)), counts);
+}
+
 export const Totals = ({ status: { totals } }: { status: Status }) => (
   <dl class="totals" aria-describedby="over-time">
     {(['requests', 'errors', 'commits', 'deliveries', 'sockets'] as const).map((name) => (

@@ -73,6 +73,10 @@ export const en = {
 
   cache: (hits: string, misses: string, memory: string, disk: string) =>
     `Edge cache of this node: hits ${hits}, misses ${misses}, memory ${memory}, disk ${disk}.`,
+  ledger: (state: string, latency: string, counts: string) => `FoundationDB: ${state}, latency ${latency}, ${counts}.`,
+  ledgerCounts: (commits: string, conflicts: string, throttled: string) =>
+    `commits ${commits}, conflicts ${conflicts}, throttled ${throttled}`,
+  ledgerStates: { foreign: 'has other data' } as Record<string, string>,
   sharedCache: (isUp: boolean, hits: string, misses: string, errors: string) =>
     ` Shared cache: ${isUp ? 'connected' : 'not connected'}, hits ${hits}, misses ${misses}, errors ${errors}.`,
 

@@ -68,6 +68,15 @@ export const ko: Texts = {
 
   cache: (hits, misses, memory, disk) =>
     `이 노드의 에지 캐시: 적중 ${hits}, 실패 ${misses}, 메모리 ${memory}, 디스크 ${disk}.`,
+  ledger: (state, latency, counts) => `FoundationDB: ${state}, 지연 시간 ${latency}, ${counts}.`,
+  ledgerCounts: (commits, conflicts, throttled) => `커밋 ${commits}, 충돌 ${conflicts}, 스로틀링 ${throttled}`,
+  ledgerStates: {
+    available: '정상',
+    throttled: '스로틀링 중',
+    locked: '잠김',
+    foreign: '다른 데이터가 있음',
+    unreachable: '응답 없음',
+  },
   sharedCache: (isUp, hits, misses, errors) =>
     ` 공유 캐시: ${isUp ? '연결됨' : '연결 안 됨'}, 적중 ${hits}, 실패 ${misses}, 오류 ${errors}.`,
 

@@ -1,0 +1,198 @@
+//! Cache of the rows of a shard. It also knows between which keys there are none, so it serves absences and ranges.
+
+use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Included, Unbounded};
+
+use bytes::Bytes;
+use cluster::record::Record;
+use entity::transaction::{Order, Range, Read};
+
+use crate::port::Row;
+
+/// What an entry takes besides its key and row, in bytes.
+const ENTRY_BYTES: usize = 160;
+
+/// Rows, evicted by the clock algorithm.
+#[derive(Default)]
+pub(crate) struct Cache {
+    entries: BTreeMap<Bytes, Entry>,
+    bytes: usize,
+    /// Where eviction goes on.
+    hand: Bytes,
+}
+
+struct Entry {
+    /// A miss only marks where a known gap ends.
+    row: Read<Option<Bytes>>,
+    /// Whether it is known that no row lies between this entry and the next.
+    is_gap_empty: bool,
+    is_used: bool,
+}
+
+impl Cache {
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(crate) fn get(&mut self, key: &[u8]) -> Read<Option<Bytes>> {
+        match self.entries.range_mut::<[u8], _>((Unbounded, Included(key))).next_back() {
+            Some((at, entry)) if at == key => entry.read(),
+            Some((_, entry)) if entry.is_gap_empty => Read::Ready(None),
+            Some(_) | None => Read::Miss,
+        }
+    }
+
+    pub(crate) fn scan(&mut self, Range { from, to, order, limit }: &Range) -> Read<Vec<Row>> {
+        let mut rows = Vec::new();
+        if from >= to || *limit == 0 {
+            return Read::Ready(rows);
+        }
+        // Whether nothing can lie between the end that is read last, or first, and the nearest entry of the range.
+        let is_start_known = self.entries.contains_key(&from[..]) || self.is_in_empty_gap(from);
+        let mut entries =
+            self.entries.range_mut::<[u8], _>((Included(&from[..]), Excluded(&to[..])));
+        let mut is_known = is_start_known;
+        while let Some((key, entry)) =
+            if *order == Order::Up { entries.next() } else { entries.next_back() }
+        {
+            let is_reached = if *order == Order::Up { is_known } else { entry.is_gap_empty };
+            let (true, Read::Ready(row)) = (is_reached, entry.read()) else { return Read::Miss };
+            rows.extend(row.map(|it| (key.clone(), it)));
+            if rows.len() == *limit {
+                return Read::Ready(rows);
+            }
+            is_known = if *order == Order::Up { entry.is_gap_empty } else { is_start_known };
+        }
+        if is_known { Read::Ready(rows) } else { Read::Miss }
+    }
+
+    /// Takes in what has committed.
+    pub(crate) fn apply(&mut self, record: &Record) {
+        for write in &record.writes {
+            let is_in_gap = self.is_in_empty_gap(&write.key);
+            let is_gap_empty = self.remove(&write.key).map_or(is_in_gap, |it| it.is_gap_empty);
+            if write.value.is_some() || !is_in_gap || !is_gap_empty {
+                self.insert(write.key.clone(), Read::Ready(write.value.clone()), is_gap_empty);
+            }
+        }
+    }
+
+    /// Takes in all rows that there are from one key up to before another.
+    pub(crate) fn fill(&mut self, from: &[u8], to: &[u8], rows: &[Row]) {
+        if from >= to {
+            return;
+        }
+        if !self.entries.contains_key(to) && !self.is_in_empty_gap(to) {
+            self.insert(Bytes::copy_from_slice(to), Read::Miss, false);
+        }
+        while let Some((old, _)) =
+            self.entries.range::<[u8], _>((Included(from), Excluded(to))).next()
+        {
+            self.remove(&old.clone());
+        }
+        if !self.is_in_empty_gap(from) {
+            self.insert(Bytes::copy_from_slice(from), Read::Ready(None), true);
+        }
+        for (key, row) in rows {
+            self.insert(key.clone(), Read::Ready(Some(row.clone())), true);
+        }
+    }
+
+    /// Evicts entries that have not been read since the hand passed them.
+    pub(crate) fn trim(&mut self, bytes_max: usize) {
+        while self.bytes > bytes_max {
+            let mut behind =
+                self.entries.range_mut::<[u8], _>((Included(&self.hand[..]), Unbounded));
+            let unused = behind
+                .find_map(|(key, it)| (!std::mem::take(&mut it.is_used)).then(|| key.clone()));
+            self.hand = unused.clone().unwrap_or_default();
+            let Some(key) = unused else { continue };
+            self.remove(&key);
+            if let Some((_, before)) = self.entries.range_mut(..key).next_back() {
+                before.is_gap_empty = false;
+            }
+        }
+    }
+
+    /// Whether the gap behind the entry before a key is known to be empty.
+    fn is_in_empty_gap(&self, key: &[u8]) -> bool {
+        let before = self.entries.range::<[u8], _>((Unbounded, Excluded(key))).next_back();
+        before.is_some_and(|it| it.1.is_gap_empty)
+    }
+
+    fn insert(&mut self, key: Bytes, row: Read<Option<Bytes>>, is_gap_empty: bool) {
+        let (entry, key_bytes) = (Entry { row, is_gap_empty, is_used: false }, key.len());
+        self.bytes += key_bytes + entry.bytes();
+        self.bytes -= self.entries.insert(key, entry).map_or(0, |old| key_bytes + old.bytes());
+    }
+
+    fn remove(&mut self, key: &[u8]) -> Option<Entry> {
+        self.entries.remove(key).inspect(|old| self.bytes -= key.len() + old.bytes())
+    }
+}
+
+impl Entry {
+    fn read(&mut self) -> Read<Option<Bytes>> {
+        self.is_used = true;
+        self.row.clone()
+    }
+
+    fn bytes(&self) -> usize {
+        ENTRY_BYTES + if let Read::Ready(Some(row)) = &self.row { row.len() } else { 0 }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use chance::Chance;
+    use cluster::record::{Fence, Write};
+    use entity::Time;
+
+    use super::*;
+
+    #[test]
+    fn it_tells_the_truth_or_misses() {
+        let (mut chance, mut cache) = (Chance::of(1, "cache"), Cache::default());
+        let (mut truth, mut hits) = (BTreeMap::<Bytes, Bytes>::new(), 0);
+        for step in 0..50_000_u32 {
+            let [from, to] = [(); 2].map(|()| Bytes::from(vec![chance.below(24).to_le_bytes()[0]]));
+            let mut rows: Vec<Row> =
+                truth.clone().into_iter().filter(|it| (&from..&to).contains(&&it.0)).collect();
+            match chance.below(10) {
+                0..3 => {
+                    let value = chance.flips().then(|| Bytes::from(step.to_string()));
+                    truth.remove(&from);
+                    truth.extend(value.clone().map(|it| (from.clone(), it)));
+                    let writes = vec![Write { key: from, value }];
+                    cache.apply(&Record { fence: Fence::default(), time: Time(0), writes });
+                }
+                3 => {
+                    cache.fill(&from, &to, &rows);
+                    let range =
+                        Range { from: from.into(), to: to.into(), order: Order::Up, limit: 99 };
+                    assert_eq!(cache.scan(&range), Read::Ready(rows));
+                }
+                4 => {
+                    let bytes_max = chance.index(60 * ENTRY_BYTES);
+                    cache.trim(bytes_max);
+                    assert!(cache.bytes() <= bytes_max);
+                }
+                _ => {
+                    let row = cache.get(&from);
+                    assert!([Read::Miss, Read::Ready(truth.get(&from).cloned())].contains(&row));
+                    let (order, limit) =
+                        (*chance.pick(&[Order::Up, Order::Down]), 1 + chance.index(6));
+                    if order == Order::Down {
+                        rows.reverse();
+                    }
+                    rows.truncate(limit);
+                    let found =
+                        cache.scan(&Range { from: from.into(), to: to.into(), order, limit });
+                    hits += usize::from(found != Read::Miss && !rows.is_empty());
+                    assert!([Read::Miss, Read::Ready(rows)].contains(&found), "step {step}");
+                }
+            }
+        }
+        assert!(hits > 2_000, "{hits}");
+    }
+}

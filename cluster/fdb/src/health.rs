@@ -1,0 +1,86 @@
+//! State of the database as one node sees it, and counters of its transactions.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+
+use crate::port::Error;
+use crate::store::Fdb;
+
+/// Pause between two probes.
+const PROBE_PAUSE: Duration = Duration::from_secs(1);
+
+/// A probe that takes longer has been held back: the database throttles by delaying read versions.
+const THROTTLED_ABOVE: Duration = Duration::from_millis(250);
+
+/// How the database is doing. Counters begin with the node.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Health {
+    /// Why the last probe has failed, if it has.
+    pub failure: Option<Error>,
+    /// How long the last probe took: a read version and one read.
+    pub latency: Duration,
+    /// Transactions that have committed records.
+    pub commits: u64,
+    /// How long those took together, each from its read version to its commit.
+    pub commit_time: Duration,
+    /// Pages that were read because the cache lacked a row.
+    pub pages: u64,
+    /// Attempts that have conflicted.
+    pub conflicts: u64,
+    /// Attempts that were refused for load.
+    pub throttled: u64,
+    /// Attempts that have timed out, or whose result is unknown.
+    pub timeouts: u64,
+    /// Attempts that have failed otherwise.
+    pub errors: u64,
+    /// Memory of the caches of rows.
+    pub cache_bytes: usize,
+    /// Ledgers that share the budget of those.
+    pub(crate) ledgers: usize,
+}
+
+impl Health {
+    /// `available`, `throttled`, `locked`, `foreign` or `unreachable`.
+    pub fn state(&self) -> &'static str {
+        match self.failure {
+            None if self.latency <= THROTTLED_ABOVE => "available",
+            Some(Error::LOCKED) => "locked",
+            Some(Error::FOREIGN) => "foreign",
+            Some(error) if !Error::THROTTLED.contains(&error) => "unreachable",
+            None | Some(_) => "throttled",
+        }
+    }
+
+    pub(crate) fn count(&mut self, error: Error) {
+        *match error {
+            Error::CONFLICT => &mut self.conflicts,
+            Error::TIMED_OUT | Error::UNKNOWN_RESULT => &mut self.timeouts,
+            _ if Error::THROTTLED.contains(&error) => &mut self.throttled,
+            _ => &mut self.errors,
+        } += 1;
+    }
+}
+
+impl Fdb {
+    /// How the database is doing.
+    pub fn health(&self) -> Health {
+        self.note(|it| *it)
+    }
+
+    /// Probes the database again and again, so that a node that leads no shard knows its state too.
+    pub async fn probe(&self) -> Infallible {
+        loop {
+            let began = Instant::now();
+            let failure = async { self.check_identity(&*self.begin()?).await }.await.err();
+            match (self.health().failure, failure) {
+                (None, Some(error)) => tracing::error!(%error, "the ledger is unavailable"),
+                (Some(_), None) => tracing::info!("the ledger is available again"),
+                (None, None) | (Some(_), Some(_)) => {}
+            }
+            self.note(|it| (it.failure, it.latency) = (failure, began.elapsed()));
+            sleep(PROBE_PAUSE).await;
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! Keys and values. Numbers are big-endian, and every key begins with the prefix of the settings and a zero byte.
+//!
+//! | key                                      | value                                                             |
+//! |------------------------------------------|-------------------------------------------------------------------|
+//! | `c`                                      | version of this layout, id and name of the cluster, as text       |
+//! | `s`, shard, `f`                          | [`Head`]: the fence                                               |
+//! | `s`, shard, `f`, digest of a target      | [`Hold`]. Beside the fence, so that a commit reads both at once   |
+//! | `s`, shard, `l`, index, number           | a part of a sealed record, while there is a hold                  |
+//! | `s`, shard, `p`, key length, key, number | a part of a long row                                              |
+//! | `s`, shard, `r`, key                     | 0 and the row; or 1, for a long row                               |
+
+use cluster::backup::Position;
+use cluster::record::{Fence, Write};
+use cluster::slots::ShardId;
+use cluster::storage::{self, Class};
+use entity::Time;
+use entity::digest::sha256;
+use entity::transaction::{Order, Range};
+
+use crate::port::{Error, Mutation};
+
+/// Version of this layout.
+pub(crate) const VERSION: u32 = 1;
+
+/// Longest row that is one value, and longest part, in bytes. Values have at most 100,000.
+const PART_BYTES: usize = 90_000;
+
+/// First byte of the value of a row.
+pub(crate) const WHOLE: u8 = 0;
+pub(crate) const IN_PARTS: u8 = 1;
+
+/// The keys of one shard.
+#[derive(Clone, Debug)]
+pub(crate) struct Keys(Vec<u8>);
+
+/// What has committed in a shard. The index counts its records.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Head {
+    pub(crate) position: Position,
+    /// Random: tells a claim in doubt whether the activation is its own.
+    pub(crate) token: u64,
+}
+
+/// A backup wants the records behind an index, until a time.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Hold {
+    pub(crate) read: u64,
+    pub(crate) until: Time,
+}
+
+pub(crate) fn cluster_key(prefix: &str) -> Vec<u8> {
+    [prefix.as_bytes(), b"\0c"].concat()
+}
+
+/// All keys that begin with some bytes. No key goes on with 255 there.
+pub(crate) fn prefixed(prefix: Vec<u8>) -> Range {
+    let to = [&prefix[..], &[u8::MAX]].concat();
+    Range { from: prefix, to, order: Order::Up, limit: usize::MAX }
+}
+
+impl Keys {
+    pub(crate) fn new(prefix: &str, shard: ShardId) -> Self {
+        Self([prefix.as_bytes(), b"\0s", &shard.0.to_be_bytes()].concat())
+    }
+
+    pub(crate) fn head(&self) -> Vec<u8> {
+        [&self.0[..], b"f"].concat()
+    }
+
+    pub(crate) fn hold(&self, target: &str) -> Vec<u8> {
+        [&self.0[..], b"f\0", &sha256(target.as_bytes())[..16]].concat()
+    }
+
+    pub(crate) fn log(&self, index: u64) -> Vec<u8> {
+        [&self.0[..], b"l", &index.to_be_bytes()].concat()
+    }
+
+    pub(crate) fn row(&self, key: &[u8]) -> Vec<u8> {
+        [&self.0[..], b"r", key].concat()
+    }
+
+    pub(crate) fn parts(&self, key: &[u8]) -> Range {
+        let length = u16::try_from(key.len()).expect("keys of rows are short");
+        prefixed([&self.0[..], b"p", &length.to_be_bytes(), key].concat())
+    }
+
+    /// Adds the mutations for a write.
+    pub(crate) fn write(&self, Write { key, value }: &Write, to: &mut Vec<Mutation>) {
+        let long = value.as_ref().filter(|it| it.len() > PART_BYTES);
+        // No other rows get so long, so none leaves parts behind.
+        let may_be_long = [Class::Outbox, Class::RepliesInside]
+            .iter()
+            .any(|it| storage::class_of(key) == Some(*it as u8));
+        if may_be_long || long.is_some() {
+            let parts = self.parts(key);
+            to.push(Mutation::ClearRange(parts.from.clone(), parts.to));
+            to.extend(long.into_iter().flat_map(|it| in_parts(&parts.from, it)));
+        }
+        to.push(match value {
+            Some(_) if long.is_some() => Mutation::Set(self.row(key), vec![IN_PARTS]),
+            Some(row) => Mutation::Set(self.row(key), [&[WHOLE], &row[..]].concat()),
+            None => Mutation::Clear(self.row(key)),
+        });
+    }
+}
+
+/// Writes some bytes as the numbered parts of a key.
+pub(crate) fn in_parts(key: &[u8], bytes: &[u8]) -> impl Iterator<Item = Mutation> {
+    let parts = (0..u16::MAX).zip(bytes.chunks(PART_BYTES));
+    parts.map(move |(number, part)| Mutation::Set([key, &number.to_be_bytes()].concat(), part.to_vec()))
+}
+
+impl Head {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        let Position { index, fence, time } = self.position;
+        [index, fence.activation, fence.sequence, time.0, self.token].map(u64::to_be_bytes).concat()
+    }
+
+    pub(crate) fn decode(value: &[u8]) -> Result<Self, Error> {
+        let [index, activation, sequence, time, token] = numbers(value)?;
+        let fence = Fence { activation, sequence };
+        Ok(Self { position: Position { index, fence, time: Time(time) }, token })
+    }
+}
+
+impl Hold {
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        [self.read, self.until.0].map(u64::to_be_bytes).concat()
+    }
+
+    pub(crate) fn decode(value: &[u8]) -> Result<Self, Error> {
+        numbers(value).map(|[read, until]| Self { read, until: Time(until) })
+    }
+}
+
+fn numbers<const N: usize>(value: &[u8]) -> Result<[u64; N], Error> {
+    let (words, []) = value.as_chunks() else { return Err(Error::MALFORMED) };
+    let words = <[[u8; 8]; N]>::try_from(words).or(Err(Error::MALFORMED))?;
+    Ok(words.map(u64::from_be_bytes))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// What is stored opens in every later release.
+    #[test]
+    fn keys_and_values_stay_as_they_are() {
+        let keys = Keys::new("p", ShardId(2));
+        assert_eq!(cluster_key("p"), b"p\0c");
+        assert_eq!(keys.head(), b"p\0s\0\0\0\x02f");
+        assert_eq!(keys.row(b"k"), b"p\0s\0\0\0\x02rk");
+        assert_eq!(keys.parts(b"k").from, b"p\0s\0\0\0\x02p\0\x01k");
+        let stored = [1_u64, 2, 3, 4, 5].map(u64::to_be_bytes).concat();
+        let head = Head::decode(&stored).unwrap();
+        let fence = Fence { activation: 2, sequence: 3 };
+        assert_eq!(head.position, Position { index: 1, fence, time: Time(4) });
+        assert_eq!(head.encode(), stored);
+        assert!(Head::decode(&stored[1..]).is_err() && Head::decode(&stored[8..]).is_err());
+    }
+}

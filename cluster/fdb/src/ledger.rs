@@ -1,0 +1,217 @@
+//! `Ledger` port on top of `FoundationDB`. One task writes and one reads, each with one transaction at a time for all that
+//! waits: several commits in flight would conflict on the fence.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::ledger::{Completion, Ledger};
+use cluster::record::Record;
+use cluster::slots::ShardId;
+use entity::transaction::{Range, Read, Want};
+use tasks::{NodeContext, Shared};
+use tokio::sync::{Notify, mpsc};
+use tokio::task::JoinHandle;
+
+use crate::cache::Cache;
+use crate::commit::BATCH_BYTES;
+use crate::reads::{self, Fetch, Job};
+use crate::store::Fdb;
+
+/// Interval at which [`FdbLedger::with_heartbeat`] reads the fence.
+const HEARTBEAT: Duration = Duration::from_secs(1);
+
+/// A shard as the node sees it that leads it, or means to. Its tasks end when it is dropped.
+pub struct FdbLedger {
+    shard: Arc<Shard>,
+    /// Bounded by the executor's records in flight.
+    orders: mpsc::UnboundedSender<Order>,
+    /// Bounded by the executor's queue. Each has the activation that has asked.
+    jobs: mpsc::UnboundedSender<(u64, Job)>,
+    tasks: Vec<JoinHandle<()>>,
+}
+
+enum Order {
+    Claim,
+    Commit(Record),
+}
+
+/// What a ledger shares with its tasks.
+pub(crate) struct Shard {
+    pub(crate) fdb: Fdb,
+    pub(crate) id: ShardId,
+    pub(crate) state: Shared<State>,
+    news: Arc<Notify>,
+}
+
+#[derive(Default)]
+pub(crate) struct State {
+    pub(crate) activation: u64,
+    pub(crate) cache: Cache,
+    /// The records that have committed since a round of reads began, while there is one: its pages may lack them.
+    pub(crate) missed: Option<Vec<Record>>,
+    completions: VecDeque<Completion>,
+    /// The share of this cache in [`crate::health::Health::cache_bytes`].
+    counted_bytes: usize,
+}
+
+impl FdbLedger {
+    /// The ledger of a shard. Nothing is asked of the database before the claim.
+    pub fn new(fdb: Fdb, id: ShardId, context: &NodeContext) -> Self {
+        fdb.note(|it| it.ledgers += 1);
+        let shard = Arc::new(Shard { fdb, id, state: Shared::default(), news: Arc::default() });
+        let ((orders, ordered), (jobs, asked)) =
+            (mpsc::unbounded_channel(), mpsc::unbounded_channel());
+        let tasks = vec![
+            context.spawn(write(Arc::clone(&shard), ordered, context.seed())),
+            context.spawn(reads::run(Arc::clone(&shard), asked)),
+        ];
+        Self { shard, orders, jobs, tasks }
+    }
+
+    /// Has an idle activation end too when another has begun. A deposed leader can claim the shard after its successor has,
+    /// and the wake-ups that it stores then would wait for the next request.
+    #[must_use]
+    pub fn with_heartbeat(mut self, context: &NodeContext) -> Self {
+        let (shard, jobs, clock) = (Arc::clone(&self.shard), self.jobs.clone(), context.clone());
+        self.tasks.push(context.spawn(async move {
+            loop {
+                clock.sleep(HEARTBEAT).await;
+                let activation = shard.state.with(|it| it.activation);
+                if activation > 0 && jobs.send((activation, Job::Heartbeat)).is_err() {
+                    return;
+                }
+            }
+        }));
+        self
+    }
+
+    /// Notified when a completion may be ready.
+    pub fn news(&self) -> Arc<Notify> {
+        Arc::clone(&self.shard.news)
+    }
+
+    fn ask(&self, job: Job) {
+        let activation = self.shard.state.with(|it| it.activation);
+        if self.jobs.send((activation, job)).is_err() {
+            self.shard.complete([Completion::Unreadable]);
+        }
+    }
+
+    fn order(&self, order: Order) {
+        if self.orders.send(order).is_err() {
+            self.shard.complete([Completion::Unreadable]);
+        }
+    }
+}
+
+impl Shard {
+    /// Hands completions to the executor, and keeps the cache within its share of the budget.
+    pub(crate) fn complete(&self, completions: impl IntoIterator<Item = Completion>) {
+        self.state.with(|state| {
+            state.completions.extend(completions);
+            state.cache.trim(self.fdb.cache_bytes_max() / self.fdb.note(|it| it.ledgers).max(1));
+            let before = std::mem::replace(&mut state.counted_bytes, state.cache.bytes());
+            self.fdb.note(|it| it.cache_bytes = it.cache_bytes + state.counted_bytes - before);
+        });
+        self.news.notify_one();
+    }
+
+    async fn claim(&self, token: u64) {
+        let claimed = self.fdb.claim(self.id, token).await;
+        self.complete([claimed.map_or(Completion::NotClaimed, |at| {
+            let activation = at.fence.activation;
+            self.state.with(|it| (it.activation, it.cache) = (activation, Cache::default()));
+            Completion::Claimed { activation, time: at.time }
+        })]);
+    }
+
+    async fn commit(&self, records: Vec<Record>) {
+        let ends = self.fdb.commit(self.id, &records).await;
+        self.state.with(|state| {
+            for (record, end) in records.into_iter().zip(&ends) {
+                if matches!(end, Completion::Committed { .. }) {
+                    state.cache.apply(&record);
+                    state.missed.as_mut().map(|it| it.push(record)).unwrap_or_default();
+                }
+            }
+        });
+        self.complete(ends);
+    }
+}
+
+impl Drop for Shard {
+    fn drop(&mut self) {
+        let bytes = self.state.with(|it| it.counted_bytes);
+        self.fdb.note(|it| (it.ledgers, it.cache_bytes) = (it.ledgers - 1, it.cache_bytes - bytes));
+    }
+}
+
+async fn write(shard: Arc<Shard>, mut orders: mpsc::UnboundedReceiver<Order>, mut token: u64) {
+    let mut next = orders.recv().await;
+    while let Some(order) = next.take() {
+        if let Order::Commit(first) = order {
+            let (mut bytes, mut records) = (first.bytes(), vec![first]);
+            while next.is_none() {
+                match orders.try_recv() {
+                    Ok(Order::Commit(record)) if bytes + record.bytes() <= BATCH_BYTES => {
+                        bytes += record.bytes();
+                        records.push(record);
+                    }
+                    Ok(other) => next = Some(other),
+                    Err(_) => break,
+                }
+            }
+            shard.commit(records).await;
+        } else {
+            token = token.wrapping_add(1);
+            shard.claim(token).await;
+        }
+        if next.is_none() {
+            next = orders.recv().await;
+        }
+    }
+}
+
+impl Ledger for FdbLedger {
+    fn claim(&mut self) {
+        self.order(Order::Claim);
+    }
+
+    fn commit(&mut self, record: Record) {
+        self.order(Order::Commit(record));
+    }
+
+    fn barrier(&mut self, ticket: u64) {
+        self.ask(Job::Barrier(ticket));
+    }
+
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        self.shard.state.with(|it| it.cache.get(key))
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        self.shard.state.with(|it| it.cache.scan(range))
+    }
+
+    fn fetch(&mut self, ticket: u64, want: Want) {
+        self.ask(Job::Fetch(Fetch::new(Some(ticket), want)));
+    }
+
+    fn prefetch(&mut self, key: &[u8]) {
+        if matches!(self.get(key), Read::Miss) {
+            self.ask(Job::Fetch(Fetch::new(None, Want::Row(key.to_vec()))));
+        }
+    }
+
+    fn poll(&mut self) -> Option<Completion> {
+        self.shard.state.with(|it| it.completions.pop_front())
+    }
+}
+
+impl Drop for FdbLedger {
+    fn drop(&mut self) {
+        self.tasks.iter().for_each(JoinHandle::abort);
+    }
+}

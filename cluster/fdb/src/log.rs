@@ -1,0 +1,108 @@
+//! Log of a shard, for backups. Commits write it only while a backup holds it.
+//!
+//! No transaction lives long enough to read a shard. So a backup holds the log, and reads the rows page by page; the records
+//! since the hold bring all of them to one moment.
+
+use bytes::Bytes;
+use cluster::backup::Position;
+use cluster::record::Record;
+use cluster::slots::ShardId;
+use entity::Time;
+use entity::transaction::{Order, Range};
+
+use crate::layout::{Hold, Keys, in_parts, prefixed};
+use crate::port::{Error, Isolation, Mutation, Row};
+use crate::store::{Fdb, PAGE_BYTES, join, read_all, read_head, rest};
+
+/// Bytes of the number of a part, at the end of its key.
+const NUMBER_BYTES: usize = 2;
+
+impl Fdb {
+    /// Has the records behind an index kept for a target, until a time. Yields a position behind which all are.
+    ///
+    /// # Errors
+    ///
+    /// The last one, after ten seconds of attempts.
+    pub async fn hold(
+        &self,
+        shard: ShardId,
+        target: &str,
+        read: u64,
+        until: Time,
+    ) -> Result<Position, Error> {
+        let (keys, mut retry) = (self.keys(shard), self.retry());
+        loop {
+            let attempt = async {
+                // It reads nothing, or it would conflict with every commit of a busy shard.
+                let set = Mutation::Set(keys.hold(target), Hold { read, until }.encode());
+                self.begin()?.commit(vec![set], keys.hold(target)).await?;
+                read_head(&*self.begin()?, &keys, Isolation::Snapshot).await
+            };
+            match attempt.await {
+                Ok((head, _)) => return Ok(head.position),
+                Err(error) => retry.pause(error).await?,
+            }
+        }
+    }
+
+    /// Some of the sealed records behind a position, and the position behind them; none if the log does not reach back so
+    /// far.
+    ///
+    /// # Errors
+    ///
+    /// The database has not answered.
+    pub async fn records(
+        &self,
+        shard: ShardId,
+        after: Position,
+    ) -> Result<Option<(Vec<Bytes>, Position)>, Error> {
+        let (keys, transaction) = (self.keys(shard), self.begin()?);
+        let last = read_head(&*transaction, &keys, Isolation::Snapshot).await?.0.position.index;
+        if last <= after.index {
+            return Ok(Some((Vec::new(), after)));
+        }
+        let (from, to) = (keys.log(after.index + 1), keys.log(last + 1));
+        let range = Range { from, to, order: Order::Up, limit: usize::MAX };
+        let mut parts = transaction.read(&range, PAGE_BYTES, Isolation::Snapshot).await?.rows;
+        // The page may end within a record.
+        let open = parts.last().map_or(&range.from[..], entry);
+        let open = Range { to: prefixed(open.to_vec()).to, ..rest(&range, &parts) };
+        parts.extend(read_all(&*transaction, &open, Isolation::Snapshot).await?);
+        if parts.first().is_none_or(|it| entry(it) != range.from) {
+            return Ok(None);
+        }
+        let sealed = sealed(&parts);
+        let newest =
+            sealed.last().and_then(|it| Record::decode(it).ok()).ok_or(Error::MALFORMED)?;
+        let index = after.index + sealed.len() as u64;
+        Ok(Some((sealed, Position { index, fence: newest.fence, time: newest.time })))
+    }
+}
+
+fn entry(part: &Row) -> &[u8] {
+    &part.0[..part.0.len() - NUMBER_BYTES]
+}
+
+/// The records of some parts.
+pub(crate) fn sealed(parts: &[Row]) -> Vec<Bytes> {
+    parts.chunk_by(|one, other| entry(one) == entry(other)).map(join).collect()
+}
+
+/// Removes the holds that have run out, and the records that no other wants. Says whether one is left.
+pub(crate) fn trim(keys: &Keys, holds: Vec<(Bytes, Hold)>, now: Time) -> (Vec<Mutation>, bool) {
+    if holds.is_empty() {
+        return (Vec::new(), false);
+    }
+    let (live, over): (Vec<_>, Vec<_>) = holds.into_iter().partition(|it| it.1.until > now);
+    let kept = live.iter().map(|it| it.1.read + 1).min().unwrap_or(u64::MAX);
+    let over = over.into_iter().map(|it| Mutation::Clear(it.0.into()));
+    (over.chain([Mutation::ClearRange(keys.log(0), keys.log(kept))]).collect(), !live.is_empty())
+}
+
+/// Adds records from an index on, in place of what an earlier activation may have left there.
+pub(crate) fn append(keys: &Keys, first: u64, records: &[&Record], to: &mut Vec<Mutation>) {
+    to.push(Mutation::ClearRange(keys.log(first), keys.log(u64::MAX)));
+    for (index, record) in (first..).zip(records) {
+        to.extend(in_parts(&keys.log(index), &record.encode()));
+    }
+}

@@ -1,0 +1,115 @@
+//! Port of transactions. The crate `fdb-client` has the real database behind it, and [`crate::model`] a simulated one.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use entity::transaction::Range;
+use futures::future::BoxFuture;
+
+/// After this time from its beginning, all calls of a transaction fail with [`Error::TIMED_OUT`].
+pub const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A key and its value.
+pub type Row = (Bytes, Bytes);
+
+/// A database.
+pub trait Database: Send + Sync {
+    /// Begins a transaction. It reads at a version that has all commits from before its first read.
+    ///
+    /// # Errors
+    ///
+    /// When the client is shutting down.
+    fn begin(&self) -> Result<Box<dyn Transaction>, Error>;
+}
+
+/// A transaction. One that is dropped during its commit may still take effect.
+pub trait Transaction: Send + Sync {
+    /// Reads the first rows of a range: about `bytes` at most, and maybe fewer than there are.
+    fn read(
+        &self,
+        range: &Range,
+        bytes: usize,
+        isolation: Isolation,
+    ) -> BoxFuture<'_, Result<Page, Error>>;
+
+    /// Applies mutations in order, unless something that was read has changed. Others conflict with it only if they have
+    /// read `guard`: conflict ranges for all keys would triple their share of the limit of a transaction.
+    fn commit(
+        self: Box<Self>,
+        mutations: Vec<Mutation>,
+        guard: Vec<u8>,
+    ) -> BoxFuture<'static, Result<(), Error>>;
+}
+
+/// Whether a read makes the commit conflict with later writes.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Isolation {
+    /// It does.
+    Serializable,
+    /// It does not.
+    Snapshot,
+}
+
+/// The beginning of a range.
+#[derive(Clone, Debug, Default)]
+pub struct Page {
+    /// In the order that was asked for.
+    pub rows: Vec<Row>,
+    /// Whether rows may follow.
+    pub has_more: bool,
+}
+
+/// A change.
+#[derive(Clone, Debug)]
+pub enum Mutation {
+    /// Writes a key.
+    Set(Vec<u8>, Vec<u8>),
+    /// Removes a key.
+    Clear(Vec<u8>),
+    /// Removes the keys from one up to before another.
+    ClearRange(Vec<u8>, Vec<u8>),
+}
+
+/// An error code of `FoundationDB`, or a negative one of ours.
+#[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
+#[error("{} (error {})", self.meaning(), self.0)]
+pub struct Error(pub i32);
+
+impl Error {
+    /// A value is none that roost writes.
+    pub const MALFORMED: Self = Self(-1);
+    /// The prefix is not that of this cluster.
+    pub const FOREIGN: Self = Self(-2);
+    /// `transaction_too_old`
+    pub const TOO_OLD: Self = Self(1007);
+    /// `not_committed`
+    pub const CONFLICT: Self = Self(1020);
+    /// `commit_unknown_result`: committed or not, and no longer under way.
+    pub const UNKNOWN_RESULT: Self = Self(1021);
+    /// `transaction_timed_out`: a commit may still land.
+    pub const TIMED_OUT: Self = Self(1031);
+    /// `database_locked`
+    pub const LOCKED: Self = Self(1038);
+    /// The errors of a database that is overloaded or behind.
+    pub const THROTTLED: [Self; 7] =
+        [Self(1009), Self(1037), Self(1042), Self(1051), Self(1078), Self(1213), Self(1223)];
+    /// A transaction, a key or a value is too large.
+    pub const TOO_LARGE: [Self; 3] = [Self(2101), Self(2102), Self(2103)];
+
+    /// Whether a commit that failed so has had no effect, and will have none. An unlisted code may mean anything.
+    pub(crate) fn is_without_effect(self) -> bool {
+        let refused = [Self::TOO_OLD, Self::CONFLICT, Self::LOCKED];
+        [&refused[..], &Self::THROTTLED, &Self::TOO_LARGE].iter().any(|it| it.contains(&self))
+    }
+
+    fn meaning(self) -> &'static str {
+        match self {
+            Self::MALFORMED => "FoundationDB has a value that roost has not written",
+            Self::FOREIGN => "the prefix in FoundationDB is not that of this cluster",
+            Self::TIMED_OUT => "FoundationDB does not answer",
+            Self::LOCKED => "FoundationDB is locked",
+            _ if Self::THROTTLED.contains(&self) => "FoundationDB is overloaded",
+            _ => "a transaction of FoundationDB has failed",
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! Fetches and barriers of a ledger. A round is one transaction, which reads the fence and one page for each fetch.
+//!
+//! A long range takes several rounds, at several versions. That does no harm: all that commits meanwhile is in the executor's
+//! overlay.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use cluster::ledger::{Completion, Fetched};
+use cluster::record::Fence;
+use entity::transaction::{Order, Range, Read, Want};
+use futures::future::{try_join, try_join_all};
+use tokio::sync::mpsc;
+
+use crate::ledger::{Shard, State};
+use crate::port::{Error, Isolation, Page, Row};
+use crate::store::{END, PAGE_BYTES, read_head, read_rows, rest};
+
+/// Most jobs of a round. After an error the next one has half as many: it may have been too slow.
+const ROUND_JOBS_MAX: usize = 256;
+
+/// Rows and bytes that are read behind a wanted row. Those of an entity follow its head, so most entities come whole.
+const READ_AHEAD: (usize, usize) = (32, 16 << 10);
+
+pub(crate) enum Job {
+    Barrier(u64),
+    /// A barrier that only tells when it fails.
+    Heartbeat,
+    Fetch(Fetch),
+}
+
+pub(crate) struct Fetch {
+    /// None if it only fills the cache.
+    ticket: Option<u64>,
+    /// The key, if one row is wanted.
+    key: Option<Vec<u8>>,
+    /// What is still to be read.
+    rest: Range,
+    rows: Vec<Row>,
+}
+
+impl Fetch {
+    pub(crate) fn new(ticket: Option<u64>, want: Want) -> Self {
+        let (key, rest) = match want {
+            Want::Row(key) => (
+                Some(key.clone()),
+                Range { from: key, to: END.to_vec(), order: Order::Up, limit: 1 },
+            ),
+            Want::Rows(range) => (None, range),
+        };
+        Self { ticket, key, rest, rows: Vec::new() }
+    }
+
+    /// Takes a page in, and says whether that was the last.
+    fn take(&mut self, mut page: Page, state: &mut State) -> bool {
+        page.has_more &= !probe::mutant!(ShortPageEndsRange);
+        let (Range { from, to, order, limit }, unread) = (&self.rest, rest(&self.rest, &page.rows));
+        match (page.has_more, order) {
+            (false, _) => state.cache.fill(from, to, &page.rows),
+            (true, Order::Up) => state.cache.fill(from, &unread.from, &page.rows),
+            (true, Order::Down) => state.cache.fill(&unread.to, to, &page.rows),
+        }
+        self.rows.extend(page.rows.into_iter().take(*limit));
+        self.rest = unread;
+        !page.has_more || self.rest.limit == 0
+    }
+
+    fn end(self) -> Option<Completion> {
+        let rows = match self.key {
+            Some(key) => Fetched::Row(self.rows.into_iter().find(|it| it.0 == key).map(|it| it.1)),
+            None => Fetched::Rows(self.rows),
+        };
+        Some(Completion::Fetched { ticket: self.ticket?, rows })
+    }
+}
+
+/// Serves jobs, each with the activation that has asked.
+pub(crate) async fn run(shard: Arc<Shard>, mut jobs: mpsc::UnboundedReceiver<(u64, Job)>) {
+    let (mut waiting, mut width, mut retry, mut last) =
+        (VecDeque::new(), ROUND_JOBS_MAX, None, None);
+    loop {
+        if waiting.is_empty() {
+            let Some(job) = jobs.recv().await else { return };
+            waiting.push_back(job);
+        }
+        waiting.extend(std::iter::from_fn(|| jobs.try_recv().ok()));
+        let round = begin(&shard, &mut waiting, width);
+        if round.is_empty() {
+            continue;
+        }
+        let is_barrier = |it: &(u64, Job)| !matches!(it.1, Job::Fetch(_));
+        let read = match last
+            .filter(|_| round.iter().all(is_barrier) && probe::mutant!(BarrierVersionOld))
+        {
+            Some(fence) => Ok((fence, Vec::new())),
+            None => read(&shard, &round).await,
+        };
+        match read {
+            Ok((fence, pages)) => {
+                (width, retry, last) = (ROUND_JOBS_MAX, None, Some(fence));
+                let ends =
+                    shard.state.with(|state| end(state, round, (fence, pages), &mut waiting));
+                shard.complete(ends);
+            }
+            Err(error) => {
+                shard.state.with(|it| it.missed = None);
+                width = round.len().div_ceil(2);
+                round.into_iter().rev().for_each(|it| waiting.push_front(it));
+                if retry.get_or_insert_with(|| shard.fdb.retry()).pause(error).await.is_err() {
+                    tracing::warn!(shard = shard.id.0, %error, "reads given up");
+                    (waiting, retry) = (VecDeque::new(), None);
+                    shard.complete([Completion::Unreadable]);
+                }
+            }
+        }
+    }
+}
+
+/// Takes the jobs of the next round. Rows that earlier rounds have read ahead are served at once.
+fn begin(shard: &Shard, waiting: &mut VecDeque<(u64, Job)>, width: usize) -> Vec<(u64, Job)> {
+    let (mut round, mut ends) = (Vec::new(), Vec::new());
+    shard.state.with(|state| {
+        while round.len() < width
+            && let Some(job) = waiting.pop_front()
+        {
+            if let (_, Job::Fetch(Fetch { ticket, key: Some(key), .. })) = &job
+                && let Read::Ready(row) = state.cache.get(key)
+            {
+                ends.extend(
+                    ticket.map(|ticket| Completion::Fetched { ticket, rows: Fetched::Row(row) }),
+                );
+            } else {
+                round.push(job);
+            }
+        }
+        state.missed = (!round.is_empty()).then(Vec::new);
+    });
+    if !ends.is_empty() {
+        shard.complete(ends);
+    }
+    round
+}
+
+/// The fence, and a page for each fetch.
+async fn read(shard: &Shard, round: &[(u64, Job)]) -> Result<(Fence, Vec<Page>), Error> {
+    let (transaction, keys) = (shard.fdb.begin()?, shard.fdb.keys(shard.id));
+    let mut ranges = Vec::new();
+    for (_, job) in round {
+        if let Job::Fetch(Fetch { key, rest, .. }) = job {
+            let bytes = if key.is_some() { READ_AHEAD.1 } else { PAGE_BYTES };
+            ranges.push((Range { limit: rest.limit.max(READ_AHEAD.0), ..rest.clone() }, bytes));
+        }
+    }
+    let pages: Vec<_> =
+        ranges.iter().map(|it| read_rows(&*transaction, &keys, &it.0, it.1)).collect();
+    let head = read_head(&*transaction, &keys, Isolation::Snapshot);
+    let ((head, _), pages) = try_join(head, try_join_all(pages)).await?;
+    shard.fdb.note(|it| it.pages += pages.len() as u64);
+    Ok((head.position.fence, pages))
+}
+
+/// Yields the completions of a round. Fetches that need more pages wait again.
+fn end(
+    state: &mut State,
+    round: Vec<(u64, Job)>,
+    (fence, pages): (Fence, Vec<Page>),
+    waiting: &mut VecDeque<(u64, Job)>,
+) -> Vec<Completion> {
+    let (has_pages, mut pages, mut ends) = (!pages.is_empty(), pages.into_iter(), Vec::new());
+    for (activation, job) in round {
+        let holds = activation == fence.activation && activation == state.activation;
+        match job {
+            Job::Barrier(ticket) => ends.push(Completion::Barrier { ticket, holds }),
+            Job::Heartbeat => ends.extend((!holds).then_some(Completion::Unreadable)),
+            Job::Fetch(mut fetch) => {
+                match pages.next().filter(|_| holds).map(|it| fetch.take(it, state)) {
+                    Some(true) => ends.extend(fetch.end()),
+                    Some(false) => waiting.push_back((activation, Job::Fetch(fetch))),
+                    None => ends.push(Completion::Unreadable),
+                }
+            }
+        }
+    }
+    for record in state.missed.take().unwrap_or_default() {
+        if has_pages && record.fence > fence && !probe::mutant!(LateFetchCached) {
+            state.cache.apply(&record);
+        }
+    }
+    ends
+}

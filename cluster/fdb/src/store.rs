@@ -1,0 +1,271 @@
+//! The rows of one cluster in a database: its registration, and reads that all other parts use.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::slots::ShardId;
+use entity::transaction::{Order, Range};
+use tasks::Shared;
+use tokio::time::{Instant, sleep};
+
+use crate::health::Health;
+use crate::layout::{Head, Hold, IN_PARTS, Keys, VERSION, WHOLE, cluster_key, prefixed};
+use crate::port::{Database, Error, Isolation, Mutation, Page, Row, Transaction};
+
+/// For how long transactions are repeated.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+/// First and longest pause before a transaction is repeated.
+const BACKOFF: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(250));
+
+/// Bytes of a page of a long range.
+pub(crate) const PAGE_BYTES: usize = 128 << 10;
+
+/// Behind the keys of all rows of a shard.
+pub(crate) const END: [u8; 3] = [u8::MAX; 3];
+
+/// The shards of a cluster in `FoundationDB`. Clones share state.
+#[derive(Clone)]
+pub struct Fdb(Arc<Inner>);
+
+struct Inner {
+    database: Arc<dyn Database>,
+    prefix: String,
+    /// The value of the cluster's key.
+    identity: String,
+    cache_bytes_max: usize,
+    health: Shared<Health>,
+}
+
+/// Why a prefix is not used.
+#[derive(Debug, Eq, PartialEq, thiserror::Error)]
+pub enum RegisterError {
+    /// The database cannot be asked.
+    #[error(
+        "ledger_unavailable: {0}. Check the cluster file of `ledger` with `fdbcli -C FILE --exec status`."
+    )]
+    Unavailable(Error),
+    /// Other data is there.
+    #[error(
+        "ledger_prefix_foreign: the prefix in FoundationDB has other data ({0}). Name the cluster file and the \
+         `ledger_prefix` of this cluster; a new cluster needs a prefix of its own."
+    )]
+    Foreign(String),
+    /// The rows of the cluster are not there.
+    #[error(
+        "ledger_prefix_empty: the prefix in FoundationDB is empty, but this cluster has been founded. Name the \
+         cluster file and the `ledger_prefix` that its other nodes have."
+    )]
+    Empty,
+}
+
+/// Back-off between the attempts at a transaction.
+pub(crate) struct Retry<'a> {
+    fdb: &'a Fdb,
+    until: Instant,
+    pause: Duration,
+}
+
+impl Fdb {
+    /// The shards below a prefix. `id` is random, and the same on all nodes of the cluster. The caches of all ledgers
+    /// together take `cache_bytes_max`.
+    pub fn new(
+        database: Arc<dyn Database>,
+        prefix: &str,
+        (id, name): (&str, &str),
+        cache_bytes_max: usize,
+    ) -> Self {
+        let identity = format!("layout {VERSION}, cluster {name}, id {id}");
+        let (prefix, health) = (prefix.to_owned(), Shared::default());
+        Self(Arc::new(Inner { database, prefix, identity, cache_bytes_max, health }))
+    }
+
+    /// Checks that the prefix is that of this cluster. A founder takes an empty one.
+    ///
+    /// # Errors
+    ///
+    /// [`RegisterError`]
+    pub async fn register(&self, is_founder: bool) -> Result<(), RegisterError> {
+        let (key, mut retry) = (cluster_key(&self.0.prefix), self.retry());
+        let all = Range { limit: 1, ..prefixed(key[..key.len() - 1].to_vec()) };
+        loop {
+            let attempt = async {
+                let transaction = self.begin()?;
+                let first = read_all(&*transaction, &all, Isolation::Serializable).await?.pop();
+                Ok(match first {
+                    Some((_, value)) if value == self.0.identity => Ok(()),
+                    Some((first, value)) if first == key => Err(RegisterError::Foreign(
+                        value.escape_ascii().take(200).map(char::from).collect(),
+                    )),
+                    Some(_) => Err(RegisterError::Foreign("not of roost".to_owned())),
+                    None if is_founder => {
+                        let set = Mutation::Set(key.clone(), self.0.identity.clone().into());
+                        Ok(transaction.commit(vec![set], key.clone()).await?)
+                    }
+                    None => Err(RegisterError::Empty),
+                })
+            };
+            match attempt.await {
+                Ok(judged) => return judged,
+                Err(error) => retry.pause(error).await.map_err(RegisterError::Unavailable)?,
+            }
+        }
+    }
+
+    /// The first rows of a range of a shard; none only if it has none.
+    ///
+    /// # Errors
+    ///
+    /// The last one, after ten seconds of attempts.
+    pub async fn rows(&self, shard: ShardId, range: &Range) -> Result<Vec<Row>, Error> {
+        let (keys, mut retry) = (self.keys(shard), self.retry());
+        loop {
+            match async { read_rows(&*self.begin()?, &keys, range, PAGE_BYTES).await }.await {
+                Ok(page) if page.rows.is_empty() && page.has_more => {}
+                Ok(page) => return Ok(page.rows),
+                Err(error) => retry.pause(error).await?,
+            }
+        }
+    }
+
+    /// As [`Fdb::rows`], from a key to the end of the shard.
+    ///
+    /// # Errors
+    ///
+    /// As there.
+    pub async fn rows_from(&self, shard: ShardId, from: Vec<u8>) -> Result<Vec<Row>, Error> {
+        self.rows(shard, &Range { from, to: END.to_vec(), order: Order::Up, limit: usize::MAX })
+            .await
+    }
+
+    pub(crate) fn begin(&self) -> Result<Box<dyn Transaction>, Error> {
+        self.0.database.begin()
+    }
+
+    pub(crate) fn keys(&self, shard: ShardId) -> Keys {
+        Keys::new(&self.0.prefix, shard)
+    }
+
+    pub(crate) fn retry(&self) -> Retry<'_> {
+        Retry { fdb: self, until: Instant::now() + PATIENCE, pause: BACKOFF.0 }
+    }
+
+    pub(crate) fn note<T>(&self, note: impl FnOnce(&mut Health) -> T) -> T {
+        self.0.health.with(note)
+    }
+
+    pub(crate) fn cache_bytes_max(&self) -> usize {
+        self.0.cache_bytes_max
+    }
+
+    /// Fails unless the prefix is still that of this cluster: the database may have been emptied or replaced.
+    pub(crate) async fn check_identity(&self, transaction: &dyn Transaction) -> Result<(), Error> {
+        let key = prefixed(cluster_key(&self.0.prefix));
+        let found = read_all(transaction, &key, Isolation::Snapshot).await?;
+        if found.first().is_some_and(|it| it.1 == self.0.identity) {
+            Ok(())
+        } else {
+            Err(Error::FOREIGN)
+        }
+    }
+}
+
+impl fmt::Debug for Fdb {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Fdb").field(&self.0.prefix).finish()
+    }
+}
+
+impl Retry<'_> {
+    /// Counts an error, and waits for the next attempt. Gives the error back if there is to be none.
+    pub(crate) async fn pause(&mut self, error: Error) -> Result<(), Error> {
+        self.fdb.note(|it| it.count(error));
+        if Instant::now() >= self.until || Error::TOO_LARGE.contains(&error) {
+            return Err(error);
+        }
+        sleep(self.pause).await;
+        self.pause = BACKOFF.1.min(2 * self.pause);
+        Ok(())
+    }
+}
+
+/// What is left of a range behind its first rows.
+pub(crate) fn rest(range: &Range, rows: &[Row]) -> Range {
+    let mut rest = Range { limit: range.limit.saturating_sub(rows.len()), ..range.clone() };
+    match (rows.last(), range.order) {
+        (Some((last, _)), Order::Up) => rest.from = [&last[..], &[0]].concat(),
+        (Some((last, _)), Order::Down) => rest.to = last.to_vec(),
+        (None, _) => {}
+    }
+    rest
+}
+
+/// Reads a short range of the database to its end, or its limit.
+pub(crate) async fn read_all(
+    transaction: &dyn Transaction,
+    range: &Range,
+    isolation: Isolation,
+) -> Result<Vec<Row>, Error> {
+    let mut rows = Vec::new();
+    loop {
+        let page = transaction.read(&rest(range, &rows), PAGE_BYTES, isolation).await?;
+        rows.extend(page.rows);
+        if !page.has_more || rows.len() == range.limit {
+            return Ok(rows);
+        }
+    }
+}
+
+/// The head of a shard, and its holds with their keys.
+pub(crate) async fn read_head(
+    transaction: &dyn Transaction,
+    keys: &Keys,
+    isolation: Isolation,
+) -> Result<(Head, Vec<(Bytes, Hold)>), Error> {
+    let (range, mut head, mut holds) = (prefixed(keys.head()), Head::default(), Vec::new());
+    for (key, value) in read_all(transaction, &range, isolation).await? {
+        if key == range.from {
+            head = Head::decode(&value)?;
+        } else {
+            holds.push((key, Hold::decode(&value)?));
+        }
+    }
+    Ok((head, holds))
+}
+
+/// A page of the rows of a shard, by their own keys, and each of them whole.
+pub(crate) async fn read_rows(
+    transaction: &dyn Transaction,
+    keys: &Keys,
+    range: &Range,
+    bytes: usize,
+) -> Result<Page, Error> {
+    if range.from >= range.to || range.limit == 0 {
+        return Ok(Page::default());
+    }
+    let stored = Range { from: keys.row(&range.from), to: keys.row(&range.to), ..*range };
+    let mut page = transaction.read(&stored, bytes, Isolation::Snapshot).await?;
+    let (mut whole, mut whole_bytes) = (0, 0);
+    for (key, value) in &mut page.rows {
+        *key = key.slice(stored.from.len() - range.from.len()..);
+        *value = match value.first() {
+            Some(&WHOLE) => value.slice(1..),
+            Some(&IN_PARTS) if whole_bytes > bytes => break,
+            Some(&IN_PARTS) => {
+                join(&read_all(transaction, &keys.parts(key), Isolation::Snapshot).await?)
+            }
+            Some(_) | None => return Err(Error::MALFORMED),
+        };
+        (whole, whole_bytes) = (whole + 1, whole_bytes + value.len());
+    }
+    page.has_more |= whole < page.rows.len();
+    page.rows.truncate(whole);
+    Ok(page)
+}
+
+/// The values of parts, as one.
+pub(crate) fn join(parts: &[Row]) -> Bytes {
+    parts.iter().map(|it| &it.1[..]).collect::<Vec<_>>().concat().into()
+}

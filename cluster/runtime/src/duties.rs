@@ -1,0 +1,90 @@
+//! Supervised tasks that run for as long as a node does.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::slots::{META, ShardId};
+
+use crate::host::Host;
+use crate::node::LATE;
+use crate::supervisor::{Child, Supervisor};
+use crate::{compactor, detector, progress};
+
+/// Starts all of them.
+pub(crate) fn start(top: &Supervisor, host: &Host) {
+    let shards = host.clone();
+    top.branch("shards", move |branch| {
+        let shards = shards.clone();
+        async move { host_all(&shards, &branch) }
+    });
+    keep(top, "compactor", host, |it| async move {
+        compactor::keep_short(&it).await;
+        Ok(())
+    });
+    keep(top, "rows", host, |it| async move { Err(it.rows_failed().await) });
+    keep(top, "detector", host, |it| async move {
+        detector::watch(it.router().clone(), Arc::clone(it.health())).await;
+        Ok(())
+    });
+    keep(top, "progress", host, |it| async move {
+        progress::watch(it.router().clone(), Arc::clone(it.health()), it.clock()).await;
+        Ok(())
+    });
+    if let Some(fdb) = host.0.fdb.clone() {
+        keep(top, "ledger", host, move |_| {
+            let fdb = fdb.clone();
+            async move { match fdb.probe().await {} }
+        });
+    }
+}
+
+/// Runs `work` under supervision for as long as the node lives.
+fn keep<W, F>(top: &Supervisor, name: &str, host: &Host, work: W)
+where
+    W: Fn(Host) -> F + Send + Sync + 'static,
+    F: Future<Output = Result<(), String>> + Send + 'static,
+{
+    let host = host.clone();
+    top.run(Child::permanent(name, move || work(host.clone())));
+}
+
+/// Poll interval for the replicas that this node holds, even if the roster has not changed.
+const PERIOD: Duration = Duration::from_secs(5);
+
+/// Hosts the meta group, and whatever the roster says, from now on.
+fn host_all(host: &Host, branch: &Supervisor) {
+    run(branch, host, META);
+    let (all, host) = (branch.clone(), host.clone());
+    branch.run(Child::permanent("hosting", move || {
+        let (host, all) = (host.clone(), all.clone());
+        async move {
+            let (mut roster, context) = (host.router().rosters(), host.router().peers().context());
+            loop {
+                if probe::buggify!(RosterLate) {
+                    context.sleep(LATE).await;
+                }
+                let now = roster.borrow_and_update().clone();
+                for shard in host.shards(&now) {
+                    run(&all, &host, shard);
+                }
+                tokio::select! {
+                    biased;
+                    changed = roster.changed() => if changed.is_err() {
+                        return Err("the roster task stopped".to_owned());
+                    },
+                    // A shard that came back while this node was still leaving it.
+                    () = context.sleep(PERIOD) => {}
+                }
+            }
+        }
+    }));
+}
+
+/// Hosts a shard, unless a child of this name does already.
+fn run(branch: &Supervisor, host: &Host, shard: ShardId) {
+    let host = host.clone();
+    branch.run(Child::transient(format!("shard {}", shard.0), move || {
+        let host = host.clone();
+        async move { host.host(shard).await }
+    }));
+}
