@@ -31,8 +31,8 @@ pub trait Ledger {
     /// Brings committed rows into memory. Ends as [`Completion::Fetched`] or [`Completion::Unreadable`].
     fn fetch(&mut self, ticket: u64, want: Want);
 
-    /// Hints that a row will soon be read. Nothing ends for it.
-    fn prefetch(&mut self, _key: &[u8]) {}
+    /// Hints that rows will soon be read. Nothing ends for it.
+    fn prefetch(&self, _keys: &mut dyn Iterator<Item = Bytes>) {}
 
     /// What ended since the last call.
     fn poll(&mut self) -> Option<Completion>;

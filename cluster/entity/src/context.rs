@@ -85,6 +85,12 @@ impl<'a, E: Entity> Context<'a, E> {
         Some(T::Row::decode(&row).expect("rows are checked when they are written"))
     }
 
+    /// Hints that many rows will be read. A ledger across the network then fetches them together, instead of one for each
+    /// run of the handler. Other ledgers do not even compute the keys.
+    pub fn prefetch<T: Table>(&self, keys: impl Iterator<Item = T::Key>) {
+        self.transaction.prefetch(&mut keys.map(|key| part_key(Part::Row, T::TAG, &key)));
+    }
+
     /// Writes a row, replacing the one with the same key.
     pub fn put<T: Table>(&mut self, key: &T::Key, row: &T::Row) {
         let bytes = encode(row, &self.transaction);

@@ -37,6 +37,8 @@ pub trait State {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>>;
     /// Reads the rows of a range.
     fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>>;
+    /// Hints that rows will be read.
+    fn prefetch(&self, _keys: &mut dyn Iterator<Item = Vec<u8>>) {}
 }
 
 /// What a read yields.
@@ -273,6 +275,10 @@ impl<'a> Transaction<'a> {
             Read::Ready(row) => row,
             Read::Miss => halt(Halt::Miss(Want::Row(key.to_vec()))),
         }
+    }
+
+    pub(crate) fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
+        self.scope.state.prefetch(keys);
     }
 
     pub(crate) fn put(&mut self, key: Vec<u8>, row: Option<Bytes>) {

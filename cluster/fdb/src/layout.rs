@@ -107,7 +107,9 @@ impl Keys {
 /// Writes some bytes as the numbered parts of a key.
 pub(crate) fn in_parts(key: &[u8], bytes: &[u8]) -> impl Iterator<Item = Mutation> {
     let parts = (0..u16::MAX).zip(bytes.chunks(PART_BYTES));
-    parts.map(move |(number, part)| Mutation::Set([key, &number.to_be_bytes()].concat(), part.to_vec()))
+    parts.map(move |(number, part)| {
+        Mutation::Set([key, &number.to_be_bytes()].concat(), part.to_vec())
+    })
 }
 
 impl Head {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cluster::ledger::{Completion, Ledger};
-use cluster::record::Record;
+use cluster::record::{Fence, Record};
 use cluster::slots::ShardId;
 use entity::transaction::{Range, Read, Want};
 use tasks::{NodeContext, Shared};
@@ -21,6 +21,9 @@ use crate::store::Fdb;
 
 /// Interval at which [`FdbLedger::with_heartbeat`] reads the fence.
 const HEARTBEAT: Duration = Duration::from_secs(1);
+
+/// Most rows that are fetched for one hint.
+const PREFETCHED_MAX: usize = 2_048;
 
 /// A shard as the node sees it that leads it, or means to. Its tasks end when it is dropped.
 pub struct FdbLedger {
@@ -47,7 +50,8 @@ pub(crate) struct Shard {
 
 #[derive(Default)]
 pub(crate) struct State {
-    pub(crate) activation: u64,
+    /// The activation, and its last record that has committed.
+    pub(crate) fence: Fence,
     pub(crate) cache: Cache,
     /// The records that have committed since a round of reads began, while there is one: its pages may lack them.
     pub(crate) missed: Option<Vec<Record>>,
@@ -78,7 +82,7 @@ impl FdbLedger {
         self.tasks.push(context.spawn(async move {
             loop {
                 clock.sleep(HEARTBEAT).await;
-                let activation = shard.state.with(|it| it.activation);
+                let activation = shard.state.with(|it| it.fence.activation);
                 if activation > 0 && jobs.send((activation, Job::Heartbeat)).is_err() {
                     return;
                 }
@@ -93,7 +97,7 @@ impl FdbLedger {
     }
 
     fn ask(&self, job: Job) {
-        let activation = self.shard.state.with(|it| it.activation);
+        let activation = self.shard.state.with(|it| it.fence.activation);
         if self.jobs.send((activation, job)).is_err() {
             self.shard.complete([Completion::Unreadable]);
         }
@@ -122,7 +126,7 @@ impl Shard {
         let claimed = self.fdb.claim(self.id, token).await;
         self.complete([claimed.map_or(Completion::NotClaimed, |at| {
             let activation = at.fence.activation;
-            self.state.with(|it| (it.activation, it.cache) = (activation, Cache::default()));
+            self.state.with(|it| (it.fence, it.cache) = (at.fence, Cache::default()));
             Completion::Claimed { activation, time: at.time }
         })]);
     }
@@ -132,6 +136,7 @@ impl Shard {
         self.state.with(|state| {
             for (record, end) in records.into_iter().zip(&ends) {
                 if matches!(end, Completion::Committed { .. }) {
+                    state.fence = state.fence.max(record.fence);
                     state.cache.apply(&record);
                     state.missed.as_mut().map(|it| it.push(record)).unwrap_or_default();
                 }
@@ -199,9 +204,9 @@ impl Ledger for FdbLedger {
         self.ask(Job::Fetch(Fetch::new(Some(ticket), want)));
     }
 
-    fn prefetch(&mut self, key: &[u8]) {
-        if matches!(self.get(key), Read::Miss) {
-            self.ask(Job::Fetch(Fetch::new(None, Want::Row(key.to_vec()))));
+    fn prefetch(&self, keys: &mut dyn Iterator<Item = Bytes>) {
+        for key in keys.filter(|it| self.get(it) == Read::Miss).take(PREFETCHED_MAX) {
+            self.ask(Job::Fetch(Fetch::new(None, Want::Row(key.into()))));
         }
     }
 

@@ -18,7 +18,8 @@ use crate::store::{Fdb, PAGE_BYTES, join, read_all, read_head, rest};
 const NUMBER_BYTES: usize = 2;
 
 impl Fdb {
-    /// Has the records behind an index kept for a target, until a time. Yields a position behind which all are.
+    /// Has the records behind an index kept for a target, until a time; `u64::MAX` ends the hold. Yields a position behind
+    /// which all are.
     ///
     /// # Errors
     ///
@@ -93,7 +94,8 @@ pub(crate) fn trim(keys: &Keys, holds: Vec<(Bytes, Hold)>, now: Time) -> (Vec<Mu
     if holds.is_empty() {
         return (Vec::new(), false);
     }
-    let (live, over): (Vec<_>, Vec<_>) = holds.into_iter().partition(|it| it.1.until > now);
+    let (live, over): (Vec<_>, Vec<_>) =
+        holds.into_iter().partition(|it| it.1.until > now && it.1.read < u64::MAX);
     let kept = live.iter().map(|it| it.1.read + 1).min().unwrap_or(u64::MAX);
     let over = over.into_iter().map(|it| Mutation::Clear(it.0.into()));
     (over.chain([Mutation::ClearRange(keys.log(0), keys.log(kept))]).collect(), !live.is_empty())

@@ -22,6 +22,12 @@ const ROUND_JOBS_MAX: usize = 256;
 /// Rows and bytes that are read behind a wanted row. Those of an entity follow its head, so most entities come whole.
 const READ_AHEAD: (usize, usize) = (32, 16 << 10);
 
+/// Those behind a row that is only hinted at. Hints come by the thousand, and must not evict each other.
+const HINT_AHEAD: (usize, usize) = (4, 1 << 10);
+
+/// So many times the wanted rows of a range are read: its reader often comes back for more.
+const RANGE_AHEAD: usize = 4;
+
 pub(crate) enum Job {
     Barrier(u64),
     /// A barrier that only tells when it fails.
@@ -143,18 +149,31 @@ fn begin(shard: &Shard, waiting: &mut VecDeque<(u64, Job)>, width: usize) -> Vec
 
 /// The fence, and a page for each fetch.
 async fn read(shard: &Shard, round: &[(u64, Job)]) -> Result<(Fence, Vec<Page>), Error> {
+    let committed = shard.state.with(|it| it.fence);
     let (transaction, keys) = (shard.fdb.begin()?, shard.fdb.keys(shard.id));
     let mut ranges = Vec::new();
     for (_, job) in round {
-        if let Job::Fetch(Fetch { key, rest, .. }) = job {
-            let bytes = if key.is_some() { READ_AHEAD.1 } else { PAGE_BYTES };
-            ranges.push((Range { limit: rest.limit.max(READ_AHEAD.0), ..rest.clone() }, bytes));
+        if let Job::Fetch(Fetch { ticket, key, rest, .. }) = job {
+            let (limit, bytes) = match (key, ticket) {
+                (Some(_), Some(_)) => READ_AHEAD,
+                (Some(_), None) => HINT_AHEAD,
+                (None, _) => (rest.limit.saturating_mul(RANGE_AHEAD).max(READ_AHEAD.0), PAGE_BYTES),
+            };
+            ranges.push((Range { limit, ..rest.clone() }, bytes));
         }
     }
     let pages: Vec<_> =
         ranges.iter().map(|it| read_rows(&*transaction, &keys, &it.0, it.1)).collect();
     let head = read_head(&*transaction, &keys, Isolation::Snapshot);
     let ((head, _), pages) = try_join(head, try_join_all(pages)).await?;
+    if head.position.fence < committed {
+        tracing::error!(
+            shard = shard.id.0,
+            "FoundationDB has lost commits: it was restored, or is another one"
+        );
+        // No activation holds, so the cache goes with this one.
+        return Ok((Fence::default(), pages));
+    }
     shard.fdb.note(|it| it.pages += pages.len() as u64);
     Ok((head.position.fence, pages))
 }
@@ -168,7 +187,7 @@ fn end(
 ) -> Vec<Completion> {
     let (has_pages, mut pages, mut ends) = (!pages.is_empty(), pages.into_iter(), Vec::new());
     for (activation, job) in round {
-        let holds = activation == fence.activation && activation == state.activation;
+        let holds = activation == fence.activation && activation == state.fence.activation;
         match job {
             Job::Barrier(ticket) => ends.push(Completion::Barrier { ticket, holds }),
             Job::Heartbeat => ends.extend((!holds).then_some(Completion::Unreadable)),

@@ -14,8 +14,8 @@ use crate::slots::ShardId;
 /// A unit of work.
 #[derive(Clone, Debug)]
 pub(super) enum Work {
-    /// A request from outside; the ticket names it in the answer.
-    Request { ticket: u64, request: Box<Request> },
+    /// A request from outside, and when it has arrived; the ticket names it in the answer.
+    Request { ticket: u64, request: Box<Request>, at: Time },
     /// The next message of the link from a shard.
     Link(ShardId),
     /// A wake-up that is due, by its key.

@@ -248,7 +248,7 @@ impl Executor {
             Input::Request { ticket, request } => match self.admit(&request) {
                 Ok(()) => {
                     let request = Box::new(request);
-                    self.queue.push(Work::Request { ticket, request });
+                    self.queue.push(Work::Request { ticket, request, at: self.now });
                 }
                 Err(failure) => self.answer(ticket, Answer::Failure(failure)),
             },

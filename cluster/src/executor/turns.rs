@@ -1,6 +1,7 @@
 //! Scheduling of pending work, in order per entity.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use entity::Address;
 use entity::transaction::Want;
@@ -8,12 +9,19 @@ use entity::transaction::Want;
 use super::queue::{Next, Turn, Work};
 use super::shard::Executor;
 use crate::ledger::Ledger;
-use crate::request::Verb;
+use crate::request::{Answer, Failure, Verb};
 use crate::slots::ShardId;
 use crate::storage;
 
 /// Most receivers of an envelope whose heads are fetched ahead.
 const PREFETCHED_MAX: usize = 128;
+
+/// A request that still misses rows so long after its arrival is refused, because all others of its entity wait behind it.
+/// Its fetches have warmed the cache for the next attempt.
+const FETCHING_MAX: Duration = Duration::from_secs(4);
+
+/// But each may make so many fetches, however long it has waited.
+const FETCHES_MIN: usize = 8;
 
 /// How an attempt to handle some work ended.
 pub(super) enum Attempt {
@@ -76,7 +84,17 @@ impl Executor {
     fn resume(&mut self, ledger: &mut dyn Ledger, address: &Address, turn: Turn) {
         match self.attempt(ledger, &turn) {
             Attempt::Done => self.queue.unblock(address, self.flight.committed),
-            Attempt::Miss(want) => self.block(ledger, address, turn, want),
+            Attempt::Miss(want) => match turn.work {
+                Work::Request { ticket, at, .. }
+                    if turn.fetched.len() >= FETCHES_MIN && self.now.since(at) > FETCHING_MAX =>
+                {
+                    self.answer(ticket, Answer::Failure(Failure::Overloaded));
+                    self.queue.unblock(address, self.flight.committed);
+                }
+                Work::Request { .. } | Work::Link(_) | Work::WakeUp(_) => {
+                    self.block(ledger, address, turn, want);
+                }
+            },
             Attempt::Postpone => {
                 self.queue.postpone(turn.work, self.now);
                 self.queue.unblock(address, self.flight.committed);
@@ -101,12 +119,12 @@ impl Executor {
     }
 
     /// A link is handled in order, so each cold receiver would cost it a round trip of its own.
-    fn prefetch_receivers(&self, ledger: &mut dyn Ledger, from: ShardId) {
+    fn prefetch_receivers(&self, ledger: &dyn Ledger, from: ShardId) {
         let Some((envelope, first)) = self.inbox.head(from) else { return };
-        for (parcel, key) in (first + 1..=first + PREFETCHED_MAX).map_while(|n| envelope.message(n))
-        {
-            ledger.prefetch(&storage::head(&Address { kind: parcel.kind, key: key.to_vec() }));
-        }
+        let messages = (first + 1..=first + PREFETCHED_MAX).map_while(|n| envelope.message(n));
+        let receivers =
+            messages.map(|(parcel, key)| Address { kind: parcel.kind, key: key.to_vec() });
+        ledger.prefetch(&mut receivers.map(|it| storage::head(&it)));
     }
 
     /// The entity that some work concerns; the shard's own work concerns an address of its own.
@@ -125,7 +143,7 @@ impl Executor {
     fn attempt(&mut self, ledger: &mut dyn Ledger, turn: &Turn) -> Attempt {
         let fetched = &turn.fetched;
         match &turn.work {
-            Work::Request { ticket, request } => match &request.verb {
+            Work::Request { ticket, request, .. } => match &request.verb {
                 Verb::Query => self.ask(ledger, *ticket, request, fetched),
                 Verb::Command(id) => self.command(ledger, *ticket, request, id, fetched),
             },

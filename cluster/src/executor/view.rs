@@ -76,6 +76,10 @@ impl State for DurableRows<'_> {
             Read::Miss => Read::Miss,
         }
     }
+
+    fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
+        self.reader.ledger.prefetch(&mut keys.map(|key| join(&entity_prefix(self.entity), &key)));
+    }
 }
 
 /// The rows of an ephemeral entity: all of them are in memory.

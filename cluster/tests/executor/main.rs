@@ -26,8 +26,8 @@ use entity::registry::Outcome;
 use entity::transaction::Limit;
 use entity::{Address, Command, Id, Key, Kind, Time};
 use rig::kinds::{
-    Add, AddError, Announce, ForgetLog, Forward, Later, LogOf, Look, Looks, Misbehave, Name, Note,
-    Pass, Recall, Recalled, Remember, Tallies,
+    Add, AddError, Announce, CountRows, ForgetLog, Forward, Later, LogOf, Look, Looks, Misbehave,
+    Name, Note, Pass, Recall, Recalled, Remember, Tallies,
 };
 use rig::world::{SENDER, World, decode, inside, outside, request, usual};
 

@@ -124,3 +124,20 @@ fn time_rises_whatever_the_clock_does() {
         world.shards[0].memory.take_history().iter().map(|record| record.time).collect();
     assert!(times.is_sorted_by(|one, other| one < other), "{times:?}");
 }
+
+#[test]
+fn a_request_that_fetches_for_too_long_makes_way_for_the_next() {
+    let mut world = World::new(1);
+    world.shards[0].memory.reads = Reads::Cold;
+    world.call(&name("a"), &Add { n: 4 }).unwrap().unwrap();
+    assert_eq!(world.ask(&name("a"), &CountRows(100)), Ok(Ok(1)), "in time");
+    world.shards[0].memory.delay_fetches(1);
+    let [long, short] = [100, 5]
+        .map(|end| world.send(request::<Tallies, _>(&name("a"), 3, &CountRows(end), Verb::Query)));
+    world.pass(Duration::from_secs(5));
+    assert_eq!(
+        decode::<u64, entity::Never>(world.answers.remove(&long).unwrap()),
+        Err(Failure::Overloaded)
+    );
+    assert_eq!(decode::<u64, entity::Never>(world.answers.remove(&short).unwrap()), Ok(Ok(1)));
+}

@@ -81,7 +81,8 @@ const HISTORY: &[&str] =
 /// Oracles that detect a command that took effect twice, or never.
 const ONCE: &[&str] = &["once", "counter", "bank", "answers", "register", "posts", "feeds"];
 
-/// Every mutant but [those of blobs](Mutant::OF_BLOBS).
+/// Every mutant but [those of blobs](Mutant::OF_BLOBS), and one that the tests of the crate `fdb` hunt: whole nodes hide
+/// [`Mutant::DoubtCountedAsLost`], because they repeat a lost command under its name.
 pub const GAMES: &[Game] = &[
     nodes(Mutant::SilenceCounted, 100, HISTORY),
     nodes(Mutant::SyncUnwaited, 100, HISTORY),
@@ -175,7 +176,6 @@ pub const GAMES: &[Game] = &[
     executors(Mutant::KeyReadStale, 100, &["stores"]).of("stores"),
     executors(Mutant::LockOutlivesExpiry, 100, &["stores"]).of("stores"),
     executors(Mutant::PreparedKeyUnlocked, 100, &["stores"]).of("stores"),
-    foundationdb(Mutant::DoubtCountedAsLost, ONCE).of("counter"),
     foundationdb(Mutant::FenceReadAsSnapshot, &["order"]).of("register"),
     foundationdb(Mutant::ShortPageEndsRange, &["links", "once", "bank", "settling"]).of("bank"),
     foundationdb(Mutant::BarrierVersionOld, &["register"]).of("register"),
@@ -194,6 +194,8 @@ mod tests {
     #[test]
     fn every_mutant_is_hunted() {
         let hunted: Vec<_> = GAMES.iter().map(|it| it.mutant).chain(Mutant::OF_BLOBS).collect();
-        assert_eq!(hunted, Mutant::ALL);
+        let mut all = Mutant::ALL.to_vec();
+        all.retain(|it| *it != Mutant::DoubtCountedAsLost);
+        assert_eq!(hunted, all);
     }
 }

@@ -8,37 +8,50 @@ use cluster::record::Write;
 use fdb::model::{Model, Weather};
 use fdb::port::Error;
 use fdb::{Fdb, RegisterError};
+use probe::{Mutant, Setting};
 use tasks::{Drift, NodeContext};
 use tokio::time::{sleep, timeout};
 
 use crate::{CALM, SHARD, ledger, next, open};
 
+/// Commits a row while many calls fail and another node takes over. Yields what is told, and whether the row is there.
+async fn commit_in_a_storm(seed: u64) -> (Completion, bool) {
+    let model = Model::new(seed, CALM);
+    let fdb = open(Arc::new(model.clone()), "a", 0).await;
+    let write = Write { key: "k".into(), value: Some("v".into()) };
+    let records = [next(fdb.claim(SHARD, 1).await.unwrap(), vec![write])];
+    model.set(Weather { failures: 400, ..CALM });
+    let take_over = async {
+        sleep(Duration::from_millis(seed % 3 * 1_500)).await;
+        fdb.claim(SHARD, 2).await
+    };
+    let (mut ends, _) = tokio::join!(fdb.commit(SHARD, &records), take_over);
+    model.set(CALM);
+    sleep(Duration::from_secs(10)).await;
+    (ends.remove(0), !fdb.rows_from(SHARD, Vec::new()).await.unwrap().is_empty())
+}
+
+/// How often a record was committed, lost and unknown, and how often what was told is false.
+async fn storms() -> [u32; 4] {
+    let mut counts = [0; 4];
+    for seed in 0..300 {
+        counts[match commit_in_a_storm(seed).await {
+            (Completion::Committed { .. }, true) => 0,
+            (Completion::Lost { .. }, false) => 1,
+            (Completion::Unknown { .. }, _) => 2,
+            _ => 3,
+        }] += 1;
+    }
+    counts
+}
+
 #[tokio::test(start_paused = true)]
 async fn what_is_told_of_a_commit_is_true_however_late_it_lands() {
-    let mut told = [0; 3];
-    for seed in 0..300 {
-        let model = Model::new(seed, CALM);
-        let fdb = open(Arc::new(model.clone()), "a", 0).await;
-        let write = Write { key: "k".into(), value: Some("v".into()) };
-        let records = [next(fdb.claim(SHARD, 1).await.unwrap(), vec![write])];
-        model.set(Weather { failures: 400, ..CALM });
-        let take_over = async {
-            sleep(Duration::from_millis(seed % 5 * seed % 3 * 1_500)).await;
-            fdb.claim(SHARD, 2).await
-        };
-        let (ends, _) = tokio::join!(fdb.commit(SHARD, &records), take_over);
-        model.set(CALM);
-        sleep(Duration::from_secs(10)).await;
-        let is_there = !fdb.rows_from(SHARD, Vec::new()).await.unwrap().is_empty();
-        let kind = match ends[..] {
-            [Completion::Committed { .. }] if is_there => 0,
-            [Completion::Lost { .. }] if !is_there => 1,
-            [Completion::Unknown { .. }] => 2,
-            _ => panic!("seed {seed}: {ends:?}, and the row is there: {is_there}"),
-        };
-        told[kind] += 1;
-    }
-    assert!(told.iter().all(|it| *it > 5), "{told:?}");
+    let counts = storms().await;
+    assert!(counts[..3].iter().all(|it| *it > 5) && counts[3] == 0, "{counts:?}");
+    let _in_force =
+        Setting { mutant: Some(Mutant::DoubtCountedAsLost), ..Setting::default() }.enforce();
+    assert!(storms().await[3] > 0, "the mutant survives");
 }
 
 #[tokio::test(start_paused = true)]

@@ -24,6 +24,7 @@ contract! {
         queries {
             1: Look -> Looks,
             2: LogOf -> Logged,
+            3: CountRows -> u64,
         }
     }
 }
@@ -401,5 +402,15 @@ pub(crate) struct Recalled(pub(crate) u64, pub(crate) u64);
 impl Answer<Recall> for Sheet {
     fn answer(&self, Recall: Recall, view: &Context<'_, Self>) -> Result<Recalled, Never> {
         Ok(Recalled(self.n, view.scan_all::<Added>(1_000).len() as u64))
+    }
+}
+
+/// Looks up the rows of all numbers below this one, one by one, and counts them.
+#[data]
+pub(crate) struct CountRows(pub(crate) u64);
+
+impl Answer<CountRows> for Tally {
+    fn answer(&self, CountRows(end): CountRows, view: &Context<'_, Self>) -> Result<u64, Never> {
+        Ok((0..end).filter_map(|it| view.get::<Added>(&it)).count() as u64)
     }
 }

@@ -103,8 +103,12 @@ impl Rig {
         Self::in_folder(config, actors::services(), PARTS.to_vec()).await
     }
 
+    /// Its ledger is `FoundationDB` where a variable names a cluster file.
     async fn assembled(config: &Config, services: Vec<Service>, parts: Vec<PartType>) -> Self {
-        Self::in_folder(with_folder(config), services, parts).await
+        let foundationdb = testkit::variable("ROOST_TEST_FDB_CLUSTER_FILE").map(Into::into);
+        let ledger_prefix = format!("test-{:x}", boot::world::chance());
+        let config = Config { foundationdb, ledger_prefix, ..with_folder(config) };
+        Self::in_folder(config, services, parts).await
     }
 
     async fn in_folder(config: Config, services: Vec<Service>, parts: Vec<PartType>) -> Self {

@@ -11,7 +11,7 @@ use super::assert_refused;
 use crate::author::Author;
 use crate::cluster::Cluster;
 use crate::load::Load;
-use crate::machines::Machines;
+use crate::machines::{Machines, host};
 use crate::restore::{back_up_under_load, client, lose};
 
 type Settings = Vec<(&'static str, &'static str)>;
@@ -106,4 +106,36 @@ fn other_files_and_prefixes_are_refused() {
     machines.settings = settings;
     fs::remove_dir_all(machines.folder.join("a")).unwrap();
     assert_refused(&mut machines, "ledger_prefix_foreign");
+}
+
+#[test]
+fn a_cold_store_fetches_the_rows_of_a_command_together() {
+    let Some(settings) = settings() else { return };
+    let (mut machines, address) =
+        (Machines::without_nodes("fdb-cold"), format!("{}:16379", host('a')));
+    let stores = format!("{{listen = \"{address}\", open_store = \"default\"}}");
+    (machines.peers, machines.settings) =
+        ("a", [settings, vec![("ROOST_STORES", &*stores.leak())]].concat());
+    let connect =
+        || redis::Client::open(format!("redis://{address}")).unwrap().get_connection().unwrap();
+    let long: Vec<u8> = (0..500_000_u32).flat_map(u32::to_le_bytes).collect();
+    let keys: Vec<_> = (0..2_000).map(|it| format!("{it:0300}")).collect();
+    machines.start("a");
+    let mut fill = redis::pipe();
+    keys.iter()
+        .fold(fill.set("long", &long), |fill, key| fill.set(key, 1))
+        .exec(&mut connect())
+        .unwrap();
+
+    let cases = [
+        ("GET", vec!["long"], 1),
+        ("SCAN", vec!["0", "COUNT", "2000"], 2),
+        ("MGET", keys.iter().step_by(40).map(|it| &it[..]).collect(), 50),
+    ];
+    for (command, words, count) in cases {
+        machines.stop('a');
+        machines.start("a");
+        let reply: redis::Value = redis::cmd(command).arg(words).query(&mut connect()).unwrap();
+        assert_eq!(reply.as_sequence().map_or(1, <[_]>::len), count, "{command}");
+    }
 }

@@ -383,7 +383,7 @@ export interface paths {
             path?: never;
             cookie?: never;
         };
-        /** Readiness probe: succeeds if every shard of this node has a known leader and a reachable quorum, its replica applies committed entries, no task keeps failing, and the node is not drained. */
+        /** Readiness probe: succeeds if every shard of this node has a known leader and a reachable quorum, its replica applies committed entries, no task keeps failing, the node is not drained, and FoundationDB answers if it is the ledger. */
         get: operations["Ready"];
         put?: never;
         post?: never;
@@ -4786,7 +4786,7 @@ export interface components {
              */
             written_bytes: number;
         };
-        /** @description Bytes, at most a row of them. As text, those that are not printable ASCII are percent-encoded. */
+        /** @description Bytes, at most a row of them. Its text fits into a URL as it is: other bytes are `~` and two hexadecimal digits. */
         Binary: string;
         /** @description The copies of blobs on the disk of a node, as its repair has found them. */
         BlobCopies: {
@@ -6150,6 +6150,31 @@ export interface components {
              * @description Wake-ups that are not due yet.
              */
             wake_ups: number;
+        };
+        /** @description `FoundationDB`, since the node has started. */
+        LedgerLine: {
+            /**
+             * Format: uint64
+             * @description Transactions that have committed records.
+             */
+            commits: number;
+            /**
+             * Format: uint64
+             * @description Attempts that have conflicted.
+             */
+            conflicts: number;
+            /**
+             * Format: double
+             * @description How long the last probe took, in milliseconds: a read version and one read.
+             */
+            latency_ms: number;
+            /** @description `available`, `throttled`, `locked`, `foreign` or `unreachable`. */
+            state: string;
+            /**
+             * Format: uint64
+             * @description Attempts that were refused for load.
+             */
+            throttled: number;
         };
         /** @description How much of it matters to whom. */
         Level: "well" | "degraded" | "broken";
@@ -8104,6 +8129,8 @@ export interface components {
             cluster: string;
             /** @description All in all. */
             health: components["schemas"]["Health"];
+            /** @description FoundationDB as the node that says so sees it, if it is the ledger. */
+            ledger: components["schemas"]["LedgerLine"] | null;
             /**
              * Format: uint32
              * @description The node that says so.

@@ -69,6 +69,11 @@ impl<'a> Args<'a> {
         &self.words[std::mem::replace(&mut self.at, self.words.len())..]
     }
 
+    /// All that are left, without taking them.
+    pub(crate) fn peek(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
+        self.words[self.at..].iter().copied()
+    }
+
     /// All that are left, which have to be one pair or more.
     pub(crate) fn pairs(&mut self) -> Result<&'a [[&'a [u8]; 2]], Error> {
         match self.rest().as_chunks() {

@@ -21,6 +21,7 @@ pub(super) fn look_up(
     show: fn(&mut Tx<'_>, Option<Element>) -> Reply,
 ) -> Answer {
     let collection = tx.collection(args.take()?, kind)?;
+    collection.inspect(|it| tx.prefetch_members(it, args.peek()));
     let is_many = matches!(args.name, "hmget" | "smismember" | "zmscore");
     let mut shown = args.rest().iter().map(|name| {
         let element = collection.and_then(|it| tx.member(&it, name));
@@ -58,6 +59,7 @@ pub(super) fn list(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 pub(super) fn set(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let (key, pairs) = (args.take()?, args.pairs()?);
     let mut hash = tx.open_or_create(key, Type::Hash)?;
+    tx.prefetch_members(&hash.it, pairs.iter().map(|it| it[0]));
     if args.name == "hsetnx" && tx.member(&hash.it, pairs[0][0]).is_some() {
         return Ok(false.into());
     }
@@ -70,6 +72,7 @@ pub(super) fn set(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
 /// `HDEL` and `SREM`.
 pub(super) fn remove(tx: &mut Tx<'_>, args: &mut Args<'_>, kind: Type) -> Answer {
     let Some(mut open) = tx.open(args.take()?, kind)? else { return Ok(Reply::Integer(0)) };
+    tx.prefetch_members(&open.it, args.peek());
     let removed = args.rest().iter().filter_map(|it| tx.remove_member(&mut open.it, it)).count();
     if removed > 0 {
         tx.save(open);

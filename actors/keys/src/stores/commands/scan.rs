@@ -6,7 +6,8 @@ use resp::number::format_double;
 use super::args::{Answer, Args, Error, SYNTAX};
 use super::glob;
 use super::sorted_sets::score_of;
-use crate::stores::partition::rows::{HASH_BYTES, Hashes, Type};
+use crate::stores::partition::keyspace::indexed_key;
+use crate::stores::partition::rows::{HASH_BYTES, Hashes, Keys, Type};
 use crate::stores::partition::tx::Tx;
 
 /// Bits of a cursor below the number of its partition.
@@ -55,6 +56,7 @@ fn page(next: u64, found: Vec<Reply>) -> Reply {
 pub(super) fn scan(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let Options { cursor, pattern, count, kind } = options(args)?;
     let (next, rows) = tx.scan_hashed::<Hashes>(tx.space(), cursor, count);
+    tx.view().prefetch::<Keys>(rows.iter().map(|it| indexed_key(&it.0)));
     let mut found = Vec::new();
     for (indexed, ()) in rows {
         let (key, record) = tx.indexed(&indexed);

@@ -19,6 +19,7 @@ pub(super) fn show(names: impl IntoIterator<Item = Vec<u8>>) -> Reply {
 
 pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let mut set = tx.open_or_create(args.take()?, Type::Set)?;
+    tx.prefetch_members(&set.it, args.peek());
     let added = args.rest().iter().filter(|it| tx.put_member(&mut set.it, it, b"")).count();
     if added > 0 {
         tx.save(set);

@@ -112,6 +112,7 @@ pub(super) fn add(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
     let pairs = pairs.collect::<Option<Vec<_>>>().ok_or(NOT_FLOAT)?;
 
     let mut set = tx.open_or_create(key, Type::SortedSet)?;
+    tx.prefetch_members(&set.it, pairs.iter().map(|it| it.1));
     let (count, mut changed, mut last) = (set.it.count, 0_u64, None);
     for (score, name) in pairs {
         let old = tx.member(&set.it, name);
@@ -144,6 +145,7 @@ pub(super) fn remove(tx: &mut Tx<'_>, args: &mut Args<'_>) -> Answer {
         return Ok(Reply::Integer(0));
     };
     let count = set.it.count;
+    tx.prefetch_members(&set.it, args.peek());
     for name in args.rest() {
         if let Some(old) = tx.member(&set.it, name) {
             replace(tx, &mut set.it, name, Some(&old), None);

@@ -62,6 +62,11 @@ impl Record {
     }
 }
 
+/// The key that a row of [`Hashes`] names.
+pub(crate) fn indexed_key(indexed: &Raw) -> Raw {
+    Raw::of(indexed.number(0, ID_BYTES)).with(&indexed.0[ID_BYTES + HASH_BYTES..])
+}
+
 fn collection(value: &Value) -> Option<Collection> {
     match value {
         Value::Collection(collection) => Some(**collection),
@@ -235,7 +240,7 @@ impl Tx<'_> {
 
     /// The row of the key that a row of [`Hashes`] names.
     pub(crate) fn indexed(&mut self, indexed: &Raw) -> (Raw, Record) {
-        let key = Raw::of(indexed.number(0, ID_BYTES)).with(&indexed.0[ID_BYTES + HASH_BYTES..]);
+        let key = indexed_key(indexed);
         let record = self.get::<Keys>(&key).expect("a key is indexed as long as it is there");
         (key, record)
     }

@@ -31,6 +31,16 @@ impl Tx<'_> {
         of.part(Part::Member).with(self.hash_bytes(&name)).with(name)
     }
 
+    pub(crate) fn prefetch_members<'a>(
+        &self,
+        of: &Collection,
+        names: impl Iterator<Item = &'a [u8]>,
+    ) {
+        if of.count > 0 {
+            self.view().prefetch::<Elements>(names.map(|it| self.member_key(of, it)));
+        }
+    }
+
     pub(crate) fn member(&mut self, of: &Collection, name: &[u8]) -> Option<Element> {
         self.spend_bytes(name.len());
         if of.count == 0 {

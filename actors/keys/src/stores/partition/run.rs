@@ -9,13 +9,13 @@ use resp::request::split_call;
 use resp::{Protocol, Reply};
 
 use super::head::{Cx, Partition};
-use super::rows::{Chunks, Raw, hash};
+use super::rows::{Chunks, Keys, Raw, hash, short};
 use super::tx::{Interrupt, Session, Tx};
 use crate::stores::api::{
     Batch, BatchError, Binary, Blob, DATABASES, Mode, Outcome, Ran, Read, ReadChunk, Run,
     RunFreeing, Stage, Unit, WATCHED_MAX,
 };
-use crate::stores::commands::dispatch::NO_PERMISSION;
+use crate::stores::commands::dispatch::{Command, NO_PERMISSION};
 
 /// Most bytes of the outcomes of a command, and those above which no further unit begins.
 const REPLY_BYTES: (usize, usize) = (61_000, 40_000);
@@ -124,6 +124,7 @@ impl Tx<'_> {
         let enough = if self.is_query() { ANSWER_BYTES.1 } else { REPLY_BYTES.1 };
         let (is_disk_full, mut bytes) = (self.is_full, 0);
         self.make_room();
+        batch.units.iter().for_each(|it| self.prefetch_keys(it));
         for (index, unit) in (0..).zip(&batch.units) {
             if bytes > enough || self.is_long() {
                 break;
@@ -144,6 +145,17 @@ impl Tx<'_> {
         if !self.is_query() {
             self.finish(batch.sender);
         }
+    }
+
+    fn prefetch_keys(&self, unit: &Unit) {
+        let (mut bytes, space) =
+            (&unit.calls.inline.0[..], self.head.database(unit.database % DATABASES).space);
+        let calls =
+            std::iter::from_fn(|| unit.calls.chunks.is_empty().then(|| split_call(&mut bytes))?)
+                .filter(|it| !it.is_empty());
+        let names = calls
+            .flat_map(|words| Command::of(&words).map(|it| it.keys_of(&words)).unwrap_or_default());
+        self.view().prefetch::<Keys>(names.map(|it| Raw::of(space).with(short(it))));
     }
 
     /// Yields the reply, or else another outcome.

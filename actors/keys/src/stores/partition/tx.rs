@@ -347,6 +347,9 @@ impl<'a> Tx<'a> {
 
     pub(crate) fn load(&mut self, blob: &Blob) -> Vec<u8> {
         self.spend_bytes(blob.bytes());
+        if blob.chunks.len() > 1 {
+            self.view().prefetch::<Chunks>(blob.chunks.iter().map(|it| Raw::of(it.id)));
+        }
         let mut bytes = Vec::with_capacity(blob.bytes());
         let whole = blob.assemble(&mut bytes, |id| {
             let Binary(chunk) = self.get::<Chunks>(&Raw::of(id))?;
