@@ -15,7 +15,7 @@ use crate::layout::{Head, Hold, IN_PARTS, Keys, VERSION, WHOLE, cluster_key, pre
 use crate::port::{Database, Error, Isolation, Mutation, Page, Row, Transaction};
 
 /// For how long transactions are repeated.
-const PATIENCE: Duration = Duration::from_secs(10);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// First and longest pause before a transaction is repeated.
 const BACKOFF: (Duration, Duration) = (Duration::from_millis(2), Duration::from_millis(250));
@@ -149,7 +149,7 @@ impl Fdb {
     }
 
     pub(crate) fn retry(&self) -> Retry<'_> {
-        Retry { fdb: self, until: Instant::now() + PATIENCE, pause: BACKOFF.0 }
+        Retry { fdb: self, until: Instant::now() + RETRY_TIMEOUT, pause: BACKOFF.0 }
     }
 
     pub(crate) fn note<T>(&self, note: impl FnOnce(&mut Health) -> T) -> T {

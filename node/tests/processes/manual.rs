@@ -15,7 +15,7 @@ pub(crate) const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 const EXAMPLES: &str = "docs/http-api.md";
 
 /// A block with one of these texts is not run, and why.
-const NOT_RUN: [(&str, &str); 9] = [
+const NOT_RUN: [(&str, &str); 10] = [
     ("./dev ", "builds the program and runs the tests"),
     ("cargo ", "builds the program or the simulator"),
     ("npm ", "builds the web app"),
@@ -25,6 +25,7 @@ const NOT_RUN: [(&str, &str); 9] = [
     ("roost node ", "needs other machines; `operate` has them"),
     ("/mnt/backup/", "writes to a folder of the machine; `operate` runs it on machines of its own"),
     ("aws ", "needs the AWS command line; `objects` runs other clients of S3"),
+    ("redis-cli ", "needs the default port; `stores` runs it on others"),
 ];
 
 /// Pages that show a refusal on purpose, with its status.

@@ -23,8 +23,9 @@ const BANNED_CRATES: [(&str, &str); 2] =
     [("rand", "chance is an argument"), ("tokio", "tasks belong to the edge")];
 
 /// Where ports are driven: there are tasks, and the production side of a port may block.
-const DRIVERS: [&str; 7] = [
+const DRIVERS: [&str; 8] = [
     "cluster/engine/fjall/",
+    "cluster/fdb/",
     "cluster/quic/",
     "cluster/raft/",
     "cluster/runtime/",

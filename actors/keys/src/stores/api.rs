@@ -213,7 +213,7 @@ pub struct PageStores {
     pub limit: u32,
 }
 
-/// Some stores.
+/// At most a page of stores.
 #[data]
 pub struct StoresPage(pub Vec<(StoreName, Store)>);
 

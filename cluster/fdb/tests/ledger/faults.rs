@@ -12,7 +12,7 @@ use probe::{Mutant, Setting};
 use tasks::{Drift, NodeContext};
 use tokio::time::{sleep, timeout};
 
-use crate::{CALM, SHARD, ledger, next, open};
+use crate::suite::{CALM, SHARD, ledger, next, open};
 
 /// Commits a row while many calls fail and another node takes over. Yields what is told, and whether the row is there.
 async fn commit_in_a_storm(seed: u64) -> (Completion, bool) {

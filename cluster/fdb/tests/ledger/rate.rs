@@ -17,7 +17,7 @@ use fdb::Fdb;
 use fdb::model::Model;
 use tokio::time::{Instant, timeout};
 
-use crate::{CALM, ledger, open};
+use crate::suite::{CALM, ledger, open};
 
 const IN_FLIGHT: usize = 512;
 const COMMANDS: u32 = 30_000;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use fdb::port::Database;
 use tokio::runtime::Runtime;
 
-use crate::{check_largest_record, check_prefixes, conform, open, rate};
+use crate::rate;
+use crate::suite::{check_largest_record, check_prefixes, conform, open};
 
 /// The database, and a name that no earlier run has had.
 fn database() -> Option<(Arc<dyn Database>, String)> {

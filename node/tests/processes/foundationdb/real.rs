@@ -7,7 +7,7 @@ use futures::future::join_all;
 use testkit::{tool, variable, wait_until};
 use tokio::runtime::Runtime;
 
-use super::assert_refused;
+use super::library::assert_refused;
 use crate::author::Author;
 use crate::cluster::Cluster;
 use crate::load::Load;
