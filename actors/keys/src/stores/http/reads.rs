@@ -12,7 +12,7 @@ use crate::stores::api::{
     PageEntries, Store, StoreName, WAIT_MS_MAX,
 };
 
-/// Pause between two looks of a watch, in milliseconds. An operation has too few steps for a shorter one.
+/// Poll interval of a watch, in milliseconds. An operation has too few steps for a shorter one.
 const LOOK_PERIOD_MS: u64 = 200;
 
 /// Asks for a key that holds a string.
