@@ -61,7 +61,7 @@ fn essence(reply: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replies_are_those_of_redis() {
-    let Some(program) = testkit::tool("REDIS_SERVER") else { return };
+    let Some(program) = testkit::tool("ROOST_TEST_REDIS_SERVER") else { return };
     let socket = folder("stores-peer").join("s");
     let mut command = Command::new(program);
     command
