@@ -1,7 +1,7 @@
 //! HTTP router: maps path and method to an endpoint or an adapter. No route of a service has code of its own.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
 use axum::Router;
@@ -61,8 +61,11 @@ pub struct Gateway {
     pub(crate) limiter: Limiter,
     pub(crate) trusted_proxies: Vec<Network>,
     /// Set when all parts are open.
-    openapi: OnceLock<Bytes>,
+    openapi: OnceLock<LazyDocument>,
 }
+
+/// Made for its first reader: it costs more than all else at the start of a gateway.
+type LazyDocument = LazyLock<Bytes, Box<dyn FnOnce() -> Bytes + Send>>;
 
 /// What a gateway serves, and with what.
 pub struct Setup {
@@ -141,9 +144,8 @@ impl Gateway {
 
         let Mount { description, workers, fallback, routes, claims, host_claims, provided, .. } =
             node;
-        gateway
-            .openapi
-            .get_or_init(|| openapi::document(&endpoints, description).to_string().into());
+        let document = move || openapi::document(&endpoints, description).to_string().into();
+        gateway.openapi.get_or_init(|| LazyLock::new(Box::new(document)));
         let app = routes
             .fallback(async move |Extension(arrival): Extension<Arrival>, request: Request| {
                 fallback(&request)
@@ -161,7 +163,7 @@ impl Gateway {
 
     /// The `OpenAPI` document, as JSON.
     pub fn openapi(&self) -> Bytes {
-        self.openapi.get().expect("requests come when all parts are open").clone()
+        Bytes::clone(self.openapi.get().expect("requests come when all parts are open"))
     }
 
     fn new(
