@@ -29,7 +29,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const END_MAX: Duration = Duration::from_secs(20);
 
 /// How long a node may take to answer reads after it has ended.
-const RESTART_MAX: Duration = Duration::from_secs(20);
+const RESTART_MAX: Duration = Duration::from_secs(40);
 
 /// What clients get from a node that ends or starts.
 const RESTARTING: [&str; 3] = ["connection_broken", "no_connection", "not_ready"];
@@ -91,17 +91,19 @@ fn fill(scene: &mut Scene<'_>, nodes: &[usize]) -> Result<(), ChaosError> {
     scene.served().map(drop)
 }
 
-/// Reads through a node. It may have been started a moment ago, or end at any moment: only then is it asked again.
+/// Reads through a node. It may have been started a moment ago, and any node may end at any moment and take the quorum
+/// with it: only then is it asked again.
 fn read_at(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
     let call = Call::get("/v1/operator/probes/1");
     let what = format!("node {node} reads while disks are full");
     let read = scene.until(&what, RESTART_MAX, |scene| {
-        if scene.cluster.ended(node)?.is_some() {
-            scene.cluster.start(node)?;
-        }
-        match scene.ask(scene.operator.ask(scene.cluster.url(node), &call)) {
+        let answer = scene.ask(scene.operator.ask(scene.cluster.url(node), &call));
+        let has_ended = restart_ended(scene)? > 0;
+        match answer {
             Answer::Done(_) => Ok(Ok(())),
-            Answer::Again(code) if RESTARTING.contains(&code.as_str()) => Ok(Err(code)),
+            Answer::Again(code) if has_ended || RESTARTING.contains(&code.as_str()) => {
+                Ok(Err(code))
+            }
             answer @ (Answer::Again(_) | Answer::Refused(..)) => {
                 Err(ChaosError::broken(format!("{what}: {answer:?}")))
             }
@@ -115,11 +117,18 @@ fn keep_running(scene: &mut Scene<'_>) -> Result<usize, ChaosError> {
     let mut ends = 0;
     for _ in 0..DURATION.as_millis() / POLL_INTERVAL.as_millis() {
         scene.rest(POLL_INTERVAL)?;
-        for node in 1..=NODES {
-            if scene.cluster.ended(node)?.is_some() {
-                ends += 1;
-                scene.cluster.start(node)?;
-            }
+        ends += restart_ended(scene)?;
+    }
+    Ok(ends)
+}
+
+/// Restarts the nodes that have exited. Returns how many.
+fn restart_ended(scene: &mut Scene<'_>) -> Result<usize, ChaosError> {
+    let mut ends = 0;
+    for node in 1..=NODES {
+        if scene.cluster.ended(node)?.is_some() {
+            ends += 1;
+            scene.cluster.start(node)?;
         }
     }
     Ok(ends)
