@@ -72,9 +72,8 @@ pub struct Report {
     pub violation: Option<Finding>,
 }
 
-/// Wall-clock timeout for one seed. A seed that does not end is in a loop. Beside the tests of whole nodes, a seed gets
-/// a twentieth of a core.
-const TIMEOUT: Duration = Duration::from_mins(30);
+/// Wall-clock timeout for one seed. A seed that does not end is in a loop.
+const TIMEOUT: Duration = Duration::from_mins(10);
 
 /// How long after the last fault a client still waits for an answer.
 const ANSWERED_WITHIN: Duration = Duration::from_mins(2);

@@ -29,7 +29,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const END_MAX: Duration = Duration::from_secs(20);
 
 /// How long a node may take to answer reads after it has ended.
-const RESTART_MAX: Duration = Duration::from_secs(40);
+const RESTART_MAX: Duration = Duration::from_secs(20);
 
 /// What clients get from a node that ends or starts.
 const RESTARTING: [&str; 3] = ["connection_broken", "no_connection", "not_ready"];
