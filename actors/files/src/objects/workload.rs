@@ -45,7 +45,8 @@ pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> 
 #[derive(Clone, Debug)]
 enum Doing {
     Put(u64, u64),
-    Copy(u64, u64),
+    /// From, to, and how many changes of the source had ended before.
+    Copy(u64, u64, u64),
     Delete(u64),
     Discard,
     Begin(UploadId),
@@ -61,6 +62,7 @@ struct Known {
     /// Changes whose clients have learned nothing yet, or never.
     unsettled: bool,
     under_way: u32,
+    ended: u64,
     content: Option<u64>,
 }
 
@@ -116,6 +118,7 @@ impl Storing {
     fn settle(&mut self, key: u64, fate: Fate, content: Option<u64>) {
         let known = self.objects.entry(key).or_default();
         known.under_way -= 1;
+        known.ended += 1;
         match fate {
             Fate::Refused => {}
             Fate::Unknown => known.unsettled = true,
@@ -149,7 +152,8 @@ impl Storing {
     fn copy(&mut self, client: usize, chance: &mut Chance) -> Call {
         let (from, to) = (chance.below(self.keys), chance.below(self.keys));
         self.begin(to);
-        self.pending.begin(client, Doing::Copy(from, to));
+        let ended = self.objects.get(&from).map_or(0, |it| it.ended);
+        self.pending.begin(client, Doing::Copy(from, to, ended));
         let (from, to) = (place(from), place(to));
         let copy = CopyObject { from, version: None, to, replaced: None, tags: None, etag: None };
         Call::command(&OWNER, &copy)
@@ -304,10 +308,11 @@ impl Workload for Storing {
                 holds(fate != Fate::Refused, || format!("{key} is not stored"))?;
                 self.settle(key, fate, Some(content));
             }
-            Doing::Copy(from, to) => {
+            Doing::Copy(from, to, ended) => {
                 let source = self.objects.get(&from).cloned().unwrap_or_default();
                 self.settle(to, fate, source.content);
-                let is_known = from == to || (!source.unsettled && source.under_way == 0);
+                let is_unchanged = source.under_way == 0 && source.ended == ended;
+                let is_known = from == to || (!source.unsettled && is_unchanged);
                 if fate == Fate::Done && !is_known {
                     self.objects.entry(to).or_default().unsettled = true;
                 }
