@@ -1,6 +1,8 @@
 //! Bootstrap decision: found a cluster, join one, or wait, from the answers of the peers. A pure
 //! function.
 
+use cluster::meta::api::FOUNDERS_MAX;
+
 use super::presence::{Presence, Stage};
 use crate::assembly::{Founder, Founding};
 
@@ -101,6 +103,8 @@ fn found(me: &Presence, said: &[Said]) -> Decision {
         }
         founders.push(it.at(address));
     }
+    // The others join.
+    founders.truncate(FOUNDERS_MAX);
     let founding = Founding { shards: me.shards, copies: me.copies, founders, restore: None };
     Decision::Begin { number: 1, founding }
 }
@@ -154,6 +158,14 @@ mod tests {
         assert_eq!(decide(&node("a"), &said(all())), begin);
         let why = wait(decide(&node("b"), &said(all())));
         assert_eq!(why, "waiting for the node at a to found the cluster");
+    }
+
+    #[test]
+    fn the_first_five_of_more_peers_are_the_founders() {
+        let said = ["a", "b", "c", "d", "e", "f"].map(|it| (it.to_owned(), Ok(node(it))));
+        let founders = ["a", "b", "c", "d", "e"].map(|it| node(it).at(it)).to_vec();
+        let founding = Founding { founders, ..founding() };
+        assert_eq!(decide(&node("a"), &said), Decision::Begin { number: 1, founding });
     }
 
     #[test]
