@@ -97,3 +97,21 @@ pub const LOAD_ROWS: usize = 1_000;
 
 /// Most streams of one shard that are followed, each counted once for every node that does.
 pub const FOLLOWED_MAX: usize = 1_000_000;
+
+/// Rows that a split reads at once.
+pub const SPLIT_PAGE_ROWS: usize = 256;
+
+/// Bytes that a split reads in a second. At full speed the engine would fall behind, and refuse the commands of all shards.
+pub const SPLIT_BYTES_PER_SECOND: u64 = 8 * 1024 * 1024;
+
+/// Bytes of rows that a split puts into one record, more or less.
+pub const SPLIT_STEP_BYTES: usize = 128 * 1024;
+
+/// Most envelopes to the new shard of a split that are not acknowledged.
+pub const SPLIT_WINDOW: usize = 8;
+
+/// Most bytes that are left to send when a shard hands slots over: they are unavailable until these have arrived.
+pub const HANDOVER_BYTES_MAX: usize = 256 * 1024;
+
+/// Most bytes of changed rows that wait for the new shard of a split. Above that the copy begins again.
+pub const SPLIT_BACKLOG_BYTES_MAX: usize = 64 * 1024 * 1024;

@@ -21,8 +21,16 @@ impl Kind for Shards {
     const TAG: u16 = 0;
     type Key = ShardId;
     type Commands = (Redrive, Discard, Release, StorePosition, ForgetConsumer, Tick);
-    type Queries =
-        (ListDeadLetters, ListQuarantined, Positions, ReadStream, ReadEvents, ListConsumers);
+    type Queries = (
+        ListDeadLetters,
+        ListQuarantined,
+        Positions,
+        ReadStream,
+        ReadEvents,
+        ListConsumers,
+        ReadState,
+        MeasureSlot,
+    );
 }
 
 /// Most dead letters in one answer.
@@ -155,6 +163,56 @@ impl Command for Tick {
     const TAG: u16 = 6;
     type Reply = Time;
     type Error = Never;
+}
+
+/// Asks how far a shard has come.
+#[data]
+pub struct ReadState {}
+
+impl Query for ReadState {
+    type Kind = Shards;
+    const TAG: u16 = 7;
+    type Reply = ShardState;
+    type Error = Never;
+}
+
+/// How far a shard has come.
+#[data]
+#[derive(Copy)]
+pub struct ShardState {
+    /// Time of its last record. A replica that has this one has all that had committed when the question was asked.
+    pub time: Time,
+    /// How many shards it routes messages to. The new shard of its own split counts from the handover on.
+    pub shards: u32,
+    /// Bytes that this activation has copied for a split.
+    pub copied_bytes: u64,
+}
+
+/// Adds up the next rows of entities, as far as they are of one slot.
+#[data]
+pub struct MeasureSlot {
+    /// The key to begin with: the number of a slot, or what the last answer has named.
+    pub from: Vec<u8>,
+    /// The first slot that is not wanted.
+    pub end: u16,
+}
+
+impl Query for MeasureSlot {
+    type Kind = Shards;
+    const TAG: u16 = 8;
+    type Reply = Measured;
+    type Error = Never;
+}
+
+/// The size of some rows.
+#[data]
+pub struct Measured {
+    /// Their slot. None if there are no more rows.
+    pub slot: Option<u16>,
+    /// Bytes of their keys and values.
+    pub bytes: u64,
+    /// Where to go on, if the slot may have more.
+    pub next: Option<Vec<u8>>,
 }
 
 /// Lists entities that panicked too often and handle nothing until they are released.

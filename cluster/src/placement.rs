@@ -1,4 +1,4 @@
-//! Replica placement: weighted rendezvous hashing, spread over zones.
+//! Replica placement: weighted rendezvous hashing, spread over regions and zones.
 //!
 //! Every node has a score for every shard; the highest scores win. A node that comes takes shards only
 //! for itself, and one that goes leaves only its own. Leaderships per node are bounded: with few
@@ -48,21 +48,25 @@ pub fn rank<'a>(shard: ShardId, candidates: &[Candidate<'a>]) -> Vec<Candidate<'
     ranked
 }
 
+/// The region of a zone that is named `region/zone`.
+pub fn region(zone: &str) -> Option<&str> {
+    zone.split_once('/').map(|(region, _)| region)
+}
+
 /// Which nodes should hold a shard: `copies` of them, fewer if there are no more. No two are in one
-/// zone as long as another zone is left.
+/// region as long as another region is left, and the same holds for zones.
 pub fn place(shard: ShardId, candidates: &[Candidate<'_>], copies: usize) -> Vec<NodeId> {
-    let mut left = rank(shard, candidates);
-    let (mut placed, mut zones) = (Vec::new(), BTreeSet::new());
-    while placed.len() < copies && !left.is_empty() {
-        let fresh = left.iter().position(|it| !zones.contains(it.zone));
-        if fresh.is_none() {
-            zones.clear();
-        }
-        let next = left.remove(fresh.unwrap_or(0));
-        zones.insert(next.zone);
-        placed.push(next.node);
-    }
-    placed
+    let (mut left, mut zones) = (rank(shard, candidates), Vec::<&str>::new());
+    let next = |_| {
+        let neighbours = |zone: &str| {
+            let in_region = zones.iter().filter(|it| region(it) == region(zone));
+            (in_region.clone().count(), in_region.filter(|it| **it == zone).count())
+        };
+        let next = left.remove((0..left.len()).min_by_key(|at| neighbours(left[*at].zone))?);
+        zones.push(next.zone);
+        Some(next.node)
+    };
+    (0..copies).map_while(next).collect()
 }
 
 /// Where all shards should be: each as [`place`] says, and led, which is to come first, by the best of those
@@ -90,14 +94,15 @@ pub fn spread(
 }
 
 /// Puts a node first among those of a shard, if it is a candidate. If it is not among them, it replaces the last one
-/// of its zone, or else the last one.
+/// of its zone, or else of its region, or else the last one.
 pub fn pin(nodes: &mut [NodeId], node: NodeId, candidates: &[Candidate<'_>]) {
     let zone = |node: NodeId| candidates.iter().find(|it| it.node == node).map(|it| it.zone);
     if zone(node).is_none() || nodes.is_empty() {
         return;
     }
-    let neighbour = || nodes.iter().rposition(|it| zone(*it) == zone(node));
-    let at = nodes.iter().position(|it| *it == node).or_else(neighbour).unwrap_or(nodes.len() - 1);
+    let region = |node: NodeId| zone(node).and_then(region);
+    let nearness = |it: NodeId| (it == node, zone(it) == zone(node), region(it) == region(node));
+    let at = (0..nodes.len()).max_by_key(|at| nearness(nodes[*at])).expect("there is one");
     nodes[at] = node;
     nodes[..=at].rotate_right(1);
 }
@@ -240,6 +245,19 @@ mod tests {
             let mut nodes = [1, 2, 3].map(NodeId);
             pin(&mut nodes, NodeId(node), &candidates);
             assert_eq!(nodes, expected.map(NodeId));
+        }
+    }
+
+    #[test]
+    fn copies_are_spread_over_regions_before_zones() {
+        let zones = ["eu/a", "eu/b", "eu/c", "eu/c", "us/a", "us/a", "asia/a"];
+        let candidates: Vec<_> =
+            (0..).zip(zones).map(|(it, zone)| Candidate::new(NodeId(it), zone, 100)).collect();
+        for shard in (0..200).map(ShardId) {
+            let in_eu = |nodes: Vec<NodeId>| nodes.iter().filter(|it| it.0 < 4).count();
+            let three = place(shard, &candidates, 3);
+            assert!(three.contains(&NodeId(6)) && in_eu(three) == 1);
+            assert_eq!(in_eu(place(shard, &candidates, 5)), 2);
         }
     }
 

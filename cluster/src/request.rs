@@ -67,7 +67,7 @@ pub enum RequestId {
     /// roost made it. Kept until acknowledged, and at most
     /// [`COMMAND_AGE_MAX`](crate::limits::COMMAND_AGE_MAX).
     Inside {
-        /// The incarnation of the sender, unique for ever.
+        /// The incarnation of the sender and the shard that it named the command for, unique for ever.
         sender: u64,
         /// Counts the sender's commands to this shard, from 1.
         number: u64,

@@ -48,7 +48,9 @@ impl Sender {
         }
         line.last = number;
         line.unanswered.insert(number);
-        let id = RequestId::Inside { sender: self.incarnation, number, birth: now, acknowledged };
+        // A split copies what a shard knows of its senders, so the numbers of two shards must be told apart.
+        let sender = self.incarnation ^ u64::from(shard.0) << u32::BITS;
+        let id = RequestId::Inside { sender, number, birth: now, acknowledged };
         Some((Sent { shard, number }, id))
     }
 

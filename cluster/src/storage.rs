@@ -12,6 +12,8 @@
 //! to commands of ours stand by record: both halves take them all. What has to be in
 //! memory of a shard stands together: a new leader reads one range, and no entity.
 
+use std::ops;
+
 use bytes::Bytes;
 use entity::kind::Offset;
 use entity::transaction::{Order, Part, Range};
@@ -51,8 +53,12 @@ pub enum Class {
     EventSegment = 24,
     /// How far a consumer of the event log has come: its name. In memory.
     EventPosition = 25,
-    /// A message that was not handled: id. Kept by the shard, so that operators find all in one place. A split would
-    /// have to look at each.
+    /// The first slot of the shard and the end of its slots, once a split has changed them. In memory.
+    Slots = 26,
+    /// The splits that the shard routes messages by. In memory.
+    Routing = 27,
+    /// A message that was not handled: id. Kept by the shard, so that operators find all in one place. They stay there
+    /// when it is split.
     DeadLetter = 32,
     /// A published event: its offset in the event log. Kept by the shard, like dead letters.
     Event = 33,
@@ -265,6 +271,32 @@ pub fn counters() -> Bytes {
     class_key(SHARD, Class::Counters, &())
 }
 
+/// Key of [`Class::Slots`].
+pub fn slots() -> Bytes {
+    class_key(SHARD, Class::Slots, &())
+}
+
+/// Key of [`Class::Routing`].
+pub fn routing() -> Bytes {
+    class_key(SHARD, Class::Routing, &())
+}
+
+/// First key and end of each range of rows that belong to some slots.
+pub fn of_slots(slots: &ops::Range<u16>) -> Vec<(Bytes, Bytes)> {
+    let of = |class| (class_key(SHARD, class, &slots.start), class_key(SHARD, class, &slots.end));
+    let entities = (slots.start.to_bytes().into(), slots.end.to_bytes().into());
+    vec![entities, of(Class::WakeUp), of(Class::Quarantine)]
+}
+
+/// First key and end of each range of rows by which repeated commands of ours are known.
+pub fn of_replies() -> Vec<(Bytes, Bytes)> {
+    let between = |first, end| (class_key(SHARD, first, &()), class_key(SHARD, end, &()));
+    vec![
+        between(Class::Acknowledged, Class::Counters),
+        between(Class::RepliesInside, Class::WakeUp),
+    ]
+}
+
 /// First key and end of what has to be in memory: all that stands with the shard, but dead letters.
 pub fn in_memory() -> (Bytes, Bytes) {
     (class_key(SHARD, Class::Outbox, &()), class_key(SHARD, Class::DeadLetter, &()))
@@ -302,6 +334,8 @@ mod tests {
             quarantine(&address),
             event_segment(Offset(1)),
             event_position("search"),
+            slots(),
+            routing(),
         ];
         let outside = [
             head(&address),

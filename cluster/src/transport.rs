@@ -54,6 +54,12 @@ pub trait Transport: Send + Sync {
     /// Sends a message of at most [`MESSAGE_BYTES_MAX`] bytes. It may be late, or be lost without notice.
     /// It does not arrive twice: a caller that learns that nothing has happened retries.
     fn send(&self, to: NodeId, lane: Lane, message: Bytes);
+
+    /// Probes the port of a node. Returns whether its machine has answered, to this probe or to one a moment ago,
+    /// that no process has it open.
+    fn is_port_closed(&self, _of: NodeId) -> bool {
+        false
+    }
 }
 
 /// Longest message, in bytes: an entry of the log and what is around it.

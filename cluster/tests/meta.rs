@@ -18,6 +18,7 @@ use cluster::meta::refusals::{
     AssignError, BackupError, FinalizeError, FoundError, JoinError, LifeError, MetaError,
     MoveError, ResumeError, RetireError,
 };
+use cluster::meta::splits::{BeginSplit, EndSplit, SplitError};
 use cluster::meta::{Member, Meta, MetaKey, Metas, NodeRecord, Roster, Starts};
 use cluster::request::{Answer, Request, RequestId, Trace, Verb};
 use cluster::slots::{Directory, META, ShardId};
@@ -395,6 +396,37 @@ fn one_node_at_a_time_makes_a_backup() {
     meta.call(&EndBackup { node: b, reached: None }).unwrap();
     let state = BackupState { cluster, lease: None, newest: Some(Time(7)) };
     assert_eq!(Roster::read(meta.rows()).backups, Some(state));
+}
+
+#[test]
+fn one_shard_at_a_time_is_split_and_none_in_an_upgrade_or_a_backup() {
+    let split = |parent, child| BeginSplit { parent: ShardId(parent), child: ShardId(child) };
+    assert_eq!(Alone::founded().call(&split(0, 4)), Err(SplitError::NotFinalized));
+    let (mut meta, node_id) = (Alone::new(), NodeId(1));
+    let nodes = vec![NodeRecord { release: Release::NEWEST.0, ..node("a") }];
+    meta.call(&Found { nodes, ..found(&["a"]) }).unwrap();
+    meta.call(&LeaseBackup { node: node_id }).unwrap();
+    assert_eq!(meta.call(&split(0, 4)), Err(SplitError::Backup));
+    meta.call(&EndBackup { node: node_id, reached: None }).unwrap();
+    let cases = [
+        (split(4, 4), Err(SplitError::Shard)),
+        (split(META.0, 4), Err(SplitError::Slots)),
+        (split(0, 4), Ok(())),
+        (split(0, 4), Ok(())),
+        (split(1, 4), Err(SplitError::Running)),
+        (split(1, 5), Err(SplitError::Running)),
+        (split(4, 4), Err(SplitError::Running)),
+    ];
+    for (begin, expected) in cases {
+        assert_eq!(meta.call(&begin), expected, "{begin:?}");
+    }
+    assert_eq!(meta.roster().splitting(), Some((ShardId(0), ShardId(4))));
+
+    for _ in 0..2 {
+        meta.call(&EndSplit { child: ShardId(4) }).unwrap();
+    }
+    assert_eq!(meta.roster().directory().as_deref(), Directory::after(4, &[ShardId(0)]).as_ref());
+    assert_eq!(meta.call(&split(4, 5)), Ok(()));
 }
 
 #[test]

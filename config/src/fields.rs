@@ -41,7 +41,7 @@ pub const FIELDS: [Field; 33] = [
     },
     Field { name: "cluster", set: |config, text| name(&mut config.cluster, text) },
     Field { name: "name", set: |config, text| name_or_none(&mut config.name, text) },
-    Field { name: "zone", set: |config, text| name_or_none(&mut config.zone, text) },
+    Field { name: "zone", set: |config, text| zone(&mut config.zone, text) },
     Field { name: "weight", set: |config, text| number(&mut config.weight, text, 0..=WEIGHT_MAX) },
     Field { name: "peers", set: |config, text| places(&mut config.peers, text) },
     Field { name: "bind", set: |config, text| set(&mut config.bind, text, BIND) },
@@ -195,6 +195,15 @@ fn name_or_none(to: &mut String, text: &str) -> Result<(), String> {
         return Ok(());
     }
     name(to, text)
+}
+
+fn zone(to: &mut String, text: &str) -> Result<(), String> {
+    let Some(parts) = text.split_once('/').filter(|_| text.len() <= NAME_BYTES_MAX) else {
+        return name_or_none(to, text);
+    };
+    <[&str; 2]>::from(parts).iter().try_for_each(|it| name(&mut String::new(), it))?;
+    text.clone_into(to);
+    Ok(())
 }
 
 fn place_or_none(to: &mut String, text: &str) -> Result<(), String> {

@@ -10,6 +10,7 @@ use client::operate::finalize::Finalize;
 use client::operate::jobs::Jobs;
 use client::operate::moves::Moves;
 use client::operate::shards::Shards;
+use client::operate::splits::Splits;
 use client::operate::status::Status;
 use client::operate::stores::Stores;
 use client::operate::token::Token;
@@ -64,6 +65,8 @@ enum Command {
     Token(Token),
     #[command(flatten)]
     Moves(Moves),
+    #[command(flatten)]
+    Splits(Splits),
 }
 
 impl Cli {
@@ -86,6 +89,7 @@ impl Cli {
             Command::Moves(moves) => moves.run().await?,
             Command::Node(node) => node.run().await?,
             Command::Shards(shards) => shards.run().await?,
+            Command::Splits(splits) => splits.run().await?,
             Command::Status(status) => status.run().await?,
             Command::Stores(stores) => stores.run().await?,
             Command::Token(token) => token.run()?,

@@ -37,6 +37,8 @@ pub enum Oracle {
     Survival,
     /// Readers get each item once and in order, and no answer that is too old.
     Readers,
+    /// Session and eventual reads miss no more than they may.
+    Consistency,
     /// Devices get each item of a channel once and in order, or are notified of a gap.
     Sockets,
     /// Whatever has a bound keeps within it.
@@ -78,6 +80,7 @@ impl Oracle {
             Self::Tasks => "tasks",
             Self::Survival => "survival",
             Self::Readers => "readers",
+            Self::Consistency => "consistency",
             Self::Sockets => "sockets",
             Self::Bounds => "bounds",
             Self::Workload(name) => name,

@@ -34,6 +34,12 @@ pub struct Scenario {
     /// Whether the ledger of nodes is a model of `FoundationDB`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub foundationdb: bool,
+    /// Over how many regions the nodes are spread, with 100 ms between these.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub regions: Option<u32>,
+    /// Whether clients of nodes also read with session and eventual consistency.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub replica_reads: bool,
     /// How long things go wrong, in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lasting: Option<u64>,

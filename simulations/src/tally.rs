@@ -7,6 +7,10 @@ use probe::{Point, Rare};
 
 use crate::case::{Ran, Realm};
 
+/// States that only a scenario with splits or reads from replicas reaches. Their mutants show that it does.
+const OF_SCENARIOS: [Rare; 3] =
+    [Rare::SlotsHandedOver, Rare::MessageForwarded, Rare::ReplicaAnswered];
+
 /// How much of what happened in all seeds together, how often each rare state was reached, and how often
 /// each point fired.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -64,7 +68,8 @@ impl Tally {
     pub fn missing(&self) -> Vec<&'static str> {
         // A tally that was read holds zeros, too.
         let is_never = |count: Option<&u64>| count.is_none_or(|it| *it == 0);
-        let rare = Rare::ALL.iter().filter(|it| is_never(self.rare.get(it))).map(|it| it.name());
+        let rare = Rare::ALL.iter().filter(|it| !OF_SCENARIOS.contains(it));
+        let rare = rare.filter(|it| is_never(self.rare.get(it))).map(|it| it.name());
         let fired = Point::ALL.iter().filter(|it| is_never(self.fired.get(it)));
         rare.chain(fired.map(|it| it.name())).collect()
     }
@@ -117,6 +122,6 @@ mod tests {
         assert_eq!(sum.sums, names.map(str::to_owned).into_iter().zip([10, 120, 2]).collect());
         assert!(!sum.read("reached nothing 7"));
         let (missing, all) = (tally.missing(), Rare::ALL.len() + Point::ALL.len());
-        assert_eq!((missing.len(), sum.missing()), (all - 2, missing));
+        assert_eq!((missing.len(), sum.missing()), (all - 2 - OF_SCENARIOS.len(), missing));
     }
 }

@@ -110,6 +110,8 @@ named! {
         TrustedFor,
         /// Bytes of kept answers.
         CacheBytes,
+        /// Rows that a split reads at once.
+        SplitPageRows,
         /// Pause before the first restart of what failed, in microseconds.
         BackOff,
     }
@@ -125,7 +127,7 @@ impl Knob {
             Self::SweptKeys | Self::PanicsMax | Self::PartAttempts => 2..=5,
             Self::PageItems => 1..=1_000,
             Self::PageBytes | Self::FrameBytes => 64..=256_000,
-            Self::LettersPage | Self::SegmentEvents => 1..=100,
+            Self::LettersPage | Self::SegmentEvents | Self::SplitPageRows => 1..=100,
             Self::ApplyEntries | Self::AppendsInFlight | Self::EarlyFrames => 1..=256,
             Self::ApplyBytes | Self::ReadBytes | Self::PartBytes => 1..=1_000_000,
             Self::AppendPatience => 200_000..=2_000_000,

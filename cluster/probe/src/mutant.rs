@@ -187,6 +187,20 @@ named! {
         BarrierVersionOld,
         /// A page enters the cache without the records that have committed since it was read.
         LateFetchCached,
+        /// A split does not copy what is written while it runs.
+        SplitMissesWrites,
+        /// A split does not copy the stored replies.
+        SplitLeavesReplies,
+        /// Messages to a new shard do not wait for those that its parent forwards.
+        ForwardedOvertaken,
+        /// Messages of a new shard do not wait for those that its entities have sent from the parent.
+        MovedSenderOvertakes,
+        /// A replica answers a session although it may lack what the session has seen.
+        SessionIgnored,
+        /// What a replica has shown does not count as seen by the session.
+        SessionNotAdvanced,
+        /// The age of a replica is that of the leader's last answer, whether or not it has applied that much.
+        AgeUnderstated,
         /// A blob is acknowledged before a majority of its nodes has synced it.
         BlobAckEarly,
         /// A copy of a blob is removed before its successors have confirmed theirs.

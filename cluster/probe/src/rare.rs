@@ -175,5 +175,15 @@ named! {
         DrainingNodeKilled,
         /// A node that had been removed was started again.
         RemovedNodeReturned,
+        /// A shard has handed slots over to a new one.
+        SlotsHandedOver,
+        /// A message has come to a shard that had handed its receiver over.
+        MessageForwarded,
+        /// An idle group has stopped its heartbeats.
+        GroupQuiesced,
+        /// A node was found dead by its closed port.
+        PortClosed,
+        /// A replica has answered a query.
+        ReplicaAnswered,
     }
 }

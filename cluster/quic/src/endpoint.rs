@@ -24,6 +24,7 @@ use crate::dialer::{Outbox, keep};
 use crate::hello::CloseReason;
 use crate::identity::Identity;
 use crate::limits::{DATAGRAM_BYTES_MAX, SOCKET_BYTES};
+use crate::ports::PortProbes;
 use crate::tls::{TlsError, configs};
 
 /// Parts and settings of an endpoint.
@@ -102,6 +103,7 @@ pub(crate) struct Inner {
     pub(crate) strangers: AtomicUsize,
     pub(crate) arrivals: Arrivals,
     pub(crate) refusals: Refusals,
+    probes: PortProbes,
     pub(crate) peers: Shared<BTreeMap<NodeId, Arc<Outbox>>>,
 }
 
@@ -147,6 +149,7 @@ impl Quic {
             strangers: AtomicUsize::new(0),
             arrivals: Arrivals::default(),
             refusals: Refusals::default(),
+            probes: PortProbes::default(),
             peers: Shared::default(),
         });
         context.spawn(accept(Arc::clone(&inner)));
@@ -209,6 +212,13 @@ impl Transport for Quic {
         if is_new {
             self.0.context.spawn(keep(Arc::clone(&self.0), to, outbox));
         }
+    }
+
+    fn is_port_closed(&self, of: NodeId) -> bool {
+        let Inner { arrivals, probes, context, .. } = &*self.0;
+        let to = arrivals.0.with(|all| all.get(&of).map(|it| it.connection.remote_address()));
+        let ends = self.address().ok().zip(to);
+        ends.is_some_and(|(from, to)| probes.is_refused(from.ip(), to, context.now()))
     }
 }
 

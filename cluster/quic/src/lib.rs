@@ -8,6 +8,7 @@
 //! - `dialer`: outgoing connection to one peer, with reconnects
 //! - `acceptor`: incoming connections
 //! - `asking`: one-off requests to an address
+//! - `ports`: probes that find the closed port of a process that has died
 //! - `queue`: bounded send queue
 //! - `frames`: framing of messages in a stream
 //! - `hello`: handshake after TLS: protocol versions and purpose
@@ -22,6 +23,7 @@ mod frames;
 mod hello;
 pub mod identity;
 pub mod limits;
+mod ports;
 mod queue;
 mod tls;
 

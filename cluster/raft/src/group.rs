@@ -1,4 +1,4 @@
-//! Member of a Raft group: replication, elections, membership changes and log compaction.
+//! Member of a Raft group: replication and log compaction.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,10 +10,8 @@ use cluster::transport::NodeId;
 use engine::{Engine, EngineError, GroupId, State};
 use entity::Time;
 use futures::FutureExt;
-use openraft::ChangeMembers;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ClientWriteError, ForwardReason, ForwardToLeader, RaftError};
-use openraft::impls::EmptyNode;
 use openraft::raft::ClientWriteResult;
 
 use crate::acks::Acks;
@@ -22,6 +20,7 @@ use crate::machine::{Head, Machine, Watch};
 use crate::network::{MemberClient, MemberClients};
 use crate::peers::Peers;
 use crate::proposal::{LogId, Member, Proposal, ProposalCallback, Raft, Types, Verdict};
+use crate::quiescence::Quiescence;
 use crate::returning::Gate;
 use crate::snapshot::Receiver;
 pub use crate::status::{Ballot, Status};
@@ -98,6 +97,7 @@ struct Inner {
     raft: Raft,
     clients: MemberClients,
     gate: Gate,
+    quiescence: Quiescence,
     kept_entries: u64,
     began: Moment,
 }
@@ -144,6 +144,7 @@ impl Group {
             raft,
             clients,
             gate: Gate::default(),
+            quiescence: Quiescence::default(),
             kept_entries,
             began,
         }));
@@ -174,6 +175,7 @@ impl Group {
     ///
     /// Proposals of one task take their place in the log in its order.
     pub async fn propose(&self, record: Bytes, on_outcome: impl FnOnce(Outcome) + Send + 'static) {
+        self.activate().await;
         let callback = ProposalCallback(Box::new(move |result| on_outcome(outcome(&result))));
         // The sender is dropped with the core that ended: the waiting side sees that.
         let handed = self.0.raft.client_write_ff(Proposal::Record(record), Some(callback)).await;
@@ -186,6 +188,7 @@ impl Group {
     /// does not lead, or it is unknown whether it has begun. Waits while the leader has no contact with
     /// its quorum yet, as long as `is_wanted` says so.
     pub async fn claim(&self, is_wanted: impl Fn() -> bool) -> Option<(u64, Time)> {
+        self.activate().await;
         while is_wanted() {
             match self.0.raft.client_write(Proposal::Claim).await {
                 Ok(claimed) if claimed.data == Verdict::Claimed => {
@@ -214,6 +217,12 @@ impl Group {
         let (raft, receiver) = (&self.0.raft, &self.0.receiver);
         let fatal = |error: &dyn fmt::Display| error.to_string();
         let stored = |error: io::Error| error.to_string();
+        if let Question::Transfer(_) = question {
+            self.activate().await;
+        } else if self.is_quiesced_leader() {
+            // Followers ask their leader only if something is amiss.
+            self.end_quiescence().await;
+        }
         Ok(match question {
             Question::Append(append) => {
                 Answer::Append(raft.append_entries(append).await.map_err(|it| fatal(&it))?)
@@ -307,42 +316,6 @@ impl Group {
         }
     }
 
-    /// Makes `member` a learner. Returns once that has committed; it may lag far behind then.
-    ///
-    /// # Errors
-    ///
-    /// When this member does not lead, or another change is under way.
-    pub async fn add_learner(&self, member: Member) -> Result<(), GroupError> {
-        let added = self.0.raft.add_learner(member.id(), EmptyNode {}, false).await;
-        added.map(drop).map_err(|error| GroupError::Raft(error.to_string()))
-    }
-
-    /// Makes `voters` the voters and `learners` the learners, and removes all others. All of them are
-    /// members already.
-    ///
-    /// # Errors
-    ///
-    /// When this member does not lead, one of them is no learner yet, or another change is under way.
-    pub async fn change_voters(
-        &self,
-        voters: &BTreeSet<Member>,
-        learners: &BTreeSet<Member>,
-    ) -> Result<(), GroupError> {
-        let ids: BTreeSet<u64> = voters.iter().map(|it| it.id()).collect();
-        let failed = |error: &dyn fmt::Display| GroupError::Raft(error.to_string());
-        let changed = self.0.raft.change_membership(ids, true).await;
-        changed.map_err(|error| failed(&error))?;
-        let status = self.status();
-        let is_left = |it: &&Member| !voters.contains(it) && !learners.contains(it);
-        let gone: BTreeSet<u64> =
-            status.learners.iter().filter(is_left).map(|it| it.id()).collect();
-        if gone.is_empty() {
-            return Ok(());
-        }
-        let removed = self.0.raft.change_membership(ChangeMembers::RemoveNodes(gone), true).await;
-        removed.map(drop).map_err(|error| failed(&error))
-    }
-
     /// Waits until the leader or the members may have changed. Returns whether this member is still
     /// running.
     pub fn changes(&self) -> Changes {
@@ -386,6 +359,11 @@ impl Group {
         self.0.machine.head()
     }
 
+    /// Runs `read` while no entry is applied, with the time of the last record.
+    pub async fn read_applied<R>(&self, read: impl FnOnce(Time) -> R) -> Option<R> {
+        self.0.machine.read(read).await
+    }
+
     /// openraft's side of it.
     pub(crate) fn raft(&self) -> &Raft {
         &self.0.raft
@@ -404,6 +382,11 @@ impl Group {
     /// Restricts the candidates that this member may vote for.
     pub(crate) fn gate(&self) -> &Gate {
         &self.0.gate
+    }
+
+    /// Whether its timers run.
+    pub(crate) fn quiescence(&self) -> &Quiescence {
+        &self.0.quiescence
     }
 
     /// The end of its log, or of its rows if those go on.

@@ -46,6 +46,10 @@ impl Group {
         let mut polls = 0;
         while polls < POLLS {
             self.context().sleep(PERIOD).await;
+            if self.is_quiesced() {
+                self.active().await;
+                polls = 0;
+            }
             polls = if self.is_unheard() { polls + 1 } else { 0 };
         }
         probe::sometimes!(Forsaken);
@@ -56,6 +60,7 @@ impl Group {
         if !self.gate().is_open() {
             return;
         }
+        self.activate().await;
         self.log_end(self.raft().trigger().elect(true).await.map_err(|it| it.to_string()));
     }
 
@@ -65,6 +70,7 @@ impl Group {
         if !self.gate().is_open() {
             return;
         }
+        self.activate().await;
         let (vote, last) = {
             let metrics = self.raft().metrics();
             let known = metrics.borrow_watched();
@@ -79,6 +85,7 @@ impl Group {
     /// Hands leadership to another voter. The caller has seen that it is alive and has the whole log,
     /// and that nothing is in flight: the group has no leader until the election ends.
     pub async fn transfer(&self, to: Member) {
+        self.activate().await;
         let handed = self.raft().trigger().transfer_leader(to.id()).await;
         self.log_end(handed.map_err(|it| it.to_string()));
     }

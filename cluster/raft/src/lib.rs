@@ -4,8 +4,10 @@
 //!
 //! | module           | is                                                                 |
 //! |------------------|--------------------------------------------------------------------|
-//! | [`group`]        | member of a Raft group: replication, elections, membership changes |
+//! | [`group`]        | member of a Raft group: replication and log compaction             |
+//! | `members`        | membership changes                                                 |
 //! | `leadership`     | current leader, its term, and loss of the quorum                   |
+//! | `quiescence`     | idle groups stop their heartbeats and timers                       |
 //! | [`ledger`]       | `Ledger` port on top of a group                                    |
 //! | [`machine`]      | state machine: checks the fence, applies rows to the engine        |
 //! | [`storage`]      | log storage: one group's part of the node's log                    |
@@ -33,10 +35,12 @@ pub mod group;
 mod leadership;
 pub mod ledger;
 pub mod machine;
+mod members;
 mod network;
 pub mod peers;
 mod presence;
 pub mod proposal;
+mod quiescence;
 mod reads;
 mod returning;
 pub mod scheduler;

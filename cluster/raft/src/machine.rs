@@ -174,6 +174,12 @@ impl Machine {
         self.0.head.with(|head| head.applied = head.applied.max(applied));
     }
 
+    /// Runs `read` between two changes of the rows, with the time of the last record. None if the member has stopped.
+    pub(crate) async fn read<R>(&self, read: impl FnOnce(Time) -> R) -> Option<R> {
+        let _open = self.open().await.ok()?;
+        Some(read(self.0.head.with(|it| it.time)))
+    }
+
     /// The member changes no rows from now on. openraft does not wait for an apply under way when it ends.
     pub(crate) async fn close(&self) {
         *self.0.is_open.lock().await = false;

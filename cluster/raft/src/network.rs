@@ -33,8 +33,8 @@ const APPENDS_IN_FLIGHT_MAX: usize = 3;
 /// may take.
 const APPEND_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 
-/// Timeout for a member's report about another member.
-const REPORT_TIMEOUT: Duration = Duration::from_millis(250);
+/// Timeout for a member's report about another member: a round trip between regions, and as much again.
+const REPORT_TIMEOUT: Duration = Duration::from_millis(400);
 
 type Failure = Unreachable<Types>;
 

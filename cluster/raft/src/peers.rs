@@ -1,6 +1,6 @@
 //! Request and response between nodes, over a transport that only sends messages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -146,6 +146,16 @@ impl Peers {
             calls.waiting.retain(|_, call| !is_in_vain(call));
             calls.waiting.len() < before
         })
+    }
+
+    /// The nodes whose answers are waited for.
+    pub fn awaited(&self) -> BTreeSet<NodeId> {
+        self.0.calls.with(|calls| calls.waiting.values().map(|it| it.to).collect())
+    }
+
+    /// See [`Transport::is_port_closed`].
+    pub fn is_port_closed(&self, of: NodeId) -> bool {
+        self.0.transport.is_port_closed(of)
     }
 
     /// This node hears no other: from now on it only calls, until it hears one. Anything else would have the

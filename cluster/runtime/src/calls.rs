@@ -1,11 +1,12 @@
 //! Typed requests to entities. Workers and the node's own tasks make them as the operator.
 
-use cluster::request::{Answer, Failure};
+use cluster::request::{Answer, Failure, Trace, Verb};
 use entity::operation::Request;
 use entity::registry::Outcome;
-use entity::{Address, Caller, Command, Data, Key, Kind, Query, Release};
+use entity::{Address, Caller, Command, Data, Key, Kind, Never, Query, Release};
 
 use crate::client::Client;
+use crate::router::{ATTEMPT_TIMEOUT, Router};
 
 /// Sends a command, and tries again for some seconds.
 ///
@@ -76,6 +77,20 @@ pub async fn ask_recent<Q: Query>(
     let asked = asked.into_iter().map(|(of, query)| request::<Q::Kind>(&of, Q::TAG, &query));
     let answers = client.ask_recent(Caller::Operator, asked.collect()).await;
     answers.into_iter().map(decode).collect()
+}
+
+/// Asks a shard or the meta group, for the node's own tasks, which have no client. None without an answer within a second.
+pub(crate) async fn ask_directly<Q: Query<Error = Never>>(
+    router: &Router,
+    of: &<Q::Kind as Kind>::Key,
+    query: &Q,
+) -> Option<Q::Reply> {
+    let Request { to, tag, body } = request::<Q::Kind>(of, Q::TAG, query);
+    let (shard, deadline) =
+        (router.shard_for(&to).ok()?, router.peers().context().now() + ATTEMPT_TIMEOUT);
+    let (caller, verb, trace) = (Caller::Operator, Verb::Query, Trace::default());
+    let request = cluster::request::Request { to, caller, verb, tag, body, trace };
+    decode::<_, Never>(router.ask(shard, vec![request], deadline).await.pop()?).ok()?.ok()
 }
 
 /// The address of an entity.

@@ -19,6 +19,7 @@ use crate::clock::Clock;
 use crate::follow::follower::{Follower, Kept};
 use crate::meta;
 use crate::node::Node;
+use crate::reads::Reads;
 use crate::router::Router;
 use crate::supervisor::Supervisor;
 
@@ -175,12 +176,16 @@ impl Client {
         self.ask_unless(caller, requests, deadline, |_, _, _| None).await
     }
 
-    /// Like [`Client::ask`], but answers may come from the cache and be up to one second old.
+    /// Like [`Client::ask`], but answers may come from the cache and be up to one second old, unless the request has
+    /// [chosen](Reads) what it may miss.
     pub async fn ask_recent(
         &self,
         caller: Caller,
         requests: Vec<operation::Request>,
     ) -> Vec<Answer> {
+        if Reads::current().is_some() {
+            return self.ask(caller, requests).await;
+        }
         let (deadline, mut asked, mut coming) = (self.deadline(), Vec::new(), Vec::new());
         let known = |index: usize, shard: ShardId, request: &Request| match self
             .follower()
@@ -244,7 +249,16 @@ impl Client {
             all.push(Answer::Failure(Failure::Moved));
         }
         let asked = groups.into_iter().map(|(shard, (indices, requests))| async move {
-            (indices, self.inner.router.ask(shard, requests, deadline).await)
+            let Some(reads) = Reads::current() else {
+                return (indices, self.inner.router.ask(shard, requests, deadline).await);
+            };
+            let parts = self.inner.node.parts();
+            // Boxed: other requests need no room for it.
+            (
+                indices,
+                Box::pin(parts.replica_reader.ask(parts, &reads, (shard, requests), deadline))
+                    .await,
+            )
         });
         for (indices, answers) in futures::future::join_all(asked).await {
             for (index, answer) in indices.into_iter().zip(answers) {

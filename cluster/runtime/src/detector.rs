@@ -1,5 +1,5 @@
-//! Failure detector: finds unresponsive nodes by missing heartbeats, and begins [`elections`](crate::elections) in the
-//! groups that they led. This is sooner than each group would notice by itself, with fewer heartbeats.
+//! Failure detector: finds unresponsive nodes by missing heartbeats or a closed port, and begins
+//! [`elections`](crate::elections) in the groups that they led. This is sooner than each group would notice by itself, with fewer heartbeats.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,6 +20,9 @@ const PERIOD: Duration = Duration::from_millis(200);
 
 /// Silence after which a node counts as down.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_millis(800);
+
+/// Interval between probes of a port, and the silence after which one begins if an answer is awaited.
+const PROBE_PERIOD: Duration = Duration::from_millis(50);
 
 /// Messages within this time after a node's shutdown notice were already in flight, and do not mark it as
 /// up again. No process restarts that quickly.
@@ -65,7 +68,7 @@ impl FailureDetector {
         })
     }
 
-    /// Records a node's shutdown notice. Returns whether it counted as up until then.
+    /// Records that the process of a node ends. Returns whether it counted as up until then.
     fn ended(&self, node: NodeId, now: Moment) -> bool {
         self.heard.with(|heard| {
             let sign = heard.of(node, now);
@@ -100,6 +103,14 @@ impl FailureDetector {
         self.heard.with(|heard| heard.nodes.iter().filter_map(is_silent).collect())
     }
 
+    /// The nodes that count as up, and have been silent for longer than `duration`.
+    fn quiet(&self, duration: Duration, now: Moment) -> BTreeSet<NodeId> {
+        let is_quiet = |(node, sign): (&NodeId, &Sign)| {
+            (!sign.is_down && now - sign.at > duration).then_some(*node)
+        };
+        self.heard.with(|heard| heard.nodes.iter().filter_map(is_quiet).collect())
+    }
+
     /// How long a node that counts as down has been silent.
     pub(crate) fn silence(&self, node: NodeId, now: Moment) -> Option<Duration> {
         let sign = |heard: &mut Heard| heard.nodes.get(&node).map(|it| (it.is_down, it.at));
@@ -113,7 +124,7 @@ impl FailureDetector {
 }
 
 /// Gives signs of life, and looks for those of others, as long as the node lives.
-pub(crate) async fn watch(shards: Router, health: Arc<NodeHealth>) {
+pub(crate) async fn watch(shards: &Router, health: &Arc<NodeHealth>) {
     let (context, me) = (shards.peers().context().clone(), shards.peers().me());
     let sign = Message::Probe.encode();
     loop {
@@ -138,11 +149,27 @@ pub(crate) async fn watch(shards: Router, health: Arc<NodeHealth>) {
         }
         for node in fallen {
             tracing::warn!(peer = node.0, "node unresponsive");
-            give_up(&shards, node);
-            for (shard, hosted) in shards.all_hosted() {
-                if let Some(group) = hosted.group {
-                    Election::new(&shards, &health, shard, group, node).begin(Duration::ZERO);
-                }
+            fail_over(shards, health, node, &BTreeMap::new());
+        }
+    }
+}
+
+/// Probes the ports of nodes that are late, as long as this one lives. If a process has died, its machine says so at once.
+pub(crate) async fn probe_ports(shards: &Router, health: &Arc<NodeHealth>) {
+    let peers = shards.peers();
+    loop {
+        peers.context().sleep(PROBE_PERIOD).await;
+        let (now, silent) =
+            (peers.context().now(), |it| health.detector.quiet(it, peers.context().now()));
+        let mut late = silent(PROBE_PERIOD);
+        if !late.is_empty() {
+            late = &(&late & &peers.awaited()) | &silent(PERIOD + PROBE_PERIOD / 2);
+        }
+        for node in late {
+            if peers.is_port_closed(node) && health.detector.ended(node, now) {
+                probe::sometimes!(PortClosed);
+                tracing::warn!(peer = node.0, "node has died: its port is closed");
+                fail_over(shards, health, node, &BTreeMap::new());
             }
         }
     }
@@ -178,6 +205,16 @@ pub(crate) fn ends(
     if node == shards.peers().me() || !health.detector.ended(node, now) {
         return;
     }
+    fail_over(shards, health, node, heirs);
+}
+
+/// Does without a node that is down: has the groups that it led elect, except those that have `heirs`.
+fn fail_over(
+    shards: &Router,
+    health: &Arc<NodeHealth>,
+    node: NodeId,
+    heirs: &BTreeMap<ShardId, NodeId>,
+) {
     give_up(shards, node);
     for (shard, hosted) in shards.all_hosted() {
         let heir = heirs.get(&shard).copied();
@@ -185,7 +222,7 @@ pub(crate) fn ends(
             shards.learn(shard, Some(heir));
         }
         // The new leader may not have been heard of here yet: an election would depose it.
-        let grace = heir.map_or(Duration::ZERO, |_| STAGGER);
+        let grace = heir.map_or(Duration::ZERO, |_| STAGGER + shards.round_trip_max(shard));
         if let Some(group) = hosted.group {
             Election::new(shards, health, shard, group, node).begin(grace);
         }

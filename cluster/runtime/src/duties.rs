@@ -8,7 +8,7 @@ use cluster::slots::{META, ShardId};
 use crate::host::Host;
 use crate::node::LATE;
 use crate::supervisor::{Child, Supervisor};
-use crate::{compactor, detector, progress};
+use crate::{balancer, compactor, detector, member_id, progress, quiescence, reads};
 
 /// Starts all of them.
 pub(crate) fn start(top: &Supervisor, host: &Host) {
@@ -23,9 +23,32 @@ pub(crate) fn start(top: &Supervisor, host: &Host) {
     });
     keep(top, "rows", host, |it| async move { Err(it.rows_failed().await) });
     keep(top, "detector", host, |it| async move {
-        detector::watch(it.router().clone(), Arc::clone(it.health())).await;
+        tokio::join!(
+            detector::watch(it.router(), it.health()),
+            detector::probe_ports(it.router(), it.health())
+        );
         Ok(())
     });
+    keep(top, "quiescence", host, |it| async move {
+        quiescence::keep(&it.0).await;
+        Ok(())
+    });
+    keep(top, "replica-reads", host, |it| async move {
+        reads::serve(&it.0).await;
+        Ok(())
+    });
+    keep(top, "load", host, |it| async move {
+        balancer::serve(&it.0).await;
+        Ok(())
+    });
+    if host.0.is_log_broken {
+        let host = host.clone();
+        host.router()
+            .peers()
+            .context()
+            .clone()
+            .spawn(async move { member_id::count_shards(&host.0).await });
+    }
     keep(top, "progress", host, |it| async move {
         progress::watch(it.router().clone(), Arc::clone(it.health()), it.clock()).await;
         Ok(())

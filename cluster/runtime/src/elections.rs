@@ -20,7 +20,7 @@ use crate::wire::Message;
 /// How long it is the turn of one member to call elections: it is likely to have won one by then.
 pub(crate) const STAGGER: Duration = Duration::from_millis(250);
 
-/// How quickly others have to answer for an election to be called.
+/// How quickly others have to answer for an election to be called, beyond their round trip.
 const ANSWER_MAX: Duration = Duration::from_millis(100);
 
 /// Elections that a member calls in its turn. The first one may be lost to a vote that it did not know
@@ -72,8 +72,10 @@ impl Election {
         let Some(rank) = heirs.iter().position(|it| *it == group.member()) else { return };
         let context = group.context();
         let leads = || group.leader_node().is_some_and(|it| it != *down);
-        let (stagger, pause) =
-            (probe::knob!(Stagger, STAGGER), probe::knob!(CallPause, CALL_PAUSE));
+        // A call takes two round trips: the question who is there, and the votes.
+        let round_trip = self.router.round_trip_max(self.shard);
+        let pause = probe::knob!(CallPause, CALL_PAUSE) + round_trip;
+        let stagger = probe::knob!(Stagger, STAGGER) + 2 * CALLS * round_trip;
         for turn in (rank..ROUNDS * heirs.len()).step_by(heirs.len()) {
             let due = begin + stagger * u32::try_from(turn).expect("a few copies");
             context.sleep(due - context.now()).await;
@@ -120,7 +122,8 @@ impl Election {
         let (probe, me) = (Message::Probe.encode(), self.group.member());
         let others = members.iter().filter(|it| **it != me);
         let (peers, lane) = (self.router.peers(), Lane::CONTROL);
-        let ask = |it: &Member| peers.ask(NodeId(it.node), lane, ANSWER_MAX, Topic::Node, &probe);
+        let limit = ANSWER_MAX + self.router.round_trip_max(self.shard);
+        let ask = |it: &Member| peers.ask(NodeId(it.node), lane, limit, Topic::Node, &probe);
         let mut asked: FuturesUnordered<_> = others.map(ask).collect();
         let mut there = 1;
         while there * 2 <= members.len()

@@ -11,6 +11,7 @@ use cluster::slots::{META, ShardId};
 use engine::{Engine, State};
 use entity::registry::Registry;
 use fdb::Fdb;
+use raft::group::Group;
 use raft::machine::Watch;
 use raft::timing::Timing;
 use tasks::{Moment, Offload, Shared};
@@ -22,8 +23,10 @@ use crate::disk::Disk;
 use crate::follow::follower::Follower;
 use crate::health::NodeHealth;
 use crate::leave::Leave;
+use crate::reads::ReplicaReader;
 use crate::report::{self, NodeReport};
 use crate::router::Router;
+use crate::rpc::Rpc;
 use crate::traffic::Counters;
 use crate::wire::{Reply, Sign};
 use crate::{leave, member_id, membership, replica};
@@ -38,6 +41,14 @@ pub struct Parts {
     pub router: Router,
     /// Failures of other nodes, the progress of replicas, and the clock.
     pub(crate) health: Arc<NodeHealth>,
+    /// Calls between the parts of nodes.
+    pub(crate) rpc: Rpc,
+    /// Reads from replicas.
+    pub(crate) replica_reader: ReplicaReader,
+    /// Drawn when the node began.
+    pub(crate) life: u64,
+    /// With a log that has been damaged: how many shards there were after the node began, once that is known.
+    pub(crate) shards_at_start: Shared<Option<usize>>,
     /// Whether this node is to end.
     pub(crate) leave: Leave,
     /// The subscriptions of this node.
@@ -203,8 +214,9 @@ impl Parts {
     }
 
     /// Waits until rows of a shard are found to be damaged: by a read, not here.
-    pub(crate) async fn rows_damaged(&self, shard: ShardId) {
-        while self.row_damage(shard).is_none() {
+    pub(crate) async fn rows_damaged(&self, group: &Group) {
+        while self.row_damage(ShardId(group.id())).is_none() {
+            group.active().await;
             self.router.peers().context().sleep(probe::knob!(RowsPeriod, ROWS_PERIOD)).await;
         }
     }

@@ -5,16 +5,19 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 
 use cluster::executor::{Input, Output, Setup};
+use cluster::meta::Member;
 use cluster::meta::backups::RestoreStage;
 use cluster::slots::{Directory, META, ShardId};
 use entity::Release;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use raft::group::Group;
 
 use crate::host::Parts;
 use crate::router::Router;
-use crate::shard::{Inbox, Life, Said, reject_all};
+use crate::shard::{End, Inbox, Life, Said, reject_all};
 use crate::wire::Message;
-use crate::{driver, leave, membership};
+use crate::{balancer, driver, leave, membership, splitter};
 
 /// A term in which this node leads the group of a shard.
 pub(crate) struct Leadership<'a> {
@@ -46,7 +49,8 @@ impl Leadership<'_> {
         let open = OpenInbox { router: router.clone(), shard };
         tracing::info!(shard = shard.0, term = self.term, "became leader of shard");
         let ended = {
-            let living = pin!(self.life().live(&mut items));
+            self.group.activate().await;
+            let living = pin!(async { while self.life().live(&mut items).await == End::Split {} });
             self.hold(&open, release, living).await
         };
         drop((open, inbox));
@@ -63,29 +67,42 @@ impl Leadership<'_> {
         release: Release,
         mut living: Pin<&mut impl Future<Output = ()>>,
     ) -> Result<(), String> {
-        let Self { parts, shard, group, term } = *self;
-        let Parts { router, health, disk, .. } = parts;
-        let heirs = tokio::select! {
-            biased;
-            () = &mut living => return Ok(()),
-            () = group.leadership_ended(term) => return Ok(()),
-            () = parts.rows_damaged(shard) => return Ok(()),
-            () = group.quorum_lost() => return Err("leader lost contact with its quorum".to_owned()),
-            heir = membership::keep(router, health, shard, group, disk) => vec![heir],
-            heirs = leave::successors(router, &parts.leave, shard, group) => heirs,
-            heirs = leave::superseded(router, shard, group) => heirs,
-            () = driver::drive(router, health, parts.replace_after), if shard == META => return Ok(()),
-            () = finalized(router, release), if shard != META && release < Release::NEWEST => return Ok(()),
+        let heirs = {
+            // With a waker of its own: it is not polled with every turn of the shard.
+            let mut supervision = FuturesUnordered::from_iter([self.supervise(release)]);
+            tokio::select! {
+                biased;
+                () = &mut living => None,
+                heirs = supervision.select_next_some() => heirs?,
+            }
         };
+        let Some(heirs) = heirs else { return Ok(()) };
         // No request comes in any more. Those that are here have an answer before another node leads, or are
         // sent there under the same name.
         open.close();
         tokio::select! {
             biased;
             () = living => {}
-            () = membership::hand_over(group, term, &heirs) => {}
+            () = membership::hand_over(&self.parts.router, self.group, self.term, &heirs) => {}
         }
         Ok(())
+    }
+
+    /// Waits until the life of the shard has to end. Returns who is to lead, if this member still does.
+    async fn supervise(&self, release: Release) -> Result<Option<Vec<Member>>, String> {
+        let Self { parts, shard, group, term } = *self;
+        let Parts { router, health, disk, .. } = parts;
+        Ok(tokio::select! {
+            biased;
+            () = group.leadership_ended(term) => None,
+            () = parts.rows_damaged(group) => None,
+            () = group.quorum_lost() => return Err("leader lost contact with its quorum".to_owned()),
+            heir = membership::keep(router, health, shard, group, disk) => Some(vec![heir]),
+            heirs = leave::successors(router, &parts.leave, shard, group) => Some(heirs),
+            heirs = leave::superseded(router, shard, group) => Some(heirs),
+            () = lead_cluster(parts), if shard == META => None,
+            () = finalized(router, release), if shard != META && release < Release::NEWEST => None,
+        })
     }
 
     /// The parts for one activation of the shard.
@@ -110,7 +127,15 @@ impl Leadership<'_> {
         });
         let (clock, disk) = (Arc::clone(&parts.clock), Arc::clone(&parts.disk));
         let fdb = parts.fdb.clone().filter(|_| shard != META);
-        Life { setup, group: group.clone(), fdb, clock, outlet, disk }
+        Life {
+            setup,
+            rosters: parts.router.rosters(),
+            group: group.clone(),
+            fdb,
+            clock,
+            outlet,
+            disk,
+        }
     }
 }
 
@@ -130,6 +155,16 @@ impl Drop for OpenInbox {
     fn drop(&mut self) {
         self.close();
     }
+}
+
+/// What the leader of the meta group does for all shards.
+async fn lead_cluster(parts: &Parts) {
+    tokio::join!(
+        driver::drive(&parts.router, &parts.health, parts.replace_after),
+        splitter::end_splits(&parts.router),
+        splitter::split_large(parts),
+        balancer::balance(parts),
+    );
 }
 
 /// Waits until the cluster is finalized for a later release. An activation writes one release, so the next has to begin.

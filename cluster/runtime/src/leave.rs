@@ -24,7 +24,7 @@ pub const LEAVE_MAX: Duration = Duration::from_secs(2);
 /// Poll interval while handing over leadership.
 const PERIOD: Duration = Duration::from_millis(20);
 
-/// How quickly a node that is to lead must answer, or it is not asked to.
+/// How quickly a node that is to lead must answer, beyond its round trip, or it is not asked to.
 const ALIVE: Duration = Duration::from_millis(100);
 
 /// Longest wait until the other nodes have the shutdown notice.
@@ -128,7 +128,7 @@ async fn heirs(shards: &Router, shard: ShardId, group: &Group) -> Vec<Member> {
 /// Asks a node for its sign of life.
 pub(crate) async fn sign_of(shards: &Router, node: NodeId, lane: Lane) -> Option<Sign> {
     let probe = Message::Probe.encode();
-    let limit = probe::knob!(HeirPatience, ALIVE);
+    let limit = probe::knob!(HeirPatience, ALIVE) + shards.round_trip(node);
     let asked = shards.peers().ask(node, lane, limit, Topic::Node, &probe).await;
     match Reply::decode(&asked.ok()?) {
         Ok(Reply::Here(sign, _)) => Some(sign),

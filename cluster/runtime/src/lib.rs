@@ -10,7 +10,7 @@
 //! | [`client`]              | client for entities, on whatever node their shard is led                         |
 //! | [`calls`]               | typed requests on top of it                                                      |
 //! | [`router`]              | request router: finds the leader of a shard, and retries                         |
-//! | `leaders`               | leader cache of the router                                                       |
+//! | `leaders`, `hosted`     | leader cache of the router; its ways to the replicas of this node                |
 //! | `open`, `pause`         | requests that are still retried, and the backoff between attempts                |
 //! | [`asker`]               | reply handles: the way back to the caller                                        |
 //! | [`host`]                | host of the node's replicas: what they share                                     |
@@ -20,6 +20,9 @@
 //! | [`shard`]               | event loop of a shard that is led here                                           |
 //! | `membership`            | brings the members of a group in line with its assignment                        |
 //! | `driver`                | placement driver: assigns shards to nodes                                        |
+//! | `splitter`              | ends splits, and begins those of large shards                                    |
+//! | [`balancer`]            | balances leaders by load, and splits busy shards                                 |
+//! | `quiescence`            | stops the heartbeats of idle groups                                              |
 //! | [`meta`]                | client for the meta group                                                        |
 //! | `health`                | node health: what the next three know                                            |
 //! | `detector`              | failure detector: heartbeats                                                     |
@@ -28,6 +31,7 @@
 //! | `elections`             | leader elections after the failure of a node                                     |
 //! | [`leave`]               | graceful shutdown: leadership transfer                                           |
 //! | [`follow`]              | followed streams and the read cache                                              |
+//! | [`reads`]               | reads from replicas: session and eventual consistency                            |
 //! | [`mailboxes`]           | mailboxes: what other nodes take for clients of this one                         |
 //! | [`rpc`]                 | calls between the parts of nodes                                                 |
 //! | [`backup`]              | export and import of shards, for backups                                         |
@@ -38,6 +42,7 @@
 
 pub mod asker;
 pub mod backup;
+pub mod balancer;
 pub mod calls;
 pub mod client;
 pub mod clock;
@@ -50,6 +55,7 @@ mod elections;
 pub mod follow;
 mod health;
 pub mod host;
+mod hosted;
 mod leaders;
 mod leadership;
 pub mod leave;
@@ -61,12 +67,15 @@ pub mod node;
 mod open;
 mod pause;
 mod progress;
+mod quiescence;
+pub mod reads;
 mod replica;
 pub mod report;
 pub mod router;
 pub mod rpc;
 pub mod shard;
 mod skew;
+mod splitter;
 pub mod supervisor;
 pub mod traffic;
 pub mod wire;

@@ -2,16 +2,18 @@
 //! member id, for its old votes and acknowledgements may be lost.
 
 use bytes::Bytes;
-use cluster::meta::Member;
-use cluster::meta::api::{BeginLife, LifeError};
-use cluster::slots::ShardId;
+use cluster::meta::api::{BeginLife, Describe, LifeError};
+use cluster::meta::{Member, MetaKey};
+use cluster::slots::{META, ShardId};
 use engine::State;
 use entity::Key;
 use tokio::sync::oneshot;
 use wal::Write;
 
+use crate::calls::ask_directly;
 use crate::host::Parts;
 use crate::meta::{self, MetaError};
+use crate::router::ATTEMPT_TIMEOUT;
 
 /// Sees to it that what this node holds of a shard belongs to the member that it is to be. Returns which
 /// member that is: a roster that is behind may not know the newest. None: it is not to be one, and
@@ -129,8 +131,9 @@ fn damage(parts: &Parts, shard: ShardId, owner: Option<Owner>) -> Option<String>
         Some(Owner::Former(_)) => return None,
         // The rest of the log is broken: it does not show whether this replica is new.
         None => {
-            return parts
-                .is_log_broken
+            let is_born_since = |count| shard != META && shard.0 as usize >= count;
+            let is_new = parts.shards_at_start.with(|it| it.is_some_and(is_born_since));
+            return (parts.is_log_broken && !is_new)
                 .then(|| "the node's log is damaged and may have held this replica".to_owned());
         }
     }
@@ -145,6 +148,19 @@ fn damage(parts: &Parts, shard: ShardId, owner: Option<Owner>) -> Option<String>
     is_short.then(|| {
         format!("rows missing: applied up to {applied:?}, but log purged up to {purged:?}")
     })
+}
+
+/// Finds out which shards a damaged log may have held. The founders of a later one must keep their member ids, or its group
+/// could never form.
+pub(crate) async fn count_shards(parts: &Parts) {
+    loop {
+        let described = ask_directly(&parts.router, &MetaKey, &Describe {}).await;
+        // The meta group is among them, once the cluster is founded.
+        if let Some(count) = described.and_then(|it| it.assignments.len().checked_sub(1)) {
+            return parts.shards_at_start.with(|it| *it = Some(count));
+        }
+        parts.router.peers().context().sleep(ATTEMPT_TIMEOUT).await;
+    }
 }
 
 /// Asks the meta group for a member id that was never used: the replica may have lost the one that it had.

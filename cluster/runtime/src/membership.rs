@@ -46,6 +46,7 @@ pub(crate) async fn keep(
     let mut there = None;
     loop {
         context.sleep(probe::knob!(MembersPeriod, PERIOD)).await;
+        group.active().await;
         let status = group.status();
         if !status.leads || probe::buggify!(MembershipSkipped) {
             continue;
@@ -75,10 +76,11 @@ pub(crate) async fn keep(
 /// Hands leadership over once nothing is in flight, and one of the heirs has everything: one that lacks
 /// something would not call an election, and the group would wait for one. If the heir does not take it all
 /// the same, any other leader does as well.
-pub(crate) async fn hand_over(group: &Group, term: u64, heirs: &[Member]) {
+pub(crate) async fn hand_over(shards: &Router, group: &Group, term: u64, heirs: &[Member]) {
     let context = group.context();
     probe::sometimes!(HandedOver);
-    let deadline = context.now() + probe::knob!(Drain, DRAIN);
+    let distance = 2 * shards.round_trip_max(ShardId(group.id()));
+    let deadline = context.now() + probe::knob!(Drain, DRAIN) + distance;
     let whole = loop {
         let status = group.status();
         if !status.leads {
@@ -97,7 +99,9 @@ pub(crate) async fn hand_over(group: &Group, term: u64, heirs: &[Member]) {
     };
     probe::sometimes!(OtherHeir, heirs.first() != Some(&whole));
     group.transfer(whole).await;
-    tokio::time::timeout(context.true_time(DRAIN), group.leadership_ended(term)).await.ok();
+    tokio::time::timeout(context.true_time(DRAIN + distance), group.leadership_ended(term))
+        .await
+        .ok();
 }
 
 /// Changes the members a little. Returns whether they are as they should be.

@@ -20,7 +20,7 @@ use futures::future::join_all;
 use raft::machine::{Changed, Watch};
 use raft::peers::{Incoming, Peers, Question, Topic};
 use raft::timing::Timing;
-use tasks::{NodeContext, Offload, Shared};
+use tasks::{Moment, NodeContext, Offload, Shared};
 use tokio::sync::watch;
 use tokio::time::timeout;
 use wal::Appender;
@@ -33,6 +33,7 @@ use crate::health::NodeHealth;
 use crate::host::{Host, Parts};
 use crate::leave::Leave;
 use crate::mailboxes::{Delivery, Mailboxes};
+use crate::reads::ReplicaReader;
 use crate::report::NodeReport;
 use crate::router::{ATTEMPT_TIMEOUT, Router};
 use crate::rpc::Rpc;
@@ -91,7 +92,6 @@ pub struct Node {
     context: NodeContext,
     top: Supervisor,
     mailboxes: Mailboxes,
-    rpc: Rpc,
 }
 
 impl Node {
@@ -125,6 +125,10 @@ impl Node {
         let health = Arc::new(NodeHealth::default());
         let shards = Router::new(peers, roster, seeds, Arc::clone(&health));
         let host = Host::new(Parts {
+            rpc: Rpc::new(shards.clone(), Arc::clone(&health)),
+            replica_reader: ReplicaReader::default(),
+            life: context.seed(),
+            shards_at_start: Shared::default(),
             health,
             leave: Leave::default(),
             follower: Follower::new(shards.clone()),
@@ -150,8 +154,7 @@ impl Node {
         });
         let top = Supervisor::start(&context, on_failure).await?;
         duties::start(&top, &host);
-        let rpc = Rpc::new(host.router().clone(), Arc::clone(host.health()));
-        Ok(Self { host, context, top, mailboxes: Mailboxes::default(), rpc })
+        Ok(Self { host, context, top, mailboxes: Mailboxes::default() })
     }
 
     /// The way to the shards.
@@ -176,7 +179,7 @@ impl Node {
 
     /// Calls between the parts of nodes.
     pub fn rpc(&self) -> &Rpc {
-        &self.rpc
+        &self.host.0.rpc
     }
 
     /// `FoundationDB`, if it is the ledger.
@@ -186,6 +189,15 @@ impl Node {
 
     pub(crate) fn now(&self) -> Time {
         self.host.clock().now()
+    }
+
+    /// A number that tells this life of the node from all others, and when it has begun.
+    pub(crate) fn life(&self) -> (u64, Moment) {
+        (self.host.0.life, self.host.0.begun)
+    }
+
+    pub(crate) fn parts(&self) -> &Parts {
+        &self.host.0
     }
 
     pub(crate) fn log_holds(&self) -> &LogHolds {
@@ -205,7 +217,8 @@ impl Node {
     /// Puts a message into a mailbox of any node, within a second.
     pub async fn send_mail(&self, node: NodeId, to: &str, message: Bytes) -> Delivery {
         if node != self.router().peers().me() {
-            return self.router().send_mail(node, to, message).await;
+            let reply = self.router().ask_node(node, Message::Mail(to.to_owned(), message)).await;
+            return if let Some(Reply::Delivery(it)) = reply { it } else { Delivery::Unknown };
         }
         self.put(to, message).await
     }
@@ -225,7 +238,8 @@ impl Node {
                 let time_limit = self.context.true_time(ATTEMPT_TIMEOUT);
                 return (node, timeout(time_limit, self.host.report()).await.ok());
             }
-            (node, router.ask_report(node).await)
+            let reply = router.ask_node(node, Message::Report).await;
+            (node, if let Some(Reply::Report(report)) = reply { Some(report) } else { None })
         });
         join_all(asked).await.into_iter().collect()
     }
@@ -265,7 +279,7 @@ impl Node {
         match incoming.topic {
             Topic::Raft => self.replicate(incoming),
             Topic::Node => self.take(incoming),
-            Topic::Rpc => self.rpc.receive(incoming),
+            Topic::Rpc => self.rpc().receive(incoming),
         }
     }
 

@@ -20,9 +20,8 @@ impl Open {
     }
 
     /// The requests that need another attempt.
-    pub(crate) fn unsettled(&self) -> Vec<Request> {
-        let open = self.0.iter().filter(|it| !it.is_settled());
-        open.map(|it| it.request.clone()).collect()
+    pub(crate) fn unsettled(&self) -> impl Iterator<Item = &Request> {
+        self.0.iter().filter(|it| !it.is_settled()).map(|it| &it.request)
     }
 
     /// Whether nothing is left to try.
@@ -30,9 +29,13 @@ impl Open {
         self.0.iter().all(Entry::is_settled)
     }
 
-    /// The answers to what was unsettled, in order. None: whether it has arrived is unknown.
-    pub(crate) fn answered(&mut self, answers: Option<Vec<Answer>>) {
-        let open = self.0.iter_mut().filter(|it| !it.is_settled());
+    /// The answers to what was unsettled and `is_asked`, in order. None: whether it has arrived is unknown.
+    pub(crate) fn answered(
+        &mut self,
+        is_asked: impl Fn(&Request) -> bool,
+        answers: Option<Vec<Answer>>,
+    ) {
+        let open = self.0.iter_mut().filter(|it| !it.is_settled() && is_asked(&it.request));
         match answers {
             Some(answers) => open.zip(answers).for_each(|(entry, answer)| entry.answered(answer)),
             None => open.for_each(|entry| entry.in_doubt = true),
@@ -122,7 +125,7 @@ mod tests {
         let mut open = Open::new(vec![command()]);
         for attempt in attempts {
             assert!(!open.is_settled(), "another attempt makes no sense");
-            open.answered(attempt.map(|it| vec![Answer::Failure(it)]));
+            open.answered(|_| true, attempt.map(|it| vec![Answer::Failure(it)]));
         }
         let is_settled = open.is_settled();
         (is_settled, open.end().remove(0))
@@ -160,10 +163,10 @@ mod tests {
     #[test]
     fn an_outcome_settles_it() {
         let mut open = Open::new(vec![command(), command()]);
-        open.answered(None);
+        open.answered(|_| true, None);
         let done = Answer::Outcome(Outcome::Reply(Bytes::new()));
-        open.answered(Some(vec![done.clone(), Answer::Failure(Failure::Moved)]));
-        assert_eq!(open.unsettled().len(), 1);
+        open.answered(|_| true, Some(vec![done.clone(), Answer::Failure(Failure::Moved)]));
+        assert_eq!(open.unsettled().count(), 1);
         assert_eq!(open.end(), [done, Answer::Failure(Failure::Unknown)]);
     }
 }

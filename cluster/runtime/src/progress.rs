@@ -37,6 +37,7 @@ struct Asked {
     /// Unanswered probes since then. Counted rather than timed: time also passes while this node is
     /// suspended.
     unanswered: u32,
+    round_trip: Duration,
 }
 
 #[derive(Debug)]
@@ -71,12 +72,20 @@ impl Progress {
         PERIOD * unanswered > NEAR_MAX
     }
 
-    /// A node has been asked at some moment, and has answered or not.
-    fn record(&self, node: NodeId, asked: Moment, has_answered: bool) {
+    /// How long a node usually takes to answer. Zero before it has.
+    pub(crate) fn round_trip(&self, node: NodeId) -> Duration {
+        self.asked.with(|it| it.get(&node).map(|it| it.round_trip)).unwrap_or_default()
+    }
+
+    /// A node has been asked at some moment, and has answered after some time, or not.
+    fn record(&self, node: NodeId, asked: Moment, took: Option<Duration>) {
         self.asked.with(|all| {
             let it = all.entry(node).or_default();
-            *it = if has_answered {
-                Asked { answered: Some(asked), unanswered: 0 }
+            *it = if let Some(took) = took {
+                // It falls at once and rises slowly: one late answer says little about the distance.
+                let rise = took.saturating_sub(it.round_trip) / 8;
+                let round_trip = it.answered.map_or(took, |_| took.min(it.round_trip + rise));
+                Asked { answered: Some(asked), unanswered: 0, round_trip }
             } else {
                 Asked { unanswered: it.unanswered.saturating_add(1), ..*it }
             };
@@ -137,7 +146,7 @@ async fn ask(router: &Router, health: &NodeHealth, clock: &dyn Clock, node: Node
     let (probe, asked) = (Message::Probe.encode(), context.now());
     let answer = router.peers().ask(node, Lane::CONTROL, PERIOD, Topic::Node, &probe).await;
     let answer = answer.map(|it| Reply::decode(&it));
-    health.progress.record(node, asked, answer.is_ok());
+    health.progress.record(node, asked, answer.is_ok().then(|| context.now() - asked));
     let Ok(Ok(Reply::Here(_, theirs))) = answer else { return };
     health.skew.record(node, Reading::new(theirs, clock.now(), asked, context.now()));
 }
@@ -153,15 +162,15 @@ mod tests {
         let (context, progress, node) =
             (NodeContext::new(1, Drift::default()), Progress::default(), NodeId(2));
         let second = Duration::from_secs(1);
-        progress.record(node, context.now(), true);
+        progress.record(node, context.now(), Some(PERIOD));
         context.sleep(Duration::from_hours(1)).await;
         assert_eq!(progress.unresponsive(second), BTreeSet::new(), "nobody has asked");
         for count in 0..4 {
             assert_eq!(progress.unresponsive(second).contains(&node), count > 2);
-            progress.record(node, context.now(), false);
+            progress.record(node, context.now(), None);
         }
         assert!(!progress.is_reachable(node, context.now()));
-        progress.record(node, context.now(), true);
+        progress.record(node, context.now(), Some(PERIOD));
         assert_eq!(
             (progress.unresponsive(second), progress.is_reachable(node, context.now())),
             (BTreeSet::new(), true)

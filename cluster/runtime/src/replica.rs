@@ -72,7 +72,7 @@ fn wanted(parts: &Parts, shard: ShardId) -> Option<Member> {
         let assigned = parts.meta.with(|it| *it);
         return Some(known.filter(|it| it.life > assigned.life).unwrap_or(assigned));
     }
-    roster.hosted(me).get(&shard).copied()
+    roster.assignment(shard)?.members.iter().find(|it| it.node == me.0).copied()
 }
 
 /// Starts the member, once the one before it has ended.
@@ -149,6 +149,9 @@ impl Replica<'_> {
     async fn found(&self) -> Result<bool, String> {
         let roster = self.parts.router.roster();
         let members = match roster.assignment(self.shard) {
+            Some(_) if roster.splits.contains_key(&self.shard) => {
+                &roster.splits[&self.shard].founders
+            }
             Some(Assignment { version: 1, members, .. }) => members,
             None if self.shard == META => &self.parts.founders,
             Some(_) => return Ok(true),

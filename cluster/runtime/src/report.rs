@@ -7,12 +7,10 @@ use cluster::transport::NodeId;
 use entity::{Id, data};
 use raft::group::Status as Replicating;
 use tasks::Moment;
-use tokio::sync::oneshot;
 
 use crate::health::NodeHealth;
 use crate::progress::Progress;
 use crate::router::{Hosted, Router};
-use crate::shard::Item;
 use crate::traffic::Traffic;
 
 /// How a node is doing.
@@ -159,11 +157,7 @@ async fn copy(
     let still = progress.still(shard, now);
     let is_reachable =
         |it: &&Member| it.node == status.member.node || progress.is_reachable(NodeId(it.node), now);
-    let (sender, receiver) = oneshot::channel();
-    let executing = match &hosted.inbox {
-        Some(inbox) if inbox.send(Item::Status(sender)).is_ok() => receiver.await.ok(),
-        Some(_) | None => None,
-    };
+    let executing = hosted.executor().await;
     CopyReport {
         shard: shard.0,
         leader: status.leader.map(|it| it.node),

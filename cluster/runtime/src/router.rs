@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use cluster::executor::Input;
 use cluster::meta::Roster;
 use cluster::request::{Answer, Failure, Request};
@@ -12,18 +11,18 @@ use cluster::slots::{META, ShardId};
 use cluster::transport::{Lane, NodeId};
 use entity::{Address, Time};
 use raft::group::{Group, Status};
-use raft::peers::{NoAnswer, Peers, Question, Topic};
+use raft::peers::{NoAnswer, Peers, Topic};
 use tasks::{Moment, Shared};
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{oneshot, watch};
 
 use crate::asker::{self, ReplyHandle};
 use crate::follow::message::{Frame, Watch, Watched};
 use crate::health::NodeHealth;
+pub use crate::hosted::Hosted;
 use crate::leaders::Leaders;
-use crate::mailboxes::Delivery;
 use crate::open::Open;
 use crate::pause;
-use crate::report::NodeReport;
+use crate::reads::Reads;
 use crate::shard::{Inbox, Item};
 use crate::wire::{Members, Message, Reply};
 
@@ -36,19 +35,6 @@ const REDIRECTS_MAX: u32 = 3;
 
 /// The lane of what is not replication: far above every group.
 const LANE: Lane = Lane::usual(1 << 31);
-
-/// What this node hosts of a shard.
-#[derive(Clone, Default)]
-pub struct Hosted {
-    /// Its member of the group, once it runs.
-    pub group: Option<Group>,
-    /// Where questions of other members go.
-    pub questions: Option<mpsc::Sender<(Question, Bytes)>>,
-    /// The way to the shard, while this node leads it.
-    pub inbox: Option<Inbox>,
-    /// The release whose layouts the shard writes, while this node leads it.
-    pub release: Option<entity::Release>,
-}
 
 /// The way to every shard. Clones share state.
 #[derive(Clone)]
@@ -112,6 +98,17 @@ impl Router {
         &self.0.peers
     }
 
+    /// How long a node usually takes to answer. Timeouts that wait for one add it, so that they suit any distance.
+    pub(crate) fn round_trip(&self, node: NodeId) -> Duration {
+        self.0.health.progress.round_trip(node)
+    }
+
+    /// The longest [round trip](Self::round_trip) to a member of a shard's group.
+    pub(crate) fn round_trip_max(&self, shard: ShardId) -> Duration {
+        let members = self.roster().members(shard).into_iter();
+        members.map(|it| self.round_trip(NodeId(it.node))).max().unwrap_or_default()
+    }
+
     /// Changes what this node hosts of a shard.
     pub fn host(&self, shard: ShardId, change: impl FnOnce(&mut Hosted)) {
         self.0.hosted.with(|hosted| change(hosted.entry(shard).or_default()));
@@ -144,7 +141,7 @@ impl Router {
     }
 
     /// Asks entities of one shard, and yields the answers in order. Attempts are repeated under the
-    /// names that the requests have, until `deadline` by this node's clock.
+    /// names that the requests have, until `deadline` by this node's clock, and follow entities that a split moves.
     pub async fn ask(
         &self,
         shard: ShardId,
@@ -154,23 +151,38 @@ impl Router {
         let (context, mut attempt) = (self.0.peers.context(), 0);
         let mut open = Open::new(requests);
         loop {
-            let time_limit = probe::knob!(AttemptPatience, ATTEMPT_TIMEOUT);
-            let limit = time_limit.min(deadline - context.now());
-            let answers = self.attempt(shard, open.unsettled(), attempt, limit).await;
-            open.answered(answers.ok());
+            // During a split the parent is asked first, then the child.
+            let roster = self.roster();
+            let homes = |it: &Request| {
+                let home = roster.shard_for(&it.to).unwrap_or(shard);
+                [home, roster.next_shard_for(&it.to).unwrap_or(home)]
+            };
+            let mut asked = None;
+            while let Some(next) =
+                open.unsettled().flat_map(homes).filter(|it| Some(*it) > asked).min()
+            {
+                let is_asked = |it: &Request| homes(it).contains(&next);
+                let requests = open.unsettled().filter(|it| is_asked(it)).cloned().collect();
+                let time_limit = probe::knob!(AttemptPatience, ATTEMPT_TIMEOUT);
+                let limit = time_limit.min(deadline - context.now());
+                open.answered(is_asked, self.attempt(next, requests, attempt, limit).await.ok());
+                asked = Some(next);
+            }
             if open.is_settled() {
-                return open.end();
+                break;
             }
             attempt += 1;
             let pause = pause::after(attempt, context);
             if context.now() + pause >= deadline {
-                return open.end();
+                break;
             }
             let group = self.hosted(shard).and_then(|it| it.group);
             if pause::or_news(pause, group, context).await {
                 attempt = 0;
             }
         }
+        Reads::current().inspect(|it| it.saw(context.now(), Duration::ZERO));
+        open.end()
     }
 
     async fn attempt(
@@ -387,27 +399,14 @@ impl Router {
         reply
     }
 
-    /// Asks another node how it is doing. None: it counts as down, or does not say so in time.
-    pub(crate) async fn ask_report(&self, node: NodeId) -> Option<NodeReport> {
+    /// Asks another node. None: it counts as down, or does not answer in time.
+    pub(crate) async fn ask_node(&self, node: NodeId, message: Message) -> Option<Reply> {
         if self.0.health.detector.is_down(node) {
             return None;
         }
-        let body = Message::Report.encode();
-        let reply = self.0.peers.ask(node, LANE, ATTEMPT_TIMEOUT, Topic::Node, &body).await.ok()?;
-        if let Ok(Reply::Report(report)) = Reply::decode(&reply) { Some(report) } else { None }
-    }
-
-    /// Sends a message to a mailbox of another node.
-    pub(crate) async fn send_mail(&self, node: NodeId, to: &str, body: Bytes) -> Delivery {
-        if self.0.health.detector.is_down(node) {
-            return Delivery::Unknown;
-        }
-        let body = Message::Mail(to.to_owned(), body).encode();
-        let reply = self.0.peers.ask(node, LANE, ATTEMPT_TIMEOUT, Topic::Node, &body).await;
-        match reply.map(|it| Reply::decode(&it)) {
-            Ok(Ok(Reply::Delivery(delivery))) => delivery,
-            Ok(_) | Err(NoAnswer) => Delivery::Unknown,
-        }
+        let reply =
+            self.0.peers.ask(node, LANE, ATTEMPT_TIMEOUT, Topic::Node, &message.encode()).await;
+        Reply::decode(&reply.ok()?).ok()
     }
 
     /// Sends what has changed in a shard to a node that follows it.

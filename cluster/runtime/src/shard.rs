@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use cluster::executor::{Admission, Executor, Input, Output, Setup, Status};
 use cluster::ledger::Ledger;
+use cluster::meta::Roster;
 use cluster::operator::Shards;
 use cluster::request::{Answer, Failure, Request, Trace, Verb};
 use cluster::slots::ShardId;
@@ -18,7 +19,7 @@ use entity::{Address, Caller, Data, Key, Kind, Query, Release, Time};
 use fdb::{Fdb, FdbLedger};
 use raft::group::Group;
 use raft::ledger::RaftLedger;
-use tokio::sync::{Notify, mpsc, oneshot};
+use tokio::sync::{Notify, mpsc, oneshot, watch};
 
 use crate::asker::ReplyHandle;
 use crate::clock::Clock;
@@ -35,6 +36,9 @@ const ITEMS_TURN: usize = 1_024;
 
 /// Longest sleep: bounds how late a jump of the clock is noticed.
 const SLEEP_MAX: Duration = Duration::from_millis(500);
+
+/// Sleep while nothing is due. Stored replies expire meanwhile.
+const IDLE_SLEEP: Duration = Duration::from_secs(10);
 
 /// How long what comes to a shard waits for it to serve. Then requests are turned away, and nothing is in
 /// doubt: a shard that cannot be opened must not look like one that is slow.
@@ -71,6 +75,8 @@ pub type Outlet = Arc<dyn Fn(Said) + Send + Sync>;
 pub struct Life {
     /// Parts of the executor.
     pub setup: Setup,
+    /// The roster, for its splits.
+    pub rosters: watch::Receiver<Arc<Roster>>,
     /// The group of the shard.
     pub group: Group,
     /// Where its rows are, unless its group has them.
@@ -81,6 +87,15 @@ pub struct Life {
     pub outlet: Outlet,
     /// The node's disk.
     pub disk: Arc<Disk>,
+}
+
+/// Why a life has ended.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum End {
+    /// The node may have lost the shard.
+    Lost,
+    /// A split has changed the slots of the shard. The next life can begin at once.
+    Split,
 }
 
 impl Inbox {
@@ -151,14 +166,19 @@ struct Watcher {
 impl Life {
     /// Runs the shard until this node loses it. Requests that wait then are answered: the shard has moved, or the
     /// outcome is unknown.
-    pub async fn live(self, items: &mut mpsc::Receiver<Item>) {
+    pub async fn live(self, items: &mut mpsc::Receiver<Item>) -> End {
         let (mut ledger, news) = self.ledger();
+        let mut rosters = self.rosters.clone();
+        rosters.mark_changed();
         let executor = Executor::new(self.setup.clone());
         let (waiting, audience) = (Waiting::default(), Subscribers::default());
         let mut living = Living { life: self, executor, waiting, audience };
         let context = living.life.group.context().clone();
         let opened = context.now() + probe::knob!(OpeningPatience, OPENING_MAX);
         loop {
+            if rosters.has_changed().unwrap_or(false) {
+                living.learn_splits(&rosters.borrow_and_update());
+            }
             let now = living.life.clock.now();
             living.executor.admit_only(living.life.admission());
             living.executor.step(&mut *ledger, now);
@@ -169,7 +189,7 @@ impl Life {
             );
             let is_over = living.say();
             if is_over || probe::buggify!(LifeEnds) {
-                return;
+                return if living.executor.has_split() { End::Split } else { End::Lost };
             }
             if living.executor.has_work() && living.executor.is_serving() {
                 living.take_ready(items);
@@ -185,10 +205,13 @@ impl Life {
                 biased;
                 () = news.notified() => {}
                 item = items.recv(), if takes => {
-                    let Some(item) = item else { return };
+                    let Some(item) = item else { return End::Lost };
+                    living.executor.admit_only(living.life.admission());
+                    living.executor.set_now(living.life.clock.now());
                     living.take(item);
                     living.take_ready(items);
                 }
+                Ok(()) = rosters.changed() => rosters.mark_changed(),
                 () = context.sleep(sleep) => {}
             }
         }
@@ -219,12 +242,19 @@ impl Life {
 }
 
 impl Living {
+    fn learn_splits(&mut self, roster: &Roster) {
+        if let Some(directory) = roster.directory() {
+            let splitting = roster.splitting().map(|(parent, _)| parent);
+            self.executor.input(Input::Splits { directory, splitting });
+        }
+    }
+
     fn sleep(&self) -> Duration {
         let due = self.executor.next_step().map(|at| at.since(self.life.clock.now()));
         let now = self.life.group.context().now();
         let frames = self.audience.due().map(|at| at - now);
         let (due, max) = (due.into_iter().chain(frames).min(), probe::knob!(ShardSleep, SLEEP_MAX));
-        due.map_or(max, |due| due.clamp(Duration::from_millis(1), max))
+        due.map_or(IDLE_SLEEP, |due| due.clamp(Duration::from_millis(1), max))
     }
 
     /// Forwards the executor's output. Returns whether the activation is over.

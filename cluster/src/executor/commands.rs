@@ -3,13 +3,14 @@
 use entity::limits::{BODY_BYTES_MAX, ENTITY_KEY_BYTES_MAX};
 use entity::registry::{Family, Outcome, Ran};
 use entity::transaction::Want;
-use entity::{Address, Durability, Time};
+use entity::{Address, Durability, Key, Time};
 
+use super::interface::Admission;
 use super::keys::{Use, Used};
 use super::operate::{Missing, is_for_shard, is_understood};
 use super::replies::Known;
 use super::run::{Executed, Run, absolute};
-use super::shard::{Admission, Executor, Phase};
+use super::shard::{Executor, Phase};
 use super::turns::Attempt;
 use super::view::{FetchedRows, Reader};
 use super::waiting::Waiting;
@@ -17,7 +18,7 @@ use crate::ledger::Ledger;
 use crate::limits::KEY_BYTES_MAX;
 use crate::reply::Reply;
 use crate::request::{Answer, Failure, Request, RequestId, Verb};
-use crate::slots::Slot;
+use crate::slots::{ShardId, Slot};
 
 impl Executor {
     /// Whether a request may come in.
@@ -58,6 +59,9 @@ impl Executor {
     }
 
     fn has_shard_of(&self, address: &Address) -> bool {
+        if is_for_shard(address) {
+            return ShardId::from_bytes(&address.key) == Some(self.setup.shard);
+        }
         self.setup.directory.shard_for(address) == Some(self.setup.shard)
     }
 
@@ -162,8 +166,8 @@ impl Executor {
                 let is_ephemeral = !is_for_shard(&request.to)
                     && self.durability(&request.to) == Durability::Ephemeral;
                 let reply = Reply { sender, number, at: time, outcome: outcome.clone() };
-                if is_ephemeral {
-                    // It forgets as well.
+                // The one forgets as well; the rows for replies of the other are those of its parent.
+                if is_ephemeral || self.is_being_filled() {
                     return self.replies.keep(reply, None);
                 }
                 let row = self.batch.reply(&reply);

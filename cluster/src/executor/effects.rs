@@ -8,9 +8,10 @@ use entity::transaction::{Effects, Message};
 use entity::{Address, Durability, Id, Time};
 
 use super::batch::InFlight;
+use super::interface::Output;
 use super::queue::Work;
 use super::run::Run;
-use super::shard::{Executor, Output, Phase};
+use super::shard::{Executor, Phase};
 use super::stored::{WakeUp, encode};
 use crate::envelope::{Envelope, Parcel, Refused};
 use crate::ledger::Ledger;
@@ -162,6 +163,7 @@ impl Executor {
         let limit = if stay { 0 } else { 2 * self.setup.knobs.removals_gathered_max };
         writes.extend(self.outbox.take_removals(limit));
         writes.extend(self.replies.take_removals(limit));
+        self.splits.note_writes(sequence, &writes);
         let (publications, changed) = (batch.publications, batch.changed);
         let max = self.setup.knobs.records_in_flight_max;
         probe::bound!("records in flight", self.flight.count() + 1, max);

@@ -207,6 +207,13 @@ impl Executor {
         Ok(())
     }
 
+    /// The rows that give the child of a split the same consumers, so that the lag of one that does not read it shows.
+    pub(super) fn inherited_consumers(&self) -> Vec<Write> {
+        let value = Some(encode(&Offset(0), self.setup.release));
+        let row = |it: &String| Write { key: storage::event_position(it), value: value.clone() };
+        self.events.positions.keys().map(row).collect()
+    }
+
     /// Forgets a consumer.
     pub(super) fn forget_consumer(&mut self, forget: &ForgetConsumer) {
         if self.events.positions.remove(&forget.consumer).is_some() {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::stored::LinkIn;
-use crate::envelope::Envelope;
+use crate::envelope::{Envelope, Parcel};
 use crate::slots::ShardId;
 
 /// How far each link has been handled, and what has arrived and is next.
@@ -89,6 +89,19 @@ impl Inbox {
         let link = self.links.get(&from)?;
         let messages = usize::try_from(link.position.messages).expect("of an envelope in memory");
         link.pending.front().map(|envelope| (envelope, messages))
+    }
+
+    /// What has arrived on a link and is not handled, in order.
+    pub(super) fn unhandled(&self, from: ShardId) -> Vec<Parcel> {
+        let Some((_, mut handled)) = self.head(from) else { return Vec::new() };
+        let parcels = self.links[&from].pending.iter().flat_map(|it| &it.parcels);
+        let rest = |parcel: &Parcel| {
+            let done = handled.min(parcel.targets.len());
+            handled -= done;
+            let targets = parcel.targets[done..].to_vec();
+            (!targets.is_empty()).then(|| Parcel { targets, ..parcel.clone() })
+        };
+        parcels.filter_map(rest).collect()
     }
 
     /// The message at the head has been handled.

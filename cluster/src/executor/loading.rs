@@ -71,6 +71,8 @@ impl Executor {
         } else if is(Class::EventPosition) {
             let consumer = storage::event_position_of(key).expect(invalid);
             self.events.load_position(consumer, decode(row));
+        } else if is(Class::Routing) {
+            self.splits.routing = decode(row);
         } else if is(Class::Quarantine) {
             let quarantined: super::stored::Quarantined = decode(row);
             self.quarantined.insert(quarantined.entity.clone(), quarantined);
@@ -88,6 +90,7 @@ impl Executor {
     /// Everything that has to be in memory is, and belongs together.
     pub(super) fn serve(&mut self) {
         self.phase = Phase::Serving;
+        self.route_as_stored();
         self.replies.sort_by_age();
         let own = self.setup.shard;
         let handled = self.inbox.handled(own);

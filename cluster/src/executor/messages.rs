@@ -5,18 +5,21 @@ use entity::limits::ENTITY_KEY_BYTES_MAX;
 use entity::registry::Entry;
 use entity::{Address, Caller, Id, Time};
 
+use super::control::Awaited;
+use super::interface::Output;
+use super::operate::is_for_shard;
 use super::outbox::resend_after;
 use super::queue::Work;
 use super::run::{Executed, Run};
-use super::shard::{Executor, Output};
-use super::stored::encode;
+use super::shard::Executor;
+use super::stored::{decode, encode};
 use super::turns::Attempt;
 use super::view::FetchedRows;
 use crate::envelope::{DeadLetter, Parcel, Refused};
 use crate::ledger::Ledger;
 use crate::limits::LET_THROUGH;
 use crate::request::Failure;
-use crate::slots::ShardId;
+use crate::slots::{ShardId, Slot};
 use crate::storage;
 
 /// A message as it is handled: taken out of its envelope.
@@ -41,11 +44,25 @@ impl Executor {
     ) -> Attempt {
         let message = self.head_message(from);
         let caller = Caller::Entity(message.from.clone());
-        match self.handle(ledger, &message, &caller, fetched) {
+        let attempt = if is_for_shard(&message.from) && is_for_shard(&message.to) {
+            self.next_time(message.sent);
+            if let Err(awaited) = self.control(from, decode(&message.body)) {
+                self.splits.waiting.insert(from, awaited);
+                return Attempt::Done;
+            }
+            Attempt::Done
+        } else if self.has_key(&message.to.key) {
+            self.load.count(&message.to, self.now);
+            self.handle(ledger, &message, &caller, fetched)
+        } else {
+            self.forward(from, message, &caller)
+        };
+        match attempt {
             Attempt::Done => {}
             not_yet @ (Attempt::Miss(_) | Attempt::Postpone) => return not_yet,
         }
         self.inbox.advance(from);
+        self.resume_links(Awaited::Link(from));
         if probe::mutant!(AckEarly) && from != self.setup.shard {
             let number = self.inbox.handled(from);
             self.outputs.push_back(Output::Acknowledge { to: from, number });
@@ -55,6 +72,24 @@ impl Executor {
             self.queue.push(Work::Link(from));
         } else {
             self.inbox.leave_line(from);
+        }
+        Attempt::Done
+    }
+
+    /// Passes a message on to the shard that has taken the slot of its receiver.
+    fn forward(&mut self, link: ShardId, message: Message, caller: &Caller) -> Attempt {
+        let Message { from, to, command, body, refused, sent } = message;
+        // What the shard had sent to itself went with the handover.
+        let is_due = link != self.setup.shard;
+        if is_due && !self.may_send(caller) {
+            return Attempt::Postpone;
+        }
+        self.next_time(sent);
+        if is_due {
+            probe::sometimes!(MessageForwarded);
+            let heir = self.setup.directory.heir(self.setup.shard, Slot::of(&to.key));
+            let (kind, body, targets) = (to.kind, body.to_vec(), vec![to.key]);
+            self.batch.send(heir, Parcel { from, kind, command, body, targets, refused });
         }
         Attempt::Done
     }

@@ -6,7 +6,8 @@
 //! One activation lives through three phases: it claims the shard, loads what has to be in memory,
 //! and serves until it loses the fence. In reading order:
 //!
-//! - `shard`: state machine: inputs, steps, outputs
+//! - `interface`: inputs and outputs
+//! - `shard`: state machine
 //! - `turns`: scheduling of pending work
 //! - `commands`: one request, from id to answer
 //! - `run`: one run of a handler
@@ -22,31 +23,43 @@
 //! - `events`: event log of the shard, for consumers outside handlers
 //! - `outbox`, `inbox`: the two ends of links between shards
 //! - `loading`: loading of a shard at takeover
+//! - `split`: splits of shards; `control`: their messages; `walk`: their scan of the rows
+//! - `load`: request rate and hot entities
+//! - `replica`: queries to the rows of a replica, without an executor
 //! - `stored`: layouts of the executor's own rows
 //! - `knobs`: limits, adjustable for tests
 
 mod batch;
 mod commands;
+mod control;
 mod effects;
 mod entities;
 mod events;
 mod inbox;
+mod interface;
 mod keys;
 mod knobs;
+mod load;
 mod loading;
 mod messages;
 mod operate;
 mod outbox;
 mod overlay;
 mod queue;
+mod replica;
 mod replies;
 mod run;
 mod shard;
+mod split;
 mod stored;
 mod turns;
 mod view;
 mod waiting;
+mod walk;
 
+pub use interface::{Admission, Input, Output, Setup, Status};
 pub use knobs::Knobs;
-pub use shard::{Admission, Executor, Input, Output, Setup, Status};
+pub use load::{HotEntity, Load};
+pub use replica::Replica;
+pub use shard::Executor;
 pub(crate) use stored::LinkIn;

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use entity::event::EventType;
 use entity::registry::Outcome;
-use entity::transaction::{Read, Want};
+use entity::transaction::{Order, Range, Read, Want};
 use entity::{
     Address, Caller, Command, Data, Id, Key, Kind, Offset, Query, Refusal,
     Release as ClusterRelease,
@@ -18,12 +18,14 @@ use crate::events::{
     StorePosition,
 };
 use crate::ledger::Ledger;
+use crate::limits::SPLIT_PAGE_ROWS;
 use crate::operator::{
     DEAD_LETTERS_PAGE, DeadLetterError, DeadLetterPage, DeadLetterView, Discard, ListDeadLetters,
-    ListQuarantined, QUARANTINED_PAGE, QuarantinedPage, QuarantinedView, Redrive, Release,
-    ReleaseError, Shards, Tick,
+    ListQuarantined, MeasureSlot, Measured, QUARANTINED_PAGE, QuarantinedPage, QuarantinedView,
+    ReadState, Redrive, Release, ReleaseError, ShardState, Shards, Tick,
 };
 use crate::request::{Failure, Request, Verb};
+use crate::slots::SLOTS;
 use crate::storage;
 use crate::stream::{
     Lengths, PAGE_BYTES_MAX, PAGE_ITEMS_MAX, POSITIONS_MAX, Positions, ReadStream, StreamId,
@@ -53,6 +55,8 @@ pub(super) fn is_understood(request: &Request) -> bool {
             ReadStream::TAG,
             ReadEvents::TAG,
             ListConsumers::TAG,
+            ReadState::TAG,
+            MeasureSlot::TAG,
         ],
     };
     request.caller == Caller::Operator && known.contains(&request.tag)
@@ -123,7 +127,7 @@ impl Executor {
                 let reader = self.reader(ledger, fetched);
                 let lasts = streams.iter().map(|of| match of.entity.kind {
                     Shards::TAG => Ok(self.events.last()),
-                    _ => position(&reader, of),
+                    _ => self.position(&reader, of),
                 });
                 let lasts = Lengths { lasts: lasts.collect::<Result<_, _>>()? };
                 Ok(outcome::<_, entity::Never>(&Ok(lasts)))
@@ -133,7 +137,7 @@ impl Executor {
                 let reader = self.reader(ledger, fetched);
                 let last = match wanted.of.entity.kind {
                     Shards::TAG => self.events.last(),
-                    _ => position(&reader, &wanted.of)?,
+                    _ => self.position(&reader, &wanted.of)?,
                 };
                 Ok(outcome::<_, entity::Never>(&Ok(page(&reader, &wanted, last)?)))
             }
@@ -143,7 +147,35 @@ impl Executor {
                 Ok(outcome::<_, entity::Never>(&Ok(page)))
             }
             ListConsumers::TAG => Ok(outcome::<_, entity::Never>(&Ok(self.events.consumers()))),
+            ReadState::TAG => {
+                let (shards, copied_bytes) =
+                    (self.setup.directory.count(), self.splits.copied_bytes);
+                Ok(outcome::<_, entity::Never>(&Ok(ShardState {
+                    time: self.sealed,
+                    shards,
+                    copied_bytes,
+                })))
+            }
+            MeasureSlot::TAG => {
+                let measured = measure(&self.reader(ledger, fetched), read(&request.body)?)?;
+                Ok(outcome::<_, entity::Never>(&Ok(measured)))
+            }
             _ => Err(Missing::Failure(Failure::Malformed)),
+        }
+    }
+
+    /// Position of the last item of a stream.
+    fn position(&self, reader: &Reader<'_>, of: &StreamId) -> Result<Offset, Missing> {
+        if !self.has_key(&of.entity.key) {
+            return Err(Missing::Failure(Failure::Moved));
+        }
+        let key = storage::stream_length(of);
+        match reader.get(&key) {
+            Read::Ready(None) => Ok(Offset(0)),
+            Read::Ready(Some(bytes)) => {
+                Offset::from_bytes(&bytes).ok_or(Missing::Failure(Failure::Unreadable))
+            }
+            Read::Miss => Err(Missing::Row(Want::Row(key.to_vec()))),
         }
     }
 
@@ -185,7 +217,7 @@ impl Executor {
         }
     }
 
-    fn show(&self, address: &Address) -> String {
+    pub(super) fn show(&self, address: &Address) -> String {
         match self.setup.registry.kind(address.kind) {
             Some(family) => format!("{} {}", family.name, (family.show_key)(&address.key)),
             None => format!("kind {}", address.kind),
@@ -280,16 +312,21 @@ impl Executor {
     }
 }
 
-/// Position of the last item of a stream.
-fn position(reader: &Reader<'_>, of: &StreamId) -> Result<Offset, Missing> {
-    let key = storage::stream_length(of);
-    match reader.get(&key) {
-        Read::Ready(None) => Ok(Offset(0)),
-        Read::Ready(Some(bytes)) => {
-            Offset::from_bytes(&bytes).ok_or(Missing::Failure(Failure::Unreadable))
-        }
-        Read::Miss => Err(Missing::Row(Want::Row(key.to_vec()))),
-    }
+fn measure(
+    reader: &Reader<'_>,
+    MeasureSlot { from, end }: MeasureSlot,
+) -> Result<Measured, Missing> {
+    let to = end.min(SLOTS).to_bytes();
+    let range = Range { from: from.min(to.clone()), to, order: Order::Up, limit: SPLIT_PAGE_ROWS };
+    let Read::Ready(mut rows) = reader.scan(&range) else {
+        return Err(Missing::Row(Want::Rows(range)));
+    };
+    let slot_of = |(key, _): &(Bytes, Bytes)| u16::from_bytes(key.first_chunk::<2>()?);
+    let slot = rows.first().and_then(slot_of);
+    rows.retain(|it| slot_of(it) == slot);
+    let bytes = rows.iter().map(|(key, row)| (key.len() + row.len()) as u64).sum();
+    let last = rows.last().filter(|_| rows.len() == range.limit);
+    Ok(Measured { slot, bytes, next: last.map(|(key, _)| storage::join(key, &[0]).to_vec()) })
 }
 
 fn page(reader: &Reader<'_>, wanted: &ReadStream, last: Offset) -> Result<StreamPage, Missing> {

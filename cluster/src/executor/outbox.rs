@@ -49,6 +49,23 @@ impl Outbox {
         self.bytes
     }
 
+    /// How many envelopes to a shard are not acknowledged, and their bytes.
+    pub(super) fn backlog(&self, to: ShardId) -> (usize, usize) {
+        let envelopes = self.links.get(&to).into_iter().flat_map(|it| &it.envelopes);
+        envelopes.fold((0, 0), |(count, bytes), (_, it)| (count + 1, bytes + it.len()))
+    }
+
+    /// Whether a shard has acknowledged an envelope.
+    pub(super) fn is_acknowledged(&self, to: ShardId, number: u64) -> bool {
+        self.links.get(&to).is_some_and(|it| it.acknowledged >= number)
+    }
+
+    /// Receiver and number of the last envelope of each link that is not acknowledged to its end.
+    pub(super) fn unacknowledged(&self) -> BTreeMap<ShardId, u64> {
+        let open = self.links.iter().filter(|(_, it)| it.last > it.acknowledged);
+        open.map(|(to, it)| (*to, it.last)).collect()
+    }
+
     /// How many rows could be removed.
     pub(super) fn removals(&self) -> usize {
         self.removals.len()

@@ -106,7 +106,7 @@ impl Executor {
     ) -> Ran {
         let durability = self.durability(run.to);
         let Self { entities, overlay, setup, .. } = self;
-        let durable = DurableRows { reader: Reader { overlay, fetched, ledger }, entity: run.to };
+        let durable = DurableRows { rows: &Reader { overlay, fetched, ledger }, entity: run.to };
         let (resident, ephemeral) = entities.get(run.place, run.to).expect("it was brought in");
         let ephemeral = EphemeralRows { rows: ephemeral, entity: run.to };
         let state: &dyn State = match durability {

@@ -1,149 +1,29 @@
 //! Executor state machine: inputs, steps, outputs.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
 
 use bytes::Bytes;
-use entity::registry::Registry;
-use entity::{Address, Release, Time};
+use entity::{Address, Time};
 
 use super::batch::{Batch, Flight};
 use super::entities::Entities;
 use super::events::EventLog;
 use super::inbox::{Arrival, Inbox};
+use super::interface::{Admission, Input, Output, Setup, Status};
 use super::keys::KeyExpiryCache;
-use super::knobs::Knobs;
+use super::load::LoadMeter;
 use super::outbox::Outbox;
 use super::overlay::Overlay;
 use super::queue::{Queue, Work};
 use super::replies::Replies;
+use super::split::Splits;
 use super::stored::{Counters, Quarantined, WakeUp};
 use super::waiting::Answers;
 use crate::envelope::Envelope;
 use crate::ledger::{Completion, Ledger};
-use crate::request::{Answer, Request};
-use crate::slots::{Directory, ShardId};
-use crate::stream::{Mark, Publication, StreamId};
-
-/// Parts and settings of an executor.
-#[derive(Clone, Debug)]
-pub struct Setup {
-    /// Which shard.
-    pub shard: ShardId,
-    /// The cluster incarnation.
-    pub incarnation: u64,
-    /// The registered kinds.
-    pub registry: Arc<Registry>,
-    /// Which shard has which slots.
-    pub directory: Arc<Directory>,
-    /// What layouts may be written.
-    pub release: Release,
-    /// Seed of the random numbers that handlers see.
-    pub chance: u64,
-    /// Limits.
-    pub knobs: Knobs,
-}
-
-/// Which commands are taken.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub enum Admission {
-    /// All commands.
-    All,
-    /// None: the disk does not keep up.
-    None,
-    /// Only commands that free space: the disk is full.
-    Freeing,
-}
-
-/// Input of an executor.
-#[derive(Clone, Debug)]
-pub enum Input {
-    /// A request from outside. Its answer has the same ticket.
-    Request {
-        /// Chosen by the driver.
-        ticket: u64,
-        /// The request.
-        request: Request,
-    },
-    /// An envelope from another shard, sealed.
-    Envelope(Bytes),
-    /// The other end of a link has handled all envelopes up to a number.
-    Acknowledged {
-        /// The cluster incarnation that the number belongs to.
-        incarnation: u64,
-        /// The receiver of the envelopes.
-        by: ShardId,
-        /// Number of the last one.
-        number: u64,
-    },
-    /// A shard is led elsewhere than was thought: what was sent to it lately may not have arrived.
-    Redirected(ShardId),
-    /// Items appended to a stream from now on are published.
-    Follow(StreamId),
-    /// The items of a stream are no longer wanted.
-    Unfollow(StreamId),
-    /// Turns reports of changed entities on or off.
-    ReportChanges(bool),
-}
-
-/// Output of an executor.
-#[derive(Clone, Debug)]
-pub enum Output {
-    /// The answer to a request.
-    Answer {
-        /// Ticket of the request.
-        ticket: u64,
-        /// What became of it.
-        answer: Answer,
-    },
-    /// An envelope for another shard, sealed.
-    Envelope {
-        /// The receiver.
-        to: ShardId,
-        /// The envelope.
-        envelope: Bytes,
-    },
-    /// Envelopes of another shard have been handled.
-    Acknowledge {
-        /// Their sender.
-        to: ShardId,
-        /// Number of the last one.
-        number: u64,
-    },
-    /// An item of a followed stream has committed.
-    Published(Publication),
-    /// A change of this entity has committed.
-    Changed(Mark),
-    /// This activation is over: make a new executor, or none.
-    Ended,
-}
-
-/// How a shard is doing.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Status {
-    /// Which shard.
-    pub shard: ShardId,
-    /// Whether it serves.
-    pub serving: bool,
-    /// The activation, 0 before it has begun.
-    pub activation: u64,
-    /// Records committed by this activation.
-    pub committed: u64,
-    /// Records in flight.
-    pub in_flight: u64,
-    /// Requests and messages that wait.
-    pub queued: usize,
-    /// Entities in memory.
-    pub live: usize,
-    /// Bytes of envelopes that are not acknowledged.
-    pub outbox_bytes: usize,
-    /// Wake-ups that are not due yet.
-    pub wake_ups: usize,
-    /// Entities that wait for an operator.
-    pub quarantined: usize,
-    /// Dead letters that an operator has neither redriven nor deleted.
-    pub dead_letters: u64,
-}
+use crate::request::Answer;
+use crate::slots::ShardId;
+use crate::stream::StreamId;
 
 /// Low bits of a ticket; the bits above them distinguish activations.
 const TICKET_BITS: u32 = 32;
@@ -179,6 +59,8 @@ pub struct Executor {
     /// Consecutive panics of each entity.
     pub(super) panics: BTreeMap<Address, u32>,
     pub(super) counters: Counters,
+    pub(super) splits: Splits,
+    pub(super) load: LoadMeter,
     /// Bounded by the node's subscriptions.
     pub(super) followed: BTreeSet<StreamId>,
     pub(super) reports_changes: bool,
@@ -233,6 +115,8 @@ impl Executor {
             quarantined: BTreeMap::new(),
             panics: BTreeMap::new(),
             counters: Counters::default(),
+            splits: Splits::new(&setup),
+            load: LoadMeter::default(),
             followed: BTreeSet::new(),
             reports_changes: false,
             admission: Admission::All,
@@ -271,6 +155,7 @@ impl Executor {
                 self.followed.remove(&stream);
             }
             Input::ReportChanges(is_on) => self.reports_changes = is_on,
+            Input::Splits { directory, splitting } => self.splits.learn(directory, splitting),
         }
     }
 
@@ -278,6 +163,11 @@ impl Executor {
     /// follow from what was taken before.
     pub fn admit_only(&mut self, admission: Admission) {
         self.admission = admission;
+    }
+
+    /// Sets the moment at which the next inputs arrive. Otherwise it is that of the last step.
+    pub fn set_now(&mut self, now: Time) {
+        self.now = now;
     }
 
     /// Takes out what is to leave.
@@ -301,6 +191,9 @@ impl Executor {
         }
         if self.is_serving() {
             self.send_envelopes();
+            if self.has_split() && self.batch.is_empty() && self.flight.count() == 0 {
+                self.end(None);
+            }
         }
     }
 
@@ -323,6 +216,9 @@ impl Executor {
         self.resume_postponed();
         self.work(ledger);
         self.seal(ledger);
+        if self.advance_splits(ledger) {
+            self.seal(ledger);
+        }
         if self.answers.wants_barrier() {
             let ticket = self.ticket();
             self.answers.begin_barrier(ticket);
@@ -344,12 +240,13 @@ impl Executor {
     }
 
     /// When to step again even if nothing comes in: a wake-up is due, an envelope has to be sent
-    /// again, a message is let through a full outbox, or a record has waited long enough for more
-    /// commands.
+    /// again, a message is let through a full outbox, a split reads on, or a record has waited long
+    /// enough for more commands.
     pub fn next_step(&self) -> Option<Time> {
         let wake_up = self.wake_ups.first_key_value().map(|((at, _), _)| *at);
         let (resend, postponed) = (self.outbox.next_resend(), self.postponed_until());
-        [wake_up, resend, postponed, self.gathers_until()].into_iter().flatten().min()
+        let split = self.splits.paused_until(self.now);
+        [wake_up, resend, postponed, split, self.gathers_until()].into_iter().flatten().min()
     }
 
     /// Whether a further step could do something at once.
@@ -385,6 +282,7 @@ impl Executor {
             wake_ups: self.wake_ups.len(),
             quarantined: self.quarantined.len(),
             dead_letters: self.counters.dead_letters,
+            load: self.load.report(self.now, |it| self.show(it)),
         }
     }
 
@@ -422,6 +320,7 @@ impl Executor {
             Completion::Barrier { ticket, holds } => self.barrier_ended(ticket, holds),
             Completion::Fetched { ticket, rows } => match self.phase {
                 Phase::Loading if ticket == self.last_ticket => self.loaded(ledger, rows),
+                Phase::Serving if self.splits.awaits(ticket) => self.splits.fetched(rows, self.now),
                 Phase::Serving => self.queue.fetched(ticket, rows),
                 Phase::New
                 | Phase::Claiming

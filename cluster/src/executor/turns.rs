@@ -6,6 +6,7 @@ use std::time::Duration;
 use entity::Address;
 use entity::transaction::Want;
 
+use super::operate::is_for_shard;
 use super::queue::{Next, Turn, Work};
 use super::shard::Executor;
 use crate::ledger::Ledger;
@@ -54,7 +55,7 @@ impl Executor {
 
     /// Whether the open record can take another command.
     pub(super) fn has_room(&self) -> bool {
-        !self.is_batch_full()
+        !self.is_batch_full() && !self.has_split()
     }
 
     pub(super) fn is_batch_full(&self) -> bool {
@@ -63,6 +64,11 @@ impl Executor {
     }
 
     fn begin(&mut self, ledger: &mut dyn Ledger, work: Work) {
+        if let Work::Request { request, .. } = &work
+            && !is_for_shard(&request.to)
+        {
+            self.load.count(&request.to, self.now);
+        }
         let mut turn = Turn { work, fetched: BTreeMap::new() };
         if self.queue.has_blocked() {
             let address = self.concerns(&turn.work);

@@ -58,27 +58,42 @@ impl Reader<'_> {
     }
 }
 
+impl State for Reader<'_> {
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        Reader::get(self, key)
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        Reader::scan(self, range)
+    }
+
+    fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
+        self.ledger.prefetch(&mut keys.map(Bytes::from));
+    }
+}
+
 /// The rows of a durable entity.
 pub(super) struct DurableRows<'a> {
-    pub(super) reader: Reader<'a>,
+    /// Those of its shard.
+    pub(super) rows: &'a dyn State,
     pub(super) entity: &'a Address,
 }
 
 impl State for DurableRows<'_> {
     fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
-        self.reader.get(&join(&entity_prefix(self.entity), key))
+        self.rows.get(&join(&entity_prefix(self.entity), key))
     }
 
     fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
         let prefix = entity_prefix(self.entity);
-        match self.reader.scan(&join_range(&prefix, range)) {
+        match self.rows.scan(&join_range(&prefix, range)) {
             Read::Ready(rows) => Read::Ready(without_prefix(rows, prefix.len())),
             Read::Miss => Read::Miss,
         }
     }
 
     fn prefetch(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
-        self.reader.ledger.prefetch(&mut keys.map(|key| join(&entity_prefix(self.entity), &key)));
+        self.rows.prefetch(&mut keys.map(|key| [entity_prefix(self.entity), key].concat()));
     }
 }
 

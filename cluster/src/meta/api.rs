@@ -7,10 +7,12 @@ use entity::route::{Method, Of, Route};
 use entity::{Id, Key, contract, data};
 
 use super::backups::{EndBackup, LeaseBackup, RestoreStage, SetRestore};
+use super::leaders::{PreferLeader, PreferRegion};
 pub use super::refusals::{
     AssignError, BackupError, FinalizeError, FoundError, JoinError, LifeError, MetaError,
     MoveError, ResumeError, RetireError,
 };
+use super::splits::{BeginSplit, EndSplit, SplitError};
 use super::starts::Starts;
 use crate::transport::NodeId;
 
@@ -47,6 +49,12 @@ contract! {
             #[frees_space]
             15: EndBackup -> () | MetaError,
             16: SetRestore -> RestoreStage | MetaError,
+            17: BeginSplit -> () | SplitError,
+            #[frees_space]
+            18: EndSplit -> () | MetaError,
+            19: PreferLeader -> () | MoveError,
+            #[frees_space]
+            20: PreferRegion -> () | MoveError,
         }
         queries {
             1: Describe -> Description,
@@ -125,7 +133,7 @@ pub struct NodeRecord {
     pub name: String,
     /// Which disk it is: drawn by chance when the disk was empty.
     pub disk: u128,
-    /// Copies of a shard are spread over zones. At most [`NAME_BYTES_MAX`] bytes; may be empty.
+    /// Copies of a shard are spread over zones, and over regions if it is `region/zone`. At most [`NAME_BYTES_MAX`] bytes; may be empty.
     pub zone: String,
     /// Its share of the shards, up to [`WEIGHT_MAX`]. 0 holds nothing.
     pub weight: u32,
@@ -152,7 +160,7 @@ pub struct Cluster {
     pub name: String,
     /// The cluster incarnation.
     pub incarnation: u64,
-    /// How many shards there are.
+    /// How many shards there are, without the new one of a split under way.
     pub shards: u32,
     /// How many copies of each there should be.
     pub copies: u8,

@@ -11,11 +11,13 @@ use super::api::{
     NODES_MAX, NodeRecord, Resume, Retire, SHARDS_MAX, TakeIncarnations, WEIGHT_MAX,
 };
 use super::backups::{Backups, Restores};
+use super::leaders::{Leaders, Regions};
 use super::moves::{Drains, Pins, Stores, forget, holds_shards, is_finalized};
 use super::refusals::{
     AssignError, FinalizeError, FoundError, JoinError, LifeError, MetaError, ResumeError,
     RetireError,
 };
+use super::splits::Splits;
 use super::starts::{STARTS_KEPT, Start};
 use crate::placement::{Candidate, spread};
 use crate::slots::{META, ShardId};
@@ -44,6 +46,9 @@ impl Entity for Meta {
         Rows<Stores>,
         Rows<Backups>,
         Rows<Restores>,
+        Rows<Splits>,
+        Rows<Leaders>,
+        Rows<Regions>,
     );
 }
 
@@ -160,7 +165,7 @@ impl Meta {
         }
     }
 
-    fn life(&mut self) -> u32 {
+    pub(super) fn life(&mut self) -> u32 {
         self.last_life += 1;
         self.last_life
     }

@@ -3,9 +3,11 @@
 pub mod api;
 pub mod backups;
 pub mod entity;
+pub mod leaders;
 pub mod moves;
 pub mod refusals;
 pub mod roster;
+pub mod splits;
 pub mod starts;
 
 pub use api::{Assignment, Cluster, Member, MetaKey, Metas, NodeRecord};

@@ -51,7 +51,7 @@ pub fn is_finalized(cluster: &Cluster) -> bool {
 }
 
 impl Meta {
-    fn check_move(&self, cx: &Cx<'_>) -> Result<(), MoveError> {
+    pub(super) fn check_move(&self, cx: &Cx<'_>) -> Result<(), MoveError> {
         if !is_node(cx) {
             return Err(MoveError::Forbidden);
         }

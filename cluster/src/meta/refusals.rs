@@ -66,6 +66,7 @@ refusals! {
         NotEmpty => 409 "node_not_empty" "The node is not empty. Drain it first.",
         Unavailable => 409 "node_takes_nothing" "The node is drained or has the weight 0, so it takes no shards.",
         Changed => 409 "blob_store_changed" "Another move of the blobs has begun or ended meanwhile. Look again.",
+        Region => 404 "region_unknown" "No node is in this region. A node names its region in its zone, as `region/zone`.",
     }
 
     /// Why no backup begins.

@@ -13,11 +13,14 @@ use super::api::{
 };
 use super::backups::{BackupState, Backups, RestoreStage, Restores, SetRestore};
 use super::entity::{Assignments, FIRST_LIFE, Followers, LastStarts, Meta, Nodes};
+use super::leaders::{Leaders, PreferRegion, Regions};
 use super::moves::{Drains, Pins, Stores};
+use super::splits::{Split, Splits};
 use super::starts::Start;
-use crate::placement::{Candidate, pin, spread};
+use crate::operator::Shards;
+use crate::placement::{Candidate, pin, region, spread};
 use crate::request::Failure;
-use crate::slots::{Directory, META, ShardId};
+use crate::slots::{Directory, META, ShardId, Slot};
 use crate::storage;
 use crate::transport::NodeId;
 
@@ -44,20 +47,26 @@ pub struct Roster {
     pub backups: Option<BackupState>,
     /// How far the restore is that has founded the cluster; done if none has.
     pub restore: RestoreStage,
+    /// The splits by their new shard, also one that is under way.
+    pub splits: BTreeMap<ShardId, Split>,
+    /// The region in which shards are to be led.
+    pub region: Option<String>,
+    /// The nodes that are to lead shards for the sake of load.
+    pub leaders: BTreeMap<ShardId, NodeId>,
     followers: BTreeMap<NodeId, Member>,
     directory: Option<Arc<Directory>>,
 }
 
 impl Roster {
-    /// Most rows that it is read from: four for each node, two for each shard, and a few others.
-    pub const ROWS_MAX: usize = 4 * (NODES_MAX + SHARDS_MAX as usize);
+    /// Most rows that it is read from: four for each node and each shard, and a few others.
+    pub const ROWS_MAX: usize = 5 * (NODES_MAX + SHARDS_MAX as usize);
 
     /// First key and end of the rows.
     pub fn rows() -> (Vec<u8>, Vec<u8>) {
         let prefix = prefix();
         let mut end = prefix.clone();
         // Head and tables; not the replies behind them.
-        end.extend([Part::Row as u8, Restores::TAG + 1]);
+        end.extend([Part::Row as u8, Regions::TAG + 1]);
         (prefix, end)
     }
 
@@ -69,8 +78,11 @@ impl Roster {
                 roster.take(part, &row);
             }
         }
-        if roster.cluster.shards > 0 {
-            roster.directory = Some(Arc::new(Directory::even(roster.cluster.shards)));
+        let complete = roster.splits.range(..ShardId(roster.cluster.shards));
+        let founded = complete.clone().next().map_or(roster.cluster.shards, |(first, _)| first.0);
+        if founded > 0 {
+            let parents: Vec<_> = complete.map(|(_, it)| it.parent).collect();
+            roster.directory = Directory::after(founded, &parents).map(Arc::new);
         }
         roster
     }
@@ -114,6 +126,12 @@ impl Roster {
                     self.backups = BackupState::decode(row).ok();
                 } else if *table == Restores::TAG {
                     self.restore = SetRestore::decode(row).map(|it| it.stage).unwrap_or_default();
+                } else if *table == Splits::TAG {
+                    self.splits.extend(Split::decode(row).map(|it| (ShardId(number), it)));
+                } else if *table == Leaders::TAG {
+                    self.leaders.extend(NodeId::decode(row).map(|it| (ShardId(number), it)));
+                } else if *table == Regions::TAG {
+                    self.region = PreferRegion::decode(row).ok().and_then(|it| it.region);
                 }
             }
             _ => {}
@@ -159,6 +177,12 @@ impl Roster {
         let (candidates, copies) = (self.candidates(gone), self.cluster.copies.into());
         let mut placement = spread(self.assignments.keys().copied(), &candidates, copies);
         for (shard, nodes) in &mut placement {
+            let is_chosen = |it: &NodeId| self.leaders.get(shard) == Some(it);
+            let leader = (0..nodes.len())
+                .min_by_key(|at| (!self.is_in_region(nodes[*at]), !is_chosen(&nodes[*at])));
+            if let Some(at) = leader {
+                nodes[..=at].rotate_right(1);
+            }
             if let Some(node) = self.pins.get(shard) {
                 pin(nodes, *node, &candidates);
                 if probe::mutant!(PinOutlastsDrain) && self.drains.contains_key(node) {
@@ -167,6 +191,26 @@ impl Roster {
             }
         }
         placement
+    }
+
+    /// Whether a node is in the preferred region. Without one, all are.
+    pub fn is_in_region(&self, node: NodeId) -> bool {
+        let own = self.nodes.get(&node).and_then(|it| region(&it.zone));
+        self.region.is_none() || own == self.region.as_deref()
+    }
+
+    /// Parent and child of the split under way.
+    pub fn splitting(&self) -> Option<(ShardId, ShardId)> {
+        let child = ShardId(self.cluster.shards);
+        self.splits.get(&child).map(|it| (it.parent, child))
+    }
+
+    /// The shard that takes an entity over with the split under way, and may have done so already.
+    pub fn next_shard_for(&self, address: &Address) -> Option<ShardId> {
+        let (parent, child) = self.splitting()?;
+        let moving = self.directory.as_ref()?.upper_half(parent)?;
+        let is_entity = ![Shards::TAG, Metas::TAG].contains(&address.kind);
+        (is_entity && moving.contains(&Slot::of(&address.key).0)).then_some(child)
     }
 
     /// The member id under which a node follows the meta group, as voter or learner.
@@ -190,7 +234,8 @@ impl Roster {
             return Ok(META);
         }
         let directory = self.directory.as_ref().ok_or(Failure::Moved)?;
-        directory.shard_for(address).ok_or(Failure::NoSuchShard)
+        let being_filled = || ShardId::from_bytes(&address.key).filter(|it| self.has(*it));
+        directory.shard_for(address).or_else(being_filled).ok_or(Failure::NoSuchShard)
     }
 
     /// The cluster incarnation; 1 while the cluster is being founded.

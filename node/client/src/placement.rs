@@ -1,5 +1,4 @@
-//! Placement of shards and progress of moves: the bodies of the routes under `/v1/operator/nodes/{node}` and
-//! `/v1/operator/shards/{shard}`.
+//! Placement of shards and their load, progress of moves and splits: the bodies of the operator's routes for these.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -65,4 +64,56 @@ pub enum ShardRole {
     Learner,
     /// It has none.
     None,
+}
+
+/// How far the last split of a shard has come.
+#[derive(Clone, Debug, Deserialize, JsonSchema, Serialize)]
+pub struct SplitProgress {
+    /// The shard.
+    pub shard: u32,
+    /// The shard that gets half of it. None if it was never split.
+    pub new_shard: Option<u32>,
+    /// Whether the split is under way.
+    pub is_running: bool,
+    /// Bytes that it has copied so far. It begins again with each new leader.
+    pub copied_bytes: u64,
+}
+
+/// The load of the shards.
+#[derive(Clone, Debug, Deserialize, JsonSchema, Serialize)]
+pub struct ShardLoads {
+    /// All that have a leader, the busiest first.
+    pub shards: Vec<ShardLoad>,
+    /// The others, and those whose leader has not answered.
+    pub silent_shards: Vec<u32>,
+}
+
+/// What a shard has handled within five recent seconds.
+#[derive(Clone, Debug, Deserialize, JsonSchema, Serialize)]
+pub struct ShardLoad {
+    /// Which.
+    pub shard: u32,
+    /// The name of the node that leads it.
+    pub leader: String,
+    /// Requests and messages per second.
+    pub per_second: u64,
+    /// The entities that get most of them, the hottest first; five at most.
+    pub hot: Vec<HotEntity>,
+}
+
+/// An entity that gets much of the load of its shard.
+#[derive(Clone, Debug, Deserialize, JsonSchema, Serialize)]
+pub struct HotEntity {
+    /// Its kind and key.
+    pub entity: String,
+    /// Requests and messages per second, estimated from a sample.
+    pub per_second: u64,
+}
+
+/// The region in which shards are to be led.
+#[derive(Clone, Debug, Deserialize, JsonSchema, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct LeaderRegion {
+    /// What the zones of its nodes begin with, before the slash. None prefers no region.
+    pub region: Option<String>,
 }

@@ -57,6 +57,9 @@ pub struct NodeStatus {
 pub struct ShardStatus {
     /// Which. 4294967295 is the meta group: who is in the cluster, and who holds what.
     pub shard: u32,
+    /// The shard that it was split from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parent: Option<u32>,
     /// Whether it serves requests.
     pub is_serving: bool,
     /// The node that leads it.

@@ -27,8 +27,8 @@ const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, PAT
 
 /// Headers of requests that need a preflight.
 const HEADERS: HeaderValue = HeaderValue::from_static(
-    "authorization, content-type, idempotency-key, tus-resumable, upload-checksum, upload-concat, upload-defer-length, \
-     upload-length, upload-metadata, upload-offset, x-http-method-override",
+    "authorization, content-type, idempotency-key, roost-consistency, roost-max-age-ms, roost-session, tus-resumable, \
+     upload-checksum, upload-concat, upload-defer-length, upload-length, upload-metadata, upload-offset, x-http-method-override",
 );
 
 /// How long a browser may keep the answer to a preflight, in seconds: two hours, the longest that Chromium does.
@@ -36,9 +36,9 @@ const KEPT_SECONDS: HeaderValue = HeaderValue::from_static("7200");
 
 /// Headers of answers that browsers would hide from pages of other origins.
 const EXPOSED: HeaderValue = HeaderValue::from_static(
-    "accept-ranges, content-range, etag, link, location, ratelimit, ratelimit-policy, retry-after, roost-epoch, \
-     tus-resumable, tus-version, upload-concat, upload-defer-length, upload-expires, upload-length, upload-metadata, \
-     upload-offset, x-ratelimit-limit, x-ratelimit-remaining, x-ratelimit-reset, x-request-id",
+    "accept-ranges, content-range, etag, link, location, ratelimit, ratelimit-policy, retry-after, roost-age-ms, \
+     roost-epoch, roost-session, tus-resumable, tus-version, upload-concat, upload-defer-length, upload-expires, \
+     upload-length, upload-metadata, upload-offset, x-ratelimit-limit, x-ratelimit-remaining, x-ratelimit-reset, x-request-id",
 );
 
 /// Web origin (RFC 6454): scheme, host and effective port.

@@ -24,6 +24,7 @@
 //! | `fields`, [`json`], [`query`] | strict parsers of schema fields, body and query string |
 //! | `paging` | `limit` and `cursor` for lists that their services answer whole |
 //! | [`idempotency`], [`idempotency_entity`] | `Idempotency-Key`: repeats have no second effect |
+//! | `consistency` | session and eventual consistency, by headers |
 //! | [`driver`] | operation driver, step by step |
 //! | [`batcher`] | batching of mergeable commands, such as counted visits |
 //! | [`passwords`], [`signer`] | password hashing; signatures of addresses |
@@ -57,6 +58,7 @@ mod bulk;
 mod claim;
 mod compression;
 pub mod connections;
+mod consistency;
 pub mod cookie;
 pub mod cors;
 pub mod door;

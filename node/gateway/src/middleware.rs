@@ -15,6 +15,7 @@ use futures::{FutureExt, TryFutureExt};
 use tokio::time::Instant;
 
 use crate::Gateway;
+use crate::consistency::Chosen;
 use crate::cors::is_cookie_valid;
 use crate::limiter::Visitor;
 use crate::peer::{Peer, Remote};
@@ -97,13 +98,18 @@ pub async fn middleware(
     let visitor = Visitor::new(&peer, request.headers());
     request.extensions_mut().insert(peer);
     request.extensions_mut().insert(visitor.clone());
-    let admitted = match check(request.headers()) {
-        Ok(()) => gateway.limiter.arrive(&visitor, &request).await,
-        Err(problem) => Err(problem),
+    let chosen = check(request.headers()).and_then(|()| Chosen::of(&gateway, request.headers()));
+    let (chosen, admitted) = match chosen {
+        Ok(chosen) => (chosen, gateway.limiter.arrive(&visitor, &request).await),
+        Err(problem) => (None, Err(problem)),
+    };
+    let handle = || match &chosen {
+        Some(chosen) => chosen.reads.scope(next.run(request)).left_future(),
+        None => next.run(request).right_future(),
     };
     let mut response = match admitted {
         Err(problem) => respond(&problem, arrival.trace),
-        Ok(_permit) => caught(next.run(request)).await.unwrap_or_else(|Panicked| {
+        Ok(_permit) => caught(handle()).await.unwrap_or_else(|Panicked| {
             tracing::error!(trace = %arrival.trace, "request handler panicked");
             let problem =
                 INTERNAL.because("Internal error: the request handler panicked. Report its id.");
@@ -122,6 +128,7 @@ pub async fn middleware(
         headers.insert(EPOCH, format!("{incarnation:x}").parse().expect("digits are ASCII"));
     }
     gateway.limiter.write_headers(&visitor, headers);
+    chosen.inspect(|it| it.write_headers(&gateway, status, headers));
     headers.entry(header::CACHE_CONTROL).or_insert(HeaderValue::from_static("no-store"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     response

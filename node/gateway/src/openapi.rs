@@ -79,6 +79,7 @@ pub(crate) fn document(endpoints: &[Arc<Endpoint>], mut description: Description
                 once, as `application/x-ndjson`: a line each, answered by a line each, in order. \
                 Requests that are signed for S3 or SQS belong to these protocols, whatever their path.",
         },
+        "x-consistency-headers": crate::consistency::description(),
         "paths": paths,
         "components": {
             "schemas": definitions,

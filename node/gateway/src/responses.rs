@@ -9,6 +9,7 @@ use entity::transaction::Limit;
 use entity::{Method, ProblemClass};
 use serde_json::{Map, Value, json};
 
+use crate::consistency::{CONSISTENCY_INVALID, SESSION_TOKEN_INVALID};
 use crate::endpoint::Endpoint;
 use crate::problem::{
     BODY_INCOMPLETE, BODY_TIMEOUT, BODY_TOO_LARGE, BODY_UNEXPECTED, DUPLICATE_PARAMETER, Effect,
@@ -19,7 +20,9 @@ use crate::problem::{
 };
 
 /// Problems that any request to an entity may meet.
-const ALWAYS: [ProblemClass; 17] = [
+const ALWAYS: [ProblemClass; 19] = [
+    CONSISTENCY_INVALID,
+    SESSION_TOKEN_INVALID,
     BODY_INCOMPLETE,
     BODY_TIMEOUT,
     BODY_TOO_LARGE,

@@ -10,6 +10,7 @@ use axum::http::request::Parts;
 use axum::response::Response;
 use bytes::Bytes;
 use entity::{Caller, Method, Problem};
+use runtime::reads::Reads;
 use tokio::time::timeout_at;
 
 use crate::Gateway;
@@ -38,6 +39,9 @@ pub(crate) async fn serve(
     parts: PathParts,
     request: Request,
 ) -> Response {
+    if request.method().is_safe() {
+        Reads::allow_replicas();
+    }
     let response = attempt(&gateway, &endpoint, arrival, parts, request).await;
     let response = response.unwrap_or_else(|problem| respond(&problem, arrival.trace));
     let status = response.status().as_u16();

@@ -12,6 +12,7 @@
 //! | `overview`  | status of nodes and shards, and readiness               |
 //! | `placement` | where shards are and should be, and what moves wait for |
 //! | `moves`     | routes that drain, remove and weigh nodes, move shards  |
+//! | `shards`    | routes for splits, hot shards, the region of leaders    |
 //! | `load`      | load of nodes, and how many there should be             |
 //! | `ledger`    | figures of `FoundationDB`                               |
 //! | `consumers` | consumers of the event logs, and their lag              |
@@ -30,6 +31,7 @@ mod part;
 mod placement;
 mod preview;
 mod scrape;
+mod shards;
 mod waiting;
 
 pub use overview::is_ready;

@@ -98,7 +98,7 @@ fn find(client: &Client, name: &str) -> Result<NodeId, Problem> {
         .ok_or_else(|| MoveError::Node.problem())
 }
 
-fn find_shard(client: &Client, text: &str) -> Result<ShardId, Problem> {
+pub(crate) fn find_shard(client: &Client, text: &str) -> Result<ShardId, Problem> {
     let shard = if text == "meta" { Some(META) } else { text.parse().ok().map(ShardId) };
     shard
         .filter(|it| client.router().roster().assignment(*it).is_some())

@@ -82,7 +82,8 @@ impl Overview {
             let led = copies.iter().find_map(|it| Some((it.node, it.copy.as_ref()?.led.clone()?)));
             let (leader, led) = led.unzip();
             let is_serving = led.as_ref().is_some_and(|it| it.is_serving);
-            ShardStatus { shard: shard.0, is_serving, leader, led, copies }
+            let parent = self.known.splits.get(shard).map(|it| it.parent.0);
+            ShardStatus { shard: shard.0, parent, is_serving, leader, led, copies }
         });
         status.collect()
     }

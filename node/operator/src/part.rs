@@ -8,7 +8,7 @@ use gateway::part::{Mount, OpenError, Part};
 use gateway::status::StatusChannel;
 
 use crate::console::{CHANNEL, ClusterStatus, Observer};
-use crate::{app, ledger, load, moves, pages, preview};
+use crate::{app, ledger, load, moves, pages, preview, shards};
 
 /// Health checks, metrics, the console and the web app. It shows the figures of the parts before it, and provides the
 /// console's [`StatusChannel`].
@@ -24,6 +24,7 @@ impl Part for Operator {
         pages::add_public(node);
         pages::add_private(node);
         moves::add(node);
+        shards::add(node);
         load::measure(&node.gateway.client);
         preview::add(node);
         ledger::add_figures(node);

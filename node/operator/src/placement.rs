@@ -192,6 +192,12 @@ impl Placement {
         let (pinned, is_high) = (self.roster.pins.get(&shard), rank < self.roster.copies());
         let remark = match at {
             _ if pinned == Some(&node) => ", chosen by `roost move`",
+            Some(0) if self.roster.leaders.get(&shard) == Some(&node) => {
+                ", leads for the sake of load"
+            }
+            Some(0) if self.roster.region.is_some() && self.roster.is_in_region(node) => {
+                ", leads for its region"
+            }
             Some(0) if rank > 0 => ", leads so that all nodes lead their share",
             Some(_) if !is_high => ", taken for its zone",
             None if is_high => ", passed over for another zone, or for a chosen node",

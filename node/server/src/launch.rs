@@ -25,6 +25,7 @@ use boot::secret::{OperatorToken, Secret};
 use boot::world;
 use cluster::events::{EventsKeptHours, EventsKeptMib};
 use cluster::executor::Knobs;
+use cluster::meta::splits::{SplitAboveMib, SplitAbovePerSecond};
 use cluster::meta::{Member, Meta};
 use cluster::placement::{Candidate, place};
 use cluster::slots::META;
@@ -112,6 +113,7 @@ pub(crate) fn operators() -> Service {
     let routes = cluster::operator::routes().into_iter().chain(cluster::meta::api::routes());
     let service = Service::new("operator").entity::<Meta>().entity::<Probe>();
     let service = service.setting::<EventsKeptHours>().setting::<EventsKeptMib>();
+    let service = service.setting::<SplitAboveMib>().setting::<SplitAbovePerSecond>();
     routes.chain(probe::routes()).fold(service, Service::route)
 }
 

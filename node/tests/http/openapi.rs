@@ -16,6 +16,7 @@ const NO_LISTS: &[&str] = &[
     "/v1/me/schedule-preview",
     "/v1/me/schedules/{name}",
     "/v1/operator/blob-store/location",
+    "/v1/operator/hot",
     "/v1/operator/schedule-preview",
     "/v1/operator/schedules/{name}",
     "/v1/operator/shards/{shard}/placement",

@@ -7,4 +7,5 @@ mod damage;
 mod full;
 mod returning;
 mod rig;
+mod sessions;
 mod tally;

@@ -30,6 +30,7 @@ use raft::timing::Timing;
 use runtime::client::Client;
 use runtime::clock::Clock;
 use runtime::meta;
+use runtime::reads::{Consistency, Reads};
 use tasks::Shared;
 use testkit::TIMEOUT;
 use wal::disk::DiskFolder;
@@ -284,6 +285,26 @@ impl Nodes {
             Answer::Outcome(Outcome::Refusal(_)) => unreachable!("it never refuses"),
             Answer::Failure(failure) => Err(failure),
         }
+    }
+
+    /// Reads a tally in a session, with no pause between reads, until so many in a row have not moved it on.
+    pub(crate) fn read_until_replicas_answer(&self, node: u32, tally: u64, in_a_row: u32) {
+        let (client, body) = (&self.clients[&node], Look {}.encoded(Release::NEWEST));
+        let request = Request { to: at(tally), tag: Look::TAG, body };
+        let reading = async {
+            let (mut stamp, mut count) = (None, 0);
+            while count < in_a_row {
+                let reads = Reads::new(client.node(), Consistency::Session(stamp));
+                let asking = async {
+                    Reads::allow_replicas();
+                    client.ask(Caller::Anyone, vec![request.clone()]).await
+                };
+                assert!(matches!(reads.scope(asking).await[0], Answer::Outcome(_)));
+                let before = stamp.replace(reads.stamp());
+                count = if before == stamp { count + 1 } else { 0 };
+            }
+        };
+        self.on(node, async { tokio::time::timeout(TIMEOUT, reading).await }).unwrap();
     }
 
     /// Waits until all nodes have a copy of every shard that is caught up, and compares them.

@@ -175,11 +175,14 @@ impl Machines {
 
     /// Reads any path there, as an operator.
     pub(crate) fn get(&self, path: &str) -> String {
-        let token =
-            OperatorToken::of(&Secret::read(&self.folder.join("secret")).expect("it is ours"));
         let to = url(*self.running.keys().next().expect("one runs"));
-        let answer = curl(&["--oauth2-bearer", token.text(), &(to + path)]);
+        let answer = curl(&["--oauth2-bearer", &self.operator_token(), &(to + path)]);
         String::from_utf8(answer.stdout).expect("it is UTF-8")
+    }
+
+    pub(crate) fn operator_token(&self) -> String {
+        let secret = Secret::read(&self.folder.join("secret")).expect("it is ours");
+        OperatorToken::of(&secret).text().to_owned()
     }
 
     /// Waits until a command is refused with a code. It must not succeed.
@@ -277,7 +280,7 @@ pub(crate) fn is_ready(name: char) -> bool {
     curl(&[&(url(name) + "/readyz")]).status.success()
 }
 
-fn curl(arguments: &[&str]) -> Output {
+pub(crate) fn curl(arguments: &[&str]) -> Output {
     let mut curl = Command::new("curl");
     curl.args(["-s", "--noproxy", "*", "--fail-with-body", "--max-time", "50"]).args(arguments);
     curl.output().expect("curl is there")

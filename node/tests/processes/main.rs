@@ -43,11 +43,13 @@ mod operate;
 #[path = "../shared/oracle.rs"]
 mod oracle;
 mod pause;
+mod replica_reads;
 mod restarts;
 mod restore;
 mod rolling;
 mod s3_blobs;
 mod shared_cache;
+mod splits;
 mod status;
 mod store_commands;
 mod stores;

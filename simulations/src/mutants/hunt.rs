@@ -62,6 +62,7 @@ impl Game {
             workloads,
             faults,
             foundationdb: self.foundationdb,
+            replica_reads: self.replica_reads,
             ..Scenario::default()
         };
         Case { scenario, ..Case::new(self.realm, seed) }

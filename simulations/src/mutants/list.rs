@@ -23,6 +23,8 @@ pub struct Game {
     pub workload: Option<&'static str>,
     /// Whether the ledger is a model of `FoundationDB`.
     pub foundationdb: bool,
+    /// Whether clients let replicas answer.
+    pub replica_reads: bool,
 }
 
 const fn nodes(mutant: Mutant, budget: u64, oracles: &'static [&'static str]) -> Game {
@@ -34,6 +36,7 @@ const fn nodes(mutant: Mutant, budget: u64, oracles: &'static [&'static str]) ->
         faults: None,
         workload: None,
         foundationdb: false,
+        replica_reads: false,
     }
 }
 
@@ -46,6 +49,7 @@ const fn executors(mutant: Mutant, budget: u64, oracles: &'static [&'static str]
         faults: None,
         workload: None,
         foundationdb: false,
+        replica_reads: false,
     }
 }
 
@@ -62,6 +66,19 @@ const fn moves(mutant: Mutant, oracles: &'static [&'static str]) -> Game {
 /// A defect of the ledger in `FoundationDB`.
 const fn foundationdb(mutant: Mutant, oracles: &'static [&'static str]) -> Game {
     Game { foundationdb: true, ..nodes(mutant, 200, oracles).under(&["cut", "hand-over", "pause"]) }
+}
+
+/// A defect of splits.
+const fn splits(mutant: Mutant, oracles: &'static [&'static str]) -> Game {
+    nodes(mutant, 200, oracles).under(&["split", "delay", "loss"])
+}
+
+/// A defect of reads from replicas.
+const fn replica_reads(mutant: Mutant) -> Game {
+    Game {
+        replica_reads: true,
+        ..nodes(mutant, 50, &["consistency"]).of("register").under(&["delay"])
+    }
 }
 
 impl Game {
@@ -180,6 +197,13 @@ pub const GAMES: &[Game] = &[
     foundationdb(Mutant::ShortPageEndsRange, &["links", "once", "bank", "settling"]).of("bank"),
     foundationdb(Mutant::BarrierVersionOld, &["register"]).of("register"),
     foundationdb(Mutant::LateFetchCached, ONCE).of("bank"),
+    splits(Mutant::SplitMissesWrites, &["letters", "order"]).of("order"),
+    splits(Mutant::SplitLeavesReplies, ONCE).of("counter"),
+    splits(Mutant::ForwardedOvertaken, &["letters"]).of("order"),
+    splits(Mutant::MovedSenderOvertakes, &["letters"]).of("order"),
+    replica_reads(Mutant::SessionIgnored),
+    replica_reads(Mutant::SessionNotAdvanced),
+    replica_reads(Mutant::AgeUnderstated),
 ];
 
 /// The game of a mutant.

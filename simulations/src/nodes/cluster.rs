@@ -110,13 +110,15 @@ impl World {
         gateway::register(&mut registry);
         let registry = Arc::new(registry);
         let nodes: Vec<_> = (1..=plan.nodes.min(FOUNDERS)).map(NodeId).collect();
-        let candidates: Vec<_> = nodes.iter().map(|it| Candidate::new(*it, "", 100)).collect();
+        let zones: Vec<_> = nodes.iter().map(|it| (*it, plan.zone(*it))).collect();
+        let candidates: Vec<_> =
+            zones.iter().map(|(it, zone)| Candidate::new(*it, zone, 100)).collect();
         let placed = place(META, &candidates, usize::from(plan.copies));
         let founders = placed.into_iter().map(|it| Member { node: it.0, life: 1 }).collect();
         let crews = catalogue::crews(plan.seed, &plan.workloads, &shape, &plan.scenario);
         let sockets = plan.sockets.clone().map(|it| Rc::new(Sockets::new(it)));
         let privacy = plan.has_privacy().then(Rc::default);
-        let (net, bustle) = (Net::new(plan.seed), Arc::new(Bustle::begin()));
+        let (net, bustle) = (Net::new(plan.seed, plan.scenario.regions), Arc::new(Bustle::begin()));
         let database = plan.scenario.foundationdb.then(|| Model::new(plan.seed, CALM));
         let parts =
             Parts { began: Instant::now(), plan, net, database, bustle, registry, founders };
@@ -163,7 +165,7 @@ impl World {
         let node = |node: NodeId| NodeRecord {
             name: format!("n{}", node.0),
             disk: u128::from(node.0),
-            zone: String::new(),
+            zone: plan.zone(node),
             weight: 100,
             address: String::new(),
             release: entity::Release::NEWEST.0,
@@ -235,6 +237,7 @@ impl World {
         let forgets = machine.forgets();
         if let Some(running) = &machine.running {
             self.up.borrow_mut().insert(node, running.node.clone());
+            self.parts.net.open_port(node);
             let (log, rows) = (running.log.clone(), Arc::clone(&running.rows));
             let applied = move |group| match rows.state(group) {
                 Some(State::Sound(mark)) => mark.applied,
@@ -285,6 +288,7 @@ impl World {
         self.note("off", &[u64::from(node.0)], &[]);
         self.draw(|it, now| it.end(&lane(node), now, Colour::Alive, ""));
         self.up.borrow_mut().remove(&node);
+        self.parts.net.close_port(node);
         let killed = self.machines.borrow_mut().get_mut(&node).and_then(Machine::kill);
         self.killed.borrow_mut().extend(killed.map(|it| (node, it)));
     }

@@ -15,6 +15,7 @@ use tokio::time::sleep;
 
 use super::cluster::{Phase, World};
 use super::machine::Parts;
+use super::moves::SPLITS_MAX;
 use crate::chance::Chance;
 
 const PREFIX: &str = "world";
@@ -64,7 +65,7 @@ impl World {
                 judged.unwrap_or_else(|finding| witness.blame(finding));
             });
         };
-        model.watch(PREFIX, self.parts.plan.shards, Box::new(landed));
+        model.watch(PREFIX, self.parts.plan.shards + SPLITS_MAX, Box::new(landed));
     }
 
     /// Changes the weather again and again while things go wrong.

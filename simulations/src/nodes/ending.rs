@@ -14,9 +14,7 @@ use engine::State;
 use entity::registry::Outcome;
 use raft::group::Group;
 use runtime::client::Client;
-use runtime::shard::Item;
 use tokio::runtime::Runtime;
-use tokio::sync::oneshot;
 use tokio::task::LocalSet;
 use workload::{Asked, Call};
 
@@ -100,7 +98,13 @@ impl World {
     }
 
     pub(super) fn shards(&self) -> impl Iterator<Item = ShardId> + use<> {
-        (0..self.parts.plan.shards).map(ShardId).chain([META])
+        (0..self.shard_count()).map(ShardId).chain([META])
+    }
+
+    /// How many shards there are, with the new one of a split under way.
+    pub(super) fn shard_count(&self) -> u32 {
+        let splits = self.witness.with(|it| it.placement.roster.splits.len());
+        self.parts.plan.shards + u32::try_from(splits).expect("a few")
     }
 
     /// Whether a group cannot do without a node, because the one that is to take its place is not there.
@@ -188,10 +192,9 @@ impl World {
     }
 
     async fn executor(&self, shard: ShardId) -> Option<Status> {
-        let inbox = self.going().values().find_map(|it| it.router().hosted(shard)?.inbox)?;
-        let (sender, receiver) = oneshot::channel();
-        inbox.send(Item::Status(sender)).ok()?;
-        receiver.await.ok()
+        let going = self.going();
+        let mut hosted = going.values().filter_map(|it| it.router().hosted(shard));
+        hosted.find(|it| it.inbox.is_some())?.executor().await
     }
 }
 

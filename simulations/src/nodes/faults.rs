@@ -59,11 +59,13 @@ pub enum Class {
     LostTail,
     /// An operator drains, undrains, weighs and removes nodes, and pins shards.
     Drain,
+    /// An operator splits shards. Only where a scenario names it: some workloads count on the number of shards.
+    Split,
 }
 
 impl Class {
     /// Every class.
-    pub const ALL: [Self; 25] = [
+    pub const ALL: [Self; 26] = [
         Self::Loss,
         Self::Delay,
         Self::SlowSync,
@@ -89,6 +91,7 @@ impl Class {
         Self::Stall,
         Self::LostTail,
         Self::Drain,
+        Self::Split,
     ];
 
     /// Its name, in scenarios.
@@ -119,6 +122,7 @@ impl Class {
             Self::Stall => "stall",
             Self::LostTail => "lost-tail",
             Self::Drain => "drain",
+            Self::Split => "split",
         }
     }
 
@@ -131,6 +135,7 @@ impl Class {
             | Self::Stall
             | Self::LostTail
             | Self::Drain => Odds(250_000),
+            Self::Split => Odds::NEVER,
             Self::Delay | Self::SlowSync => Odds(900_000),
             Self::Loss
             | Self::Drift
@@ -176,6 +181,9 @@ pub struct Faults {
     means: Vec<(Class, Duration)>,
 }
 
+/// Longest mean time between two splits, so that each seed has some.
+const SPLIT_MEAN_MAX: Duration = Duration::from_secs(3);
+
 /// What is usual.
 const QUICK_MICROS: u64 = 1_000;
 
@@ -193,7 +201,7 @@ impl Faults {
         let skew_micros = strength.magnitude(1_000..=5_000_000);
         let means = Class::ALL.map(|class| {
             let mean = Duration::from_millis(strength.magnitude(500..=20_000));
-            (class, mean)
+            (class, if class == Class::Split { mean.min(SPLIT_MEAN_MAX) } else { mean })
         });
         let mut swarm = Chance::of(seed, "nodes: swarm");
         let is_on = |class: &Class| {

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use cluster::slots::{META, ShardId};
+use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use entity::Key;
 use raft::group::{Ballot, Group, Status};
@@ -390,7 +390,7 @@ impl World {
             }
             laws.looked = now;
             laws.looks += 1;
-            for shard in (0..self.parts.plan.shards).map(ShardId).chain([META]) {
+            for shard in self.shards() {
                 let mut leading = 0;
                 for node in self.up.borrow().keys() {
                     if let Some(group) = self.group_of(*node, shard) {

@@ -106,7 +106,7 @@ impl World {
             };
             let answer = attempt(&client, call, key.clone()).await;
             if let (Answer::Outcome(_), Some(key)) = (&answer, &key) {
-                self.answered(&client, call, key);
+                self.answered(call, key);
             }
             match answer {
                 Answer::Outcome(Outcome::Reply(bytes)) => return Done::Reply(bytes),
@@ -129,12 +129,10 @@ impl World {
     }
 
     /// Checks that an acknowledged command is stored.
-    fn answered(&self, client: &Client, call: &Call, key: &RequestId) {
+    fn answered(&self, call: &Call, key: &RequestId) {
         let RequestId::Outside { account, key, .. } = key else { return };
         let row = storage::reply_outside(Slot::of(&call.to.key), *account, key);
-        if let Ok(shard) = client.router().roster().shard_for(&call.to) {
-            self.witness.with(|witness| witness.answered(shard, &row));
-        }
+        self.witness.with(|witness| witness.answered(&row));
     }
 
     /// The way in through a node that runs, if one does.

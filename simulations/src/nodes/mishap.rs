@@ -62,10 +62,12 @@ pub enum Mishap {
     LostTail,
     /// An operator moves something.
     Drain,
+    /// An operator splits a shard.
+    Split,
 }
 
 impl Mishap {
-    const ALL: [Self; 17] = [
+    const ALL: [Self; 18] = [
         Self::Kill,
         Self::Pause,
         Self::Cut,
@@ -83,6 +85,7 @@ impl Mishap {
         Self::Stall,
         Self::LostTail,
         Self::Drain,
+        Self::Split,
     ];
 
     fn class(self) -> Class {
@@ -104,6 +107,7 @@ impl Mishap {
             Self::Stall => Class::Stall,
             Self::LostTail => Class::LostTail,
             Self::Drain => Class::Drain,
+            Self::Split => Class::Split,
         }
     }
 }
@@ -181,6 +185,7 @@ impl World {
             }
             Mishap::Weigh => self.weigh(node, chance).await,
             Mishap::Drain => self.operate(node, chance).await,
+            Mishap::Split => self.split(chance).await,
             Mishap::Fill => {
                 // Some programs look at what is free in time; others do not, and write all the same.
                 let is_overrun = chance.flips();
@@ -246,6 +251,9 @@ impl World {
         let groups = self.groups(self.any_shard(chance));
         let leading = groups.iter().find(|it| it.believes_to_lead()).filter(|_| chance.flips());
         let node = leading.map_or(node, |it| NodeId(it.member().node));
+        if self.parts.plan.scenario.regions.is_some() && chance.flips() {
+            return self.lose_region(node, chance).await;
+        }
         let others: Vec<_> = self.nodes().filter(|it| *it != node).collect();
         let (hears, speaks) = match chance.below(4) {
             0 => (true, false),
@@ -265,6 +273,22 @@ impl World {
         }
         tokio::time::sleep(chance.duration(10_000..=6_000_000)).await;
         // Some of them for good, by now.
+        if self.phase.get() == Phase::Faults {
+            self.parts.net.heal();
+        }
+    }
+
+    /// Cuts the region of a node off from the others.
+    async fn lose_region(&self, node: NodeId, chance: &mut Chance) {
+        let zone = |it| self.parts.plan.zone(it);
+        let (inside, outside): (Vec<_>, Vec<_>) =
+            self.nodes().partition(|it| zone(*it) == zone(node));
+        for (one, other) in inside.iter().flat_map(|one| outside.iter().map(move |it| (*one, *it)))
+        {
+            self.parts.net.cut(one, other);
+            self.parts.net.cut(other, one);
+        }
+        tokio::time::sleep(chance.duration(1_000_000..=8_000_000)).await;
         if self.phase.get() == Phase::Faults {
             self.parts.net.heal();
         }
@@ -320,7 +344,7 @@ impl World {
         if chance.below(5) == 0 {
             return META;
         }
-        ShardId(u32::try_from(chance.below(u64::from(self.parts.plan.shards))).expect("a few"))
+        ShardId(u32::try_from(chance.below(u64::from(self.shard_count()))).expect("a few"))
     }
 
     /// Some shard goes to some other copy.

@@ -13,6 +13,7 @@
 //! - [`laws`]: the laws of Raft, looked at from outside; `matching`: one of them
 //! - [`load`]: clients, and what they learn
 //! - [`readers`]: what nodes follow and keep
+//! - `sessions`: clients that let replicas answer
 //! - [`sockets`]: clients of the gateway, which connect and reconnect
 //! - [`privacy`]: clients that try to see what is not for them
 //! - [`mishap`]: what goes wrong while the seed says so
@@ -51,6 +52,7 @@ pub mod readers;
 pub mod recorder;
 mod replicas;
 pub mod run;
+mod sessions;
 pub mod sockets;
 mod stillness;
 mod survivors;

@@ -1,4 +1,4 @@
-//! An operator who drains, undrains, weighs and removes nodes and pins shards, while other things go wrong.
+//! An operator who drains, undrains, weighs and removes nodes and pins and splits shards, while other things go wrong.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -8,6 +8,7 @@ use std::time::Duration;
 use cluster::meta::api::{
     Drain, MoveError, PinShard, RemoveNode, Resume, ResumeError, SetDrain, SetWeight, WEIGHT_MAX,
 };
+use cluster::meta::splits::BeginSplit;
 use cluster::meta::{MetaKey, Roster, Starts};
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
@@ -23,6 +24,9 @@ use crate::finding::Oracle;
 /// Poll interval for the end of a drain, and the number of polls.
 const DRAIN_PERIOD: Duration = Duration::from_millis(500);
 const DRAIN_POLLS: u32 = 30;
+
+/// Most splits in one world.
+pub(super) const SPLITS_MAX: u32 = 8;
 
 /// The nodes that keep three copies of everything in seeds in which disks are hurt.
 const CORE: [&str; 3] = ["n1", "n2", "n3"];
@@ -96,6 +100,17 @@ impl World {
             _ => Move::Pin(self.any_shard(chance), (chance.below(4) > 0).then_some(node)),
         };
         self.order(order, chance).await;
+    }
+
+    /// Splits any shard, whether or not another split is under way.
+    pub(super) async fn split(&self, chance: &mut Chance) {
+        let (parent, child) = (self.any_shard(chance), ShardId(self.roster().cluster.shards));
+        if child.0 < self.parts.plan.shards + SPLITS_MAX {
+            let done = self
+                .call(&Call::command(&MetaKey, &BeginSplit { parent, child }), None, chance)
+                .await;
+            self.note("split", &[parent.0.into(), child.0.into()], done.to_string().as_bytes());
+        }
     }
 
     /// Whether a node may be left without a share. With a drain that can leave fewer than three copies.
@@ -249,6 +264,9 @@ impl World {
 
     /// What is left to move, if operators have moved anything and no node stays broken.
     pub(super) fn unmoved(&self) -> Option<String> {
+        if let Some((parent, _)) = self.roster().splitting() {
+            return Some(format!("shard {} is being split", parent.0));
+        }
         let are_all_there = self.lost.borrow().is_subset(&self.moves.removed.borrow());
         let is_judged = are_all_there && self.parts.plan.faults.has(Class::Drain);
         self.witness.with(|it| it.placement.unsettled()).filter(|_| is_judged)

@@ -16,6 +16,9 @@ use tokio::time::{Instant, sleep_until};
 use super::faults::Faults;
 use crate::chance::{Chance, Odds};
 
+/// How long a message takes from one region to another.
+const BETWEEN_REGIONS: Duration = Duration::from_millis(100);
+
 /// The network between all nodes. Clones share state.
 #[derive(Clone)]
 pub struct Net(Arc<Inner>);
@@ -37,6 +40,11 @@ struct State {
     /// When the last message of a lane arrives: the next one is not earlier.
     lanes: BTreeMap<(NodeId, NodeId, Lane), Instant>,
     sent: u64,
+    /// Over how many regions the nodes are spread.
+    regions: u32,
+    /// Whether machines outlive the nodes that are killed, and report their closed ports.
+    reports_ports: bool,
+    closed: BTreeSet<NodeId>,
 }
 
 struct Parcel {
@@ -61,11 +69,18 @@ impl Transport for Socket {
             self.net.send(self.me, to, lane, message);
         }
     }
+
+    fn is_port_closed(&self, of: NodeId) -> bool {
+        self.net.0.state.with(|it| {
+            let is_cut = it.cuts.contains(&(self.me, of)) || it.cuts.contains(&(of, self.me));
+            it.reports_ports && it.closed.contains(&of) && !is_cut
+        })
+    }
 }
 
 impl Net {
     /// A network in which nothing goes wrong yet.
-    pub fn new(seed: u64) -> Self {
+    pub fn new(seed: u64, regions: Option<u32>) -> Self {
         let state = State {
             chance: Chance::of(seed, "nodes: net"),
             loss: Odds::NEVER,
@@ -75,6 +90,9 @@ impl Net {
             parcels: BTreeMap::new(),
             lanes: BTreeMap::new(),
             sent: 0,
+            regions: regions.unwrap_or(1),
+            reports_ports: Chance::of(seed, "nodes: ports").flips(),
+            closed: BTreeSet::new(),
         };
         Self(Arc::new(Inner { state: Shared::new(state), news: Notify::new() }))
     }
@@ -97,6 +115,16 @@ impl Net {
         self.0.state.with(|it| it.cuts.remove(&(from, to)));
     }
 
+    /// The process of a node has ended.
+    pub fn close_port(&self, node: NodeId) {
+        self.0.state.with(|it| it.closed.insert(node));
+    }
+
+    /// It runs again.
+    pub fn open_port(&self, node: NodeId) {
+        self.0.state.with(|it| it.closed.remove(&node));
+    }
+
     /// Ends all cuts.
     pub fn heal(&self) {
         self.0.state.with(|it| it.cuts.clear());
@@ -106,7 +134,9 @@ impl Net {
         self.0.state.with(|state| {
             let is_local = from == to;
             let is_lost = state.chance.hits(state.loss) || state.cuts.contains(&(from, to));
-            let delay = state.chance.duration(100..=100 + state.delay_micros);
+            let is_far = from.0 % state.regions != to.0 % state.regions;
+            let distance = if is_far { BETWEEN_REGIONS } else { Duration::ZERO };
+            let delay = distance + state.chance.duration(100..=100 + state.delay_micros);
             if is_lost && !is_local {
                 return;
             }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use cluster::executor::Knobs;
+use cluster::transport::NodeId;
 use probe::{Mutant, Setting};
 use raft::timing::Timing;
 
@@ -107,6 +108,11 @@ impl Plan {
             .chain(sockets)
             .chain(self.has_privacy().then_some(PRIVACY))
             .collect()
+    }
+
+    /// The zone of a node.
+    pub fn zone(&self, node: NodeId) -> String {
+        self.scenario.regions.map_or_else(String::new, |count| format!("r{}/a", node.0 % count))
     }
 
     /// Whether the privacy workload runs. It does only where a scenario names it.

@@ -76,7 +76,7 @@ impl World {
             return;
         }
         kept.looked = now;
-        for shard in (0..self.parts.plan.shards).map(ShardId).chain([META]) {
+        for shard in self.shards() {
             let leader = self.groups(shard).into_iter().find(Group::believes_to_lead);
             let found = leader.map(|it| {
                 (

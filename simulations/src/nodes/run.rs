@@ -176,6 +176,9 @@ async fn live(world: &Rc<World>) {
     world.phase.set(Phase::Faults);
     world.begin_mishaps();
     world.trouble_database();
+    if world.parts.plan.scenario.replica_reads {
+        super::sessions::begin(world);
+    }
     if let Some(sockets) = &sockets {
         sockets.begin_closing(world);
     }

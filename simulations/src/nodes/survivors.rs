@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use cluster::slots::{META, ShardId};
+use cluster::slots::ShardId;
 use cluster::transport::NodeId;
 use engine::State;
 use raft::group::Group;
@@ -70,8 +70,7 @@ impl World {
 
     /// Whether every group has a quorum without these nodes.
     fn can_miss(&self, lost: &BTreeSet<NodeId>) -> bool {
-        let shards = (0..self.parts.plan.shards).map(ShardId).chain([META]);
-        shards.into_iter().all(|shard| self.has_quorum(shard, lost))
+        self.shards().all(|shard| self.has_quorum(shard, lost))
     }
 
     /// Whether the members of a group that are not lost are a quorum. In the middle of a change of members, and

@@ -121,10 +121,9 @@ impl Witness {
     }
 
     /// Checks that the outcome of a command under a key was durable when its client got it.
-    pub fn answered(&mut self, shard: ShardId, key: &Bytes) {
-        let is_durable = self.groups.get(&shard.0).is_some_and(|it| it.watch.has_reply(key));
-        if !is_durable {
-            let what = format!("shard {} told what it had not stored: {key:02x?}", shard.0);
+    pub fn answered(&mut self, key: &Bytes) {
+        if !self.groups.values().any(|it| it.watch.has_reply(key)) {
+            let what = format!("a shard told what it had not stored: {key:02x?}");
             self.blame(Oracle::Durability.finds(what));
         }
     }

@@ -14,6 +14,7 @@ use super::bank::{Bank, Vault};
 use super::counter::{Counter, Counting};
 use super::crew::Crew;
 use super::letters::{Correspondence, Listener, Writer};
+use super::order::{Courier, Dispatching};
 use super::register::{Register, Registers};
 use super::wakes::{Alarm, Waking};
 use crate::chance::{Chance, Odds};
@@ -51,7 +52,7 @@ pub struct Shape {
 
 /// Every workload there is, in the order in which they run.
 pub fn names() -> Vec<&'static str> {
-    FIRST.into_iter().chain(later()).collect()
+    FIRST.into_iter().chain(later()).chain(["order"]).collect()
 }
 
 fn later() -> impl Iterator<Item = &'static str> {
@@ -81,6 +82,7 @@ pub fn registry(shape: &Shape) -> Registry {
     registry.add::<Writer>();
     registry.add::<Listener>();
     registry.add::<Alarm>();
+    registry.add::<Courier>();
     registry.add::<cluster::meta::Meta>();
     if let Some(guest) = shape.guest {
         (guest.service)().register(&mut registry);
@@ -119,6 +121,7 @@ fn workload(name: &str, chance: &mut Chance, shape: &Shape) -> Box<dyn Workload>
         "bank" => Box::new(Bank::new(chance)),
         "counter" => Box::new(Counting::new(chance)),
         "letters" => Box::new(Correspondence::new(chance, shape.shards)),
+        "order" => Box::new(Dispatching),
         "register" => Box::new(Registers::new(chance)),
         "wakes" => Box::new(Waking::new(chance)),
         _ => {

@@ -2,13 +2,14 @@
 //!
 //! - [`crew`]: a workload and what drives it
 //! - [`catalogue`]: all workloads by name, and which of them a seed draws
-//! - [`counter`], [`bank`], [`letters`], [`register`], [`wakes`]: promises of the cluster
+//! - [`counter`], [`bank`], [`letters`], [`order`], [`register`], [`wakes`]: promises of the cluster
 
 pub mod bank;
 pub mod catalogue;
 pub mod counter;
 pub mod crew;
 pub mod letters;
+pub mod order;
 pub mod register;
 pub mod wakes;
 

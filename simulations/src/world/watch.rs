@@ -26,6 +26,8 @@ pub struct Watch {
     executed: BTreeMap<CommandName, u64>,
     /// Rows of replies under an `Idempotency-Key`: none is used again within a day.
     keys: BTreeSet<Bytes>,
+    /// All rows of replies. A split may copy one twice; a second execution has another time.
+    replies: BTreeSet<(Bytes, Bytes)>,
     /// Of which commands activations said that nothing had happened.
     disclaimed: BTreeSet<(CommandName, u64)>,
     /// Number of the last envelope to each shard.
@@ -130,7 +132,10 @@ impl Watch {
         let (key, Some(value)) = (&write.key, &write.value) else { return Ok(()) };
         let class = storage::class_of(key);
         let is = |it: Class| class == Some(it as u8);
-        if is(Class::RepliesInside) {
+        let is_reply = is(Class::RepliesInside) || is(Class::ReplyOutside);
+        if is_reply && !self.replies.insert((key.clone(), value.clone())) {
+            Ok(())
+        } else if is(Class::RepliesInside) {
             let mut replies = Reply::all_of(value).ok_or_else(|| unreadable(key))?.into_iter();
             replies.try_for_each(|it| self.execute((it.sender, it.number), fence.activation))
         } else if is(Class::ReplyOutside) {

@@ -102,6 +102,18 @@ fn planned_shutdowns_delay_no_request() {
     assert!(late.len() <= 1, "{late:?}");
 }
 
+/// No request waits for the first election of a new shard.
+#[test]
+fn splits_delay_no_request() {
+    let scenario = Scenario { workloads: Some(["bank".to_owned()].into()), ..calm(&["split"]) };
+    for number in due(0..by_day_or_night(3, 12)) {
+        let plan = Plan::usual(number, &scenario);
+        let report = run(Plan { knobs: Knobs::default(), ..plan }, Look::default());
+        assert!(report.violation.is_none() && report.faults > 1, "{report}");
+        assert!(report.unknown == 0 && report.slowest < MOVED_MAX, "{:?} {report}", report.slowest);
+    }
+}
+
 /// Nothing but these faults, and nothing of the program moved.
 fn calm(faults: &[&str]) -> Scenario {
     Scenario {

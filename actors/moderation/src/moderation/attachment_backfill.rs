@@ -44,7 +44,8 @@ impl Handle<NoteScanProgress> for AttachmentBackfill {
         cx.put::<Scans>(&shard, &progress);
         if progress == ScanProgress::Done {
             self.done_count += 1;
-            self.is_complete = self.done_count >= shard_count;
+            // A split adds a shard, and nothing that was not recorded.
+            self.is_complete |= self.done_count >= shard_count;
         }
         Ok(())
     }

@@ -222,6 +222,7 @@ mod tests {
             Input::Request { .. }
             | Input::Envelope(_)
             | Input::Acknowledged { .. }
+            | Input::Splits { .. }
             | Input::Redirected(_) => {
                 unreachable!("an audience sends nothing")
             }

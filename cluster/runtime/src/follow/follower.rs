@@ -144,6 +144,10 @@ impl Follower {
     /// The answer to a question, if it is kept. It may be as old as a shard is trusted
     /// ([`super::source::TRUST`]), and no older.
     pub(crate) fn kept(&self, shard: ShardId, request: &Request) -> Kept {
+        // Its changes may come from another shard by now.
+        if self.0.router.roster().next_shard_for(&request.to).is_some() {
+            return Kept::Nothing;
+        }
         let now = self.0.router.peers().context().now();
         let trusted = self.with(shard, |source| source.trusted(now));
         let Some(session) = trusted.filter(|_| !probe::buggify!(Distrusted)) else {
@@ -211,6 +215,17 @@ impl Follower {
         result
     }
 
+    /// Follows the streams that a split has taken from a shard where they are now.
+    fn follow_moved(&self, shard: ShardId) {
+        let roster = self.0.router.roster();
+        let home = |stream: &StreamId| roster.shard_for(&stream.entity).unwrap_or(shard);
+        for (stream, followed) in
+            self.with(shard, |source| source.take_moved(|it| home(it) != shard))
+        {
+            self.with(home(&stream), |source| source.adopt(stream, followed));
+        }
+    }
+
     /// What to ask of a shard now; none when it is not followed any more.
     fn order(&self, shard: ShardId) -> Option<(Watch, Arc<Notify>)> {
         let now = self.0.router.peers().context().now();
@@ -255,6 +270,7 @@ async fn keep(follower: Follower, shard: ShardId) {
         if let Ok(answer) = answer {
             follower.with(shard, |source| source.answered(watch, asked, answer));
         }
+        follower.follow_moved(shard);
         let is_read = follower.catch_up(shard).await;
         follower.with(shard, |source| source.listen(context.now()));
         let (is_whole, is_hasty) =

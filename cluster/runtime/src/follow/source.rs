@@ -60,8 +60,9 @@ pub(crate) struct FollowedShard {
     wanted: Moment,
 }
 
+/// A stream that is followed.
 #[derive(Default)]
-struct Followed {
+pub(crate) struct Followed {
     is_confirmed: bool,
     /// Readers have got everything up to here.
     position: Option<Offset>,
@@ -104,6 +105,24 @@ impl FollowedShard {
                 followed.readers[last].try_send(Event::Silence).ok();
             }
         }
+    }
+
+    /// Takes out the streams that have moved. None of them is confirmed: a split ends all sessions.
+    pub(crate) fn take_moved(
+        &mut self,
+        has_moved: impl Fn(&StreamId) -> bool,
+    ) -> Vec<(StreamId, Followed)> {
+        if !self.has_new {
+            return Vec::new();
+        }
+        self.streams.extract_if(.., |stream, it| !it.is_confirmed && has_moved(stream)).collect()
+    }
+
+    /// Goes on with a stream that has moved here. If new readers were quicker, the old ones see the end.
+    pub(crate) fn adopt(&mut self, stream: StreamId, followed: Followed) {
+        self.unfollow.remove(&stream);
+        self.streams.entry(stream).or_insert(followed);
+        self.has_new = true;
     }
 
     /// The current session, if it has missed nothing so far. Counts as use of the shard.

@@ -3,6 +3,7 @@
 //! - [`status`]: `roost status`: the nodes and the shards
 //! - [`shards`]: `roost shards`: the shards and their replicas
 //! - [`moves`]: `roost drain`, `undrain`, `remove`, `weight`, `move` and `explain`
+//! - [`splits`]: `roost split`, `hot` and `region`
 //! - [`blobs`]: `roost blobs`: copies of blobs, and their move to another store
 //! - [`jobs`]: `roost jobs`: the job queues
 //! - [`consumers`]: `roost consumers`: the consumers of events
@@ -26,6 +27,7 @@ pub mod moves;
 mod progress;
 pub mod proof;
 pub mod shards;
+pub mod splits;
 pub mod status;
 pub mod stores;
 mod table;

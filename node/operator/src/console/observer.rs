@@ -92,7 +92,7 @@ impl Observer {
     }
 
     fn shard(&mut self, overview: &Overview, status: ShardStatus, now: Instant) -> ShardLine {
-        let ShardStatus { shard, is_serving, leader, led, copies } = status;
+        let ShardStatus { shard, is_serving, leader, led, copies, .. } = status;
         let applied = |it: &CopyStatus| Some(it.copy.as_ref()?.applied);
         let of_leader = copies.iter().filter(|it| Some(it.node) == leader).find_map(applied);
         let head = of_leader.or_else(|| copies.iter().filter_map(applied).max());

@@ -51,7 +51,7 @@ pub struct Node {
     /// Node name [default: the host name]
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
-    /// Availability zone of the node: replicas of a shard are placed in different zones.
+    /// Availability zone of the node, as ZONE or REGION/ZONE: replicas of a shard are placed in different ones.
     #[arg(long, value_name = "NAME")]
     zone: Option<String>,
     /// Bind address for traffic between nodes (QUIC, UDP) [default: 0.0.0.0:7400]

@@ -36,8 +36,15 @@ pub(crate) async fn record_attachments(client: &Client, shard: ShardId) -> Resul
     let backfill = AttachmentBackfillId::ONLY;
     let Ok(progress) = ask(client, &backfill, &ReadScanProgress { shard: shard.0 }).await?;
     let ScanProgress::NextSlot(mut noted) = progress else { return Ok(()) };
-    let shard_count = client.router().roster().cluster.shards;
-    let note = |progress| NoteScanProgress { shard: shard.0, shard_count, progress };
+    if ask(client, &backfill, &AreAttachmentsBackfilled {}).await? == Ok(true) {
+        return Ok(());
+    }
+    let note = |progress| {
+        // What a split has taken from under this scan, the new shard scans.
+        let roster = client.router().roster();
+        let shard_count = roster.cluster.shards + u32::from(roster.splitting().is_some());
+        NoteScanProgress { shard: shard.0, shard_count, progress }
+    };
 
     let mut scan = Scan::open(client, shard, &[Accounts::TAG, Conversations::TAG], noted).await?;
     while let Some(heads) = scan.read().await? {

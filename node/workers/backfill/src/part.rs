@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cluster::slots::{META, ShardId};
+use cluster::slots::ShardId;
 use config::{Config, SettingError};
 use entity::Release;
 use gateway::part::{Mount, OpenError, Part};
@@ -36,12 +36,13 @@ impl Part for Backfill {
 }
 
 async fn watch(client: Client) {
-    let mut done = BTreeSet::from([META]);
+    let mut done = BTreeSet::new();
     loop {
         sleep(PERIOD).await;
         for (shard, hosted) in client.router().all_hosted() {
             // While it writes an earlier release, a shard may store accounts and attachments without a report.
-            if hosted.release != Some(Release::NEWEST) || done.contains(&shard) {
+            let is_whole = shard.0 < client.router().roster().cluster.shards;
+            if hosted.release != Some(Release::NEWEST) || !is_whole || done.contains(&shard) {
                 continue;
             }
             match backfill(&client, shard).await {

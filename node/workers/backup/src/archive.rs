@@ -21,6 +21,7 @@ use blobs::{BlobName, BlobStore, ByteStream};
 use bytes::{Buf, Bytes};
 use cluster::backup::Position;
 use cluster::record::Record;
+use cluster::slots::ShardId;
 use entity::{Id, Problem, Release, Time};
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::ObjectStoreExt;
@@ -60,6 +61,9 @@ pub(crate) struct Manifest {
     pub(crate) previous: Option<Time>,
     /// By number.
     pub(crate) shards: Vec<ShardBackup>,
+    /// The shards that were split, in order: the last shards are their halves. The last split may be under way.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) splits: Vec<ShardId>,
     /// Accounts and ids of blobs that could not be read. The next backup tries them again.
     pub(crate) missing: Vec<(Id, Id)>,
     /// How many of those the blob store does not have at all.

@@ -14,7 +14,7 @@ use blobs::{BlobName, ObjectClient};
 use cluster::backup::earliest_cut;
 use cluster::operator::Tick;
 use cluster::record::{Fence, Record, Write};
-use cluster::slots::ShardId;
+use cluster::slots::{META, ShardId};
 use entity::{Problem, Time};
 use files::objects::api::{AreKnown, BlobId, KnownBlob, StorageId};
 use futures::future::try_join_all;
@@ -67,9 +67,11 @@ pub(crate) struct Capture<'a> {
 impl<'a> Capture<'a> {
     /// Begins a new chain.
     pub(crate) async fn begin(cx: &'a Context<'a>) -> Result<Manifest, Problem> {
-        let mut it = Self::new(cx, Manifest::default());
-        for shard in 0..cx.objects.client().router().roster().cluster.shards {
-            retry(async || it.copy_snapshot(ShardId(shard)).await).await?;
+        let roster = cx.objects.client().router().roster();
+        let splits = roster.splits.values().map(|it| it.parent).collect();
+        let mut it = Self::new(cx, Manifest { splits, ..Manifest::default() });
+        for (shard, _) in roster.assignments.range(..META) {
+            retry(async || it.copy_snapshot(*shard).await).await?;
         }
         it.cut().await?;
         it.manifest.from = it.manifest.until;

@@ -8,11 +8,12 @@ use std::time::Duration;
 use blobs::ObjectClient;
 use cluster::meta::MetaKey;
 use cluster::meta::api::BackupError;
+use cluster::meta::api::{Describe, Description};
 use cluster::meta::backups::{BACKUP_LEASE, EndBackup, LeaseBackup};
 use cluster::meta::moves::is_finalized;
 use entity::{Id, Problem, Refusal, Time, data};
 use runtime::backup::export::Export;
-use runtime::calls::call;
+use runtime::calls::{ask, call};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::archive::{Archive, Manifest, unless_damaged};
@@ -179,12 +180,21 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Continues the newest chain if the replicas have the logs for it, and begins a new one if that is due.
+    /// Continues the newest chain if the replicas have the logs for it, and begins a new one if that is due, or a shard
+    /// was split.
     async fn capture(&self, cx: &Context<'_>) -> Result<Manifest, Problem> {
+        // No split begins during the lease. This node may not know yet of one that has begun just before.
+        let client = cx.objects.client();
+        let describe = async || ask(client, &MetaKey, &Describe {}).await.map_err(unavailable);
+        let Ok(Description { assignments, .. }) = retry(describe).await?;
+        let mut rosters = client.router().rosters();
+        let known = rosters.wait_for(|it| it.assignments.len() >= assignments.len());
+        let splits = known.await.map_err(unavailable)?.splits.len();
         let newest =
             cx.archive.chains().await?.pop_last().and_then(|(from, it)| Some((from, *it.last()?)));
         if let Some((from, until)) = newest
             && let Some(last) = unless_damaged(cx.archive.manifest(from, until).await)?
+            && last.splits.len() == splits
         {
             match Capture::extend(cx, last).await {
                 Ok(it) if self.occasion == Occasion::Schedule && !is_long(&it) => return Ok(it),

@@ -11,6 +11,7 @@ use boot::assembly::{Founding, Restoring, Stamp};
 use boot::world;
 use cluster::backup::{BrokenLink, Cut};
 use cluster::meta::backups::{RestoreStage, SetRestore};
+use cluster::meta::splits::{BeginSplit, EndSplit};
 use cluster::record::Record;
 use cluster::slots::ShardId;
 use cluster::transport::NodeId;
@@ -24,7 +25,7 @@ use tokio::runtime::Builder;
 use tokio::sync::OnceCell;
 use tokio::time::sleep;
 
-use crate::archive::{Archive, BLOBS_AT_ONCE, CHUNKS_AT_ONCE, unless_damaged};
+use crate::archive::{Archive, BLOBS_AT_ONCE, CHUNKS_AT_ONCE, Manifest, unless_damaged};
 use crate::problems::{DAMAGED, NAME_IN_USE, NOT_FOUND, TARGET_FAILED, retry, unavailable};
 use crate::rows::{blob_of, is_of_store};
 use crate::settings::Settings;
@@ -72,6 +73,7 @@ pub struct Restorer<'a> {
 struct Verified {
     /// The chunks of each shard, in order.
     shards: Vec<Vec<String>>,
+    splits: Vec<ShardId>,
     cut: Cut,
     blobs: BTreeSet<BlobName>,
 }
@@ -109,7 +111,7 @@ impl<'a> Restorer<'a> {
             }
             let shards = match self.verified(&archive, at).await {
                 Err(it) if it.class == DAMAGED => return Err(with_alternative(&archive, at, it).await),
-                verified => verified?.shards.len(),
+                verified => verified.map(|it| it.shards.len() - it.splits.len())?,
             };
             founding.shards = u32::try_from(shards).expect("as a cluster had them");
             // Positions of any other cluster have another epoch, also if it is restored from the same backup.
@@ -131,7 +133,9 @@ impl<'a> Restorer<'a> {
             let have_started = rosters
                 .wait_for(|it| it.cluster.incarnation > 0 && it.starts.len() == it.nodes.len());
             have_started.await.map(drop).map_err(unavailable)?;
-            let Verified { shards, cut, .. } = self.verified(&archive, restoring.at).await?;
+            let Verified { shards, splits, cut, .. } =
+                self.verified(&archive, restoring.at).await?;
+            repeat_splits(client, shards.len(), splits).await?;
             for (shard, chunks) in (0..).map(ShardId).zip(shards) {
                 (self.report)(&format!(
                     "restoring rows: shard {} of {}",
@@ -265,7 +269,7 @@ impl<'a> Restorer<'a> {
 
     async fn verified(&self, archive: &Archive, at: Time) -> Result<&Verified, Problem> {
         let verify = async || {
-            let (cluster, shards) = chunks(archive, at).await?;
+            let (Manifest { cluster, splits, .. }, shards) = chunks(archive, at).await?;
             // Name and secret are all that nodes know each other by.
             if cluster == self.cluster {
                 return Err(NAME_IN_USE.because(format!(
@@ -279,18 +283,20 @@ impl<'a> Restorer<'a> {
                     shard.0 + 1,
                     shards.len()
                 ));
-                let mut records = records(archive, chunks);
+                // Of each shard apart: during a split one removes a row that another one has.
+                let (mut records, mut named) = (records(archive, chunks), BTreeSet::new());
                 while let Some(record) = records.try_next().await? {
                     cut.note(shard, &record);
                     for write in record.writes.iter().filter(|_| cut.has(&record)) {
                         let Some(blob) = blob_of(&write.key) else { continue };
                         _ = if write.value.is_some() {
-                            blobs.insert(blob)
+                            named.insert(blob)
                         } else {
-                            blobs.remove(&blob)
+                            named.remove(&blob)
                         };
                     }
                 }
+                blobs.append(&mut named);
             }
             cut.check().map_err(|BrokenLink { from, to }| {
                 DAMAGED.because(format!(
@@ -298,10 +304,28 @@ impl<'a> Restorer<'a> {
                     from.0, to.0
                 ))
             })?;
-            Ok(Verified { shards, cut, blobs })
+            Ok(Verified { shards, splits, cut, blobs })
         };
         self.verified.get_or_try_init(verify).await
     }
+}
+
+/// Gives the new cluster the shards of the old one. The last split stays open: its parent knows whether it has ended.
+async fn repeat_splits(client: &Client, shards: usize, splits: &[ShardId]) -> Result<(), Problem> {
+    let children = (0..).map(ShardId).take(shards).skip(shards - splits.len());
+    let mut before = None;
+    for (child, &parent) in children.zip(splits) {
+        let (end, begin) =
+            (before.replace(child).map(|child| EndSplit { child }), BeginSplit { parent, child });
+        let split = async || {
+            if let Some(end) = &end {
+                meta::once(client.router(), "end split", end).await.map_err(unavailable)?;
+            }
+            meta::once(client.router(), "split", &begin).await.map_err(unavailable)
+        };
+        retry(split).await?;
+    }
+    Ok(())
 }
 
 /// The latest moment up to `until` that an archive can restore.
@@ -332,8 +356,8 @@ async fn with_alternative(archive: &Archive, at: Time, damage: Problem) -> Probl
     }
 }
 
-/// The name of the cluster, and the chunks of each shard that lead to a moment.
-async fn chunks(archive: &Archive, at: Time) -> Result<(String, Vec<Vec<String>>), Problem> {
+/// The manifest that has a moment, and the chunks of each shard that lead to it.
+async fn chunks(archive: &Archive, at: Time) -> Result<(Manifest, Vec<Vec<String>>), Problem> {
     let (chains, mut shards, mut reached) =
         (archive.chains().await?, Vec::<Vec<String>>::new(), None);
     let chain = chains.range(..=at).next_back();
@@ -348,7 +372,7 @@ async fn chunks(archive: &Archive, at: Time) -> Result<(String, Vec<Vec<String>>
             chunks.extend(added.chunks().cloned());
         }
         if until >= at {
-            return Ok((manifest.cluster, shards));
+            return Ok((manifest, shards));
         }
         reached = Some(until);
     }

@@ -96,11 +96,14 @@ impl Map {
         {
             return Ok(Err(format!("another node is to lead shard {}", moving.shard)));
         }
+        let parents: Vec<_> = shards.iter().filter_map(|it| it.parent.map(ShardId)).collect();
         let shards = shards.into_iter().filter(|it| it.shard != META.0);
         let leader = |it: ShardStatus| Some((ShardId(it.shard), it.leader?));
         let leaders: BTreeMap<_, _> = shards.filter_map(leader).collect();
-        let count = u32::try_from(leaders.len()).unwrap_or(0).max(1);
-        Ok(Ok(Self { urls: by_number, names, leaders, directory: Directory::even(count) }))
+        let founded = u32::try_from(leaders.len().saturating_sub(parents.len())).unwrap_or(0);
+        let directory = Directory::after(founded.max(1), &parents);
+        let map = directory.map(|directory| Self { urls: by_number, names, leaders, directory });
+        Ok(map.ok_or_else(|| "its splits do not fit its shards".to_owned()))
     }
 
     /// The shard of a probe.

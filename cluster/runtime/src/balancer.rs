@@ -1,0 +1,174 @@
+//! Load balancer of shards: moves leaders off the busiest node, and splits shards that are too busy. Runs on the leader of
+//! the meta group.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use cluster::executor::Load;
+use cluster::meta::Roster;
+use cluster::meta::leaders::PreferLeader;
+use cluster::meta::splits::SplitAbovePerSecond;
+use cluster::slots::{META, ShardId};
+use cluster::transport::NodeId;
+use entity::{Data, Release, data};
+
+use crate::host::Parts;
+use crate::rpc::Rpc;
+use crate::{meta, splitter};
+
+const SERVICE: &str = "shards.load";
+
+/// Interval between decisions: longer than a leader takes to move and to measure its load again.
+const PERIOD: Duration = Duration::from_secs(15);
+
+/// Load of a node below which its leaders stay, in requests and messages per second.
+const NODE_PER_SECOND_MIN: u64 = 1_000;
+
+/// A leader moves only if neither of the two nodes has more than this afterwards, in per cent of the busier one's load.
+const PEAK_PERCENT_MAX: u64 = 80;
+
+/// The shards that a node leads.
+#[data]
+struct Led(Vec<(ShardId, Load)>);
+
+/// The leader and the load of each shard.
+pub type Loads = BTreeMap<ShardId, (NodeId, Load)>;
+
+/// Asks all nodes for the load of the shards that they lead. Those of a node that does not answer are missing.
+pub async fn loads(rpc: &Rpc) -> Loads {
+    let nodes = rpc.gather::<Led>(SERVICE).await.into_iter();
+    let of_node = |(node, led): (NodeId, Option<Led>)| {
+        led.into_iter().flat_map(|it| it.0).map(move |(shard, load)| (shard, (node, load)))
+    };
+    nodes.flat_map(of_node).collect()
+}
+
+/// Answers [`loads`].
+pub(crate) async fn serve(parts: &Parts) {
+    let report = async |_| {
+        let mut led = Vec::new();
+        for (shard, hosted) in parts.router.all_hosted().range(..META) {
+            led.extend(hosted.executor().await.map(|it| (*shard, it.load)));
+        }
+        Led(led).encoded(Release::NEWEST).to_vec()
+    };
+    parts.rpc.serve(SERVICE, report).await;
+}
+
+/// Does what two looks in a row have called for, one thing at a time.
+pub(crate) async fn balance(parts: &Parts) {
+    let (router, mut before) = (&parts.router, None);
+    let per_second_max = parts.registry.settings.get::<SplitAbovePerSecond>();
+    loop {
+        router.peers().context().sleep(PERIOD).await;
+        let loads = loads(&parts.rpc).await;
+        let is_up = |it| !parts.health.detector.is_down(it);
+        let transfer = || next_transfer(&router.roster(), &loads, is_up);
+        let step = too_busy(&loads, per_second_max).map(Step::Split).or_else(transfer);
+        let source = step.map(|it| loads[&it.shard()].0);
+        match step.filter(|_| source == before) {
+            Some(Step::Split(shard)) => splitter::begin_split(router, shard, "load").await,
+            Some(Step::Transfer(shard, node)) => {
+                let done = meta::once(router, "leader", &PreferLeader { shard, node }).await;
+                tracing::info!(shard = shard.0, to = node.0, ?done, "moving leader for its load");
+            }
+            None => {}
+        }
+        before = source.filter(|_| source != before);
+    }
+}
+
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+enum Step {
+    Split(ShardId),
+    Transfer(ShardId, NodeId),
+}
+
+impl Step {
+    fn shard(self) -> ShardId {
+        let (Self::Split(shard) | Self::Transfer(shard, _)) = self;
+        shard
+    }
+}
+
+/// The busiest shard above a limit, unless one entity has most of its load: that could not be divided.
+fn too_busy(loads: &Loads, per_second_max: u64) -> Option<ShardId> {
+    let is_divisible = |it: &Load| it.hot.iter().all(|hot| 2 * hot.per_second < it.per_second);
+    let busy =
+        loads.iter().filter(|(_, (_, it))| it.per_second > per_second_max && is_divisible(it));
+    busy.max_by_key(|(_, (_, it))| it.per_second).map(|it| *it.0).filter(|_| per_second_max > 0)
+}
+
+/// The change of a leader that relieves the busiest node most, by load per weight.
+fn next_transfer(roster: &Roster, loads: &Loads, is_up: impl Fn(NodeId) -> bool) -> Option<Step> {
+    let mut totals = BTreeMap::<NodeId, u64>::new();
+    for (node, load) in loads.values() {
+        *totals.entry(*node).or_default() += load.per_second;
+    }
+    let weighed = |node, load: u64| (100 * load).checked_div(roster.weight(node).into());
+    let (&busiest, &total) = totals.iter().max_by_key(|(node, load)| weighed(**node, **load))?;
+    let peak = weighed(busiest, total).filter(|_| total >= NODE_PER_SECOND_MIN)?;
+    let mut options = Vec::new();
+    for (shard, (leader, load)) in loads {
+        if *leader != busiest || roster.pins.contains_key(shard) {
+            continue;
+        }
+        let nodes = roster.members(*shard).into_iter().map(|it| NodeId(it.node));
+        for node in nodes.filter(|it| *it != busiest && is_up(*it) && roster.is_in_region(*it)) {
+            let there = weighed(node, totals.get(&node).unwrap_or(&0) + load.per_second);
+            let here = weighed(busiest, total - load.per_second);
+            options.extend(there.zip(here).map(|(there, here)| (there.max(here), *shard, node)));
+        }
+    }
+    let (after, shard, node) = options.into_iter().min()?;
+    (100 * after <= PEAK_PERCENT_MAX * peak).then_some(Step::Transfer(shard, node))
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::executor::HotEntity;
+    use cluster::meta::{Assignment, Member, NodeRecord};
+
+    use super::*;
+
+    fn loads(of_shards: &[(u32, u64)]) -> Loads {
+        let one = |(node, per_second): &(u32, u64)| {
+            (NodeId(*node), Load { per_second: *per_second, hot: Vec::new() })
+        };
+        (0..).map(ShardId).zip(of_shards.iter().map(one)).collect()
+    }
+
+    #[test]
+    fn a_leader_moves_where_that_lowers_the_peak() {
+        let mut roster = Roster::default();
+        for number in 0..4 {
+            let (name, zone, address) = Default::default();
+            let record = NodeRecord { name, disk: 0, zone, weight: 100, address, release: 3 };
+            roster.nodes.insert(NodeId(number), record);
+            let members = [1, 2, 3].map(|node| Member { node, life: 1 }).into();
+            roster.assignments.insert(ShardId(number), Assignment { version: 1, members });
+        }
+        let cases = [
+            ([(1, 5_000), (1, 4_000), (2, 500), (3, 900)], Some((1, 2))),
+            ([(1, 3_000), (1, 3_000), (2, 3_000), (3, 3_000)], None),
+            ([(1, 9_000), (1, 100), (2, 100), (3, 100)], None),
+            ([(1, 400), (1, 400), (2, 0), (3, 0)], None),
+        ];
+        for (of_shards, expected) in cases {
+            let expected = expected.map(|(shard, to)| Step::Transfer(ShardId(shard), NodeId(to)));
+            assert_eq!(next_transfer(&roster, &loads(&of_shards), |_| true), expected);
+        }
+    }
+
+    #[test]
+    fn a_busy_shard_is_split_unless_one_entity_makes_it_so() {
+        let mut loads = loads(&[(1, 900), (1, 2_000), (2, 1_500)]);
+        assert_eq!(
+            [0, 1_000, 2_000].map(|it| too_busy(&loads, it)),
+            [None, Some(ShardId(1)), None]
+        );
+        let hot = HotEntity { entity: String::new(), per_second: 1_200 };
+        loads.get_mut(&ShardId(1)).unwrap().1.hot.push(hot);
+        assert_eq!(too_busy(&loads, 1_000), Some(ShardId(2)));
+    }
+}

@@ -1,0 +1,139 @@
+//! Quiescence of idle groups: each second a node tells each other one, in one message, which of the groups that it leads
+//! are idle.
+//!
+//! A follower that agrees expects no heartbeats for some seconds. A leader stops them when all its followers agree, and
+//! begins again with a proposal, or when one does not. So a group whose leader is gone is back to its own timers soon, even
+//! if the failure detector has no reason to notice.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::meta::{Member, Roster};
+use cluster::slots::{META, ShardId};
+use cluster::transport::NodeId;
+use entity::{Data, Release, data};
+use futures::future::join_all;
+use raft::group::{Group, Status};
+use tokio::time::timeout;
+
+use crate::host::Parts;
+use crate::membership::is_fit;
+
+const SERVICE: &str = "groups.idle";
+
+/// Interval between the messages. A group is idle if it has had no entry for as long.
+const PERIOD: Duration = Duration::from_secs(1);
+
+/// Timeout for an answer.
+const TIMEOUT: Duration = Duration::from_millis(500);
+
+/// For how long a follower expects no heartbeats. A leader whose message is lost has begun them again by then.
+const QUIESCED_FOR: Duration = Duration::from_millis(2_500);
+
+/// The idle groups of a leader that have a member on the receiving node. The answer has those to which it agrees.
+#[data]
+#[derive(Default)]
+struct IdleGroups(Vec<Idle>);
+
+/// An idle group.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+struct Idle {
+    shard: ShardId,
+    leader: Member,
+    term: u64,
+    /// Index of its last entry, which is applied.
+    last: u64,
+}
+
+impl Idle {
+    fn of(status: &Status) -> Option<Self> {
+        let (shard, leader, term, last) =
+            (ShardId(status.group), status.leader?, status.term, status.last);
+        (status.applied == last).then_some(Self { shard, leader, term, last })
+    }
+}
+
+/// Quiesces the idle groups of this node, and answers other nodes, as long as it lives.
+pub(crate) async fn keep(parts: &Parts) {
+    let announcing = async {
+        let mut before = BTreeSet::new();
+        loop {
+            parts.router.peers().context().sleep(PERIOD).await;
+            before = announce(parts, &before).await;
+        }
+    };
+    tokio::join!(announcing, parts.rpc.serve(SERVICE, async |body| agree(parts, &body)));
+}
+
+/// Quiesces the groups that are as they were `before`, and no others. Returns those that might be next time.
+async fn announce(parts: &Parts, before: &BTreeSet<Idle>) -> BTreeSet<Idle> {
+    let (roster, me) = (parts.router.roster(), parts.router.peers().me());
+    let may_rest = is_fit(&parts.router, &parts.health, &parts.disk);
+    let context = parts.router.peers().context();
+    let groups = parts.router.all_hosted().into_values().filter_map(|it| it.group);
+    let look = async |group: Group| {
+        let state = may_rest.then(|| settled_state(parts, &roster, &group)).flatten();
+        // A leader whose transfer has failed confirms nothing, and waits for the timers of its followers.
+        let confirming = || timeout(context.true_time(TIMEOUT), Box::pin(group.is_confirmed()));
+        let is_idle = state.is_some_and(|it| before.contains(&it))
+            && (group.is_quiesced() || confirming().await == Ok(true));
+        if !is_idle {
+            group.end_quiescence().await;
+        }
+        Some((group, state?, is_idle))
+    };
+    let (mut settled, mut idle, mut lists) = (BTreeSet::new(), Vec::new(), BTreeMap::new());
+    for (group, state, is_idle) in join_all(groups.map(look)).await.into_iter().flatten() {
+        settled.insert(state);
+        if is_idle {
+            let members = roster.members(state.shard);
+            for node in members.iter().map(|it| NodeId(it.node)).filter(|it| *it != me) {
+                lists.entry(node).or_insert_with(IdleGroups::default).0.push(state);
+            }
+            idle.push((group.is_quiesced(), group, state));
+        }
+    }
+    let ask = async |(node, list): (NodeId, IdleGroups)| {
+        let answer = parts.rpc.call(node, SERVICE, list.encoded(Release::NEWEST), TIMEOUT).await;
+        let agreed = answer.ok().and_then(|it| IdleGroups::decode(&it).ok()).unwrap_or_default();
+        &BTreeSet::from_iter(list.0) - &BTreeSet::from_iter(agreed.0)
+    };
+    let refused: BTreeSet<_> =
+        join_all(lists.into_iter().map(ask)).await.into_iter().flatten().collect();
+    for (was_quiesced, group, state) in idle {
+        if refused.contains(&state) {
+            group.end_quiescence().await;
+        } else if !was_quiesced && Idle::of(&group.status()) == Some(state) {
+            group.quiesce_leader();
+        }
+    }
+    settled
+}
+
+/// The state of a group that this node leads, if its leader has nothing to do about it.
+fn settled_state(parts: &Parts, roster: &Roster, group: &Group) -> Option<Idle> {
+    let shard = ShardId(group.id());
+    if shard == META || !group.believes_to_lead() || parts.row_damage(shard).is_some() {
+        return None;
+    }
+    let (status, members) = (group.status(), roster.members(shard));
+    let is_as_assigned = members.first() == Some(&status.member)
+        && status.voters == members.into_iter().collect()
+        && status.learners.is_empty()
+        && !status.is_changing;
+    let is_replicated = status.matched.iter().all(|(_, index)| *index == status.last);
+    Idle::of(&status).filter(|_| is_as_assigned && is_replicated)
+}
+
+/// Quiesces the followers that are as their leader says.
+fn agree(parts: &Parts, body: &Bytes) -> Vec<u8> {
+    let mut list = IdleGroups::decode(body).unwrap_or_default();
+    list.0.retain(|idle| {
+        let group = parts.router.hosted(idle.shard).and_then(|it| it.group);
+        let group = group.filter(|it| Idle::of(&it.status()) == Some(*idle));
+        group.inspect(|it| it.quiesce_follower(QUIESCED_FOR)).is_some()
+    });
+    list.encoded(Release::NEWEST).to_vec()
+}

@@ -1,0 +1,171 @@
+//! Chooses between the nearest replica of a shard and its leader, and serves the replicas of this node.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::executor::Replica;
+use cluster::request::{Answer, Failure, Request};
+use cluster::slots::{META, ShardId};
+use cluster::transport::NodeId;
+use engine::Engine;
+use entity::Time;
+use entity::transaction::{Range, Read, State};
+use tasks::Moment;
+
+use super::consistency::{Consistency, Reads};
+use super::freshness::Freshness;
+use crate::host::Parts;
+use crate::wire::{Message, Reply};
+
+const SERVICE: &str = "replicas.read";
+
+/// Timeout for the answer of a replica.
+const REPLICA_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// An older replica answers no session, and an eventual read only if no leader does. So a block or a logout is never passed
+/// over for longer, unless there is no quorum.
+const FRESH_AGE_MAX: Duration = Duration::from_secs(1);
+
+/// How long an eventual read waits for a leader.
+const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The asking side of a node.
+#[derive(Default)]
+pub(crate) struct ReplicaReader(Freshness);
+
+/// What a replica has answered.
+struct Found {
+    answers: Vec<Answer>,
+    /// Time of its last record.
+    time: Time,
+}
+
+impl ReplicaReader {
+    /// Asks entities of one shard, as consistently as `reads` demands.
+    pub(crate) async fn ask(
+        &self,
+        parts: &Parts,
+        reads: &Reads,
+        (shard, requests): (ShardId, Vec<Request>),
+        deadline: Moment,
+    ) -> Vec<Answer> {
+        let (router, seen) = (&parts.router, reads.seen());
+        if !seen.uses_replicas || shard == META || parts.fdb.is_some() {
+            return router.ask(shard, requests, deadline).await;
+        }
+        let (context, began) = (router.peers().context(), router.peers().context().now());
+        let (after, age_max) = match reads.consistency() {
+            Consistency::Session(_) if probe::mutant!(SessionIgnored) => (None, FRESH_AGE_MAX),
+            Consistency::Session(_) => (Some(seen.until), FRESH_AGE_MAX),
+            Consistency::Eventual(bound) => (None, bound.unwrap_or(Duration::MAX)),
+        };
+        let complete = |time| self.0.of(router, shard, |it| it.complete_until(time));
+        let is_fresh = |time| {
+            let is_recent = |it: &Moment| began - *it <= age_max.min(FRESH_AGE_MAX);
+            complete(time).filter(is_recent) > after
+        };
+        let take = |Found { answers, time }, age| {
+            probe::sometimes!(ReplicaAnswered);
+            let committed = self.0.of(router, shard, |it| it.committed_by(time));
+            let committed = committed.unwrap_or(context.now());
+            reads.saw(if probe::mutant!(SessionNotAdvanced) { seen.until } else { committed }, age);
+            answers
+        };
+        // The time of day is the last resort: it is later than the record by as much as its clock is wrong.
+        let age = |time| complete(time).map_or(parts.clock.now().since(time), |it| began - it);
+
+        let is_session = matches!(reads.consistency(), Consistency::Session(_));
+        if (is_session || is_fresh(Time::MAX))
+            && let Some(found) = ask_nearest(parts, shard, &requests).await
+        {
+            if is_fresh(found.time) {
+                let age = age(found.time);
+                return take(found, age);
+            }
+            // The session could not tell how new an answer of the leader is, and would need the leader again for the next.
+            if is_session && self.0.is_last_record(router, shard, found.time).await {
+                return take(found, Duration::ZERO);
+            }
+        }
+        if is_session {
+            return router.ask(shard, requests, deadline).await;
+        }
+        let mut answers = vec![Answer::Failure(Failure::Moved); requests.len()];
+        if !self.0.of(router, shard, |it| it.is_leaderless) {
+            answers =
+                router.ask(shard, requests.clone(), deadline.min(began + LEADER_TIMEOUT)).await;
+        }
+        if answers.contains(&Answer::Failure(Failure::Moved))
+            && let Some(found) = ask_nearest(parts, shard, &requests).await
+            && let age = age(found.time)
+            && age <= age_max
+        {
+            return take(found, age);
+        }
+        answers
+    }
+}
+
+async fn ask_nearest(parts: &Parts, shard: ShardId, requests: &[Request]) -> Option<Found> {
+    let (router, me) = (&parts.router, parts.router.peers().me());
+    let nodes = router.roster().members(shard).into_iter().map(|it| NodeId(it.node));
+    let up = nodes.filter(|it| !parts.health.detector.is_down(*it));
+    let node = up.min_by_key(|it| (*it != me, router.round_trip(*it)))?;
+    if node == me {
+        return read(parts, shard, requests).await;
+    }
+    let body = Message::Requests(shard, requests.to_vec()).encode();
+    let reply = parts.rpc.call(node, SERVICE, body, REPLICA_TIMEOUT).await.ok()?;
+    let Ok(Reply::Answers(answers, time)) = Reply::decode(&reply) else { return None };
+    (answers.len() == requests.len()).then_some(Found { answers, time })
+}
+
+/// Answers the queries of other nodes to the replicas of this one.
+pub(crate) async fn serve(parts: &Parts) {
+    let answer = async |body: Bytes| {
+        let found = match Message::decode(&body) {
+            Ok(Message::Requests(shard, requests)) => read(parts, shard, &requests).await,
+            Ok(_) | Err(_) => None,
+        };
+        found
+            .map_or(Reply::NotHere(None), |it| Reply::Answers(it.answers, it.time))
+            .encode()
+            .to_vec()
+    };
+    parts.rpc.serve(SERVICE, answer).await;
+}
+
+/// Asks the replica on this node. None if one of the queries takes the leader.
+async fn read(parts: &Parts, shard: ShardId, requests: &[Request]) -> Option<Found> {
+    let (group, roster) = (parts.router.hosted(shard)?.group?, parts.router.roster());
+    let directory = roster.directory()?;
+    let ask = |time: Time| {
+        let replica = Replica {
+            shard,
+            rows: &EngineRows { engine: &*parts.engine, shard },
+            directory: &directory,
+            registry: &parts.registry,
+            release: roster.release(),
+            now: time.max(parts.clock.now()),
+        };
+        let answers = requests.iter().map(|it| replica.ask(it).map(Answer::Outcome));
+        Some(Found { answers: answers.collect::<Option<_>>()?, time })
+    };
+    group.read_applied(ask).await?
+}
+
+/// The rows of a shard in the engine. Those that cannot be read are a miss.
+struct EngineRows<'a> {
+    engine: &'a dyn Engine,
+    shard: ShardId,
+}
+
+impl State for EngineRows<'_> {
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        self.engine.get(self.shard.0, key).map_or(Read::Miss, Read::Ready)
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        self.engine.scan(self.shard.0, range).map_or(Read::Miss, Read::Ready)
+    }
+}

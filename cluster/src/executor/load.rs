@@ -1,0 +1,113 @@
+//! Load of a shard: its rate of requests and messages, and the entities that get most of them.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::mem::take;
+use std::time::Duration;
+
+use entity::{Address, Time, data};
+
+/// Over how long rates are taken.
+const WINDOW: Duration = Duration::from_secs(5);
+
+/// One in so many is sampled for its entity. A prime, so that regular patterns of clients do not hide one.
+const SAMPLED_EVERY: u64 = 7;
+
+/// Entities that are counted at a time. One with more than this part of the load is among them.
+const COUNTED_MAX: usize = 32;
+
+/// Most hot entities that are reported.
+const HOT_MAX: usize = 5;
+
+/// What a shard has handled within the last seconds.
+#[data]
+#[derive(Default)]
+pub struct Load {
+    /// Requests and messages per second.
+    pub per_second: u64,
+    /// The entities that get most of them, the hottest first; five at most.
+    pub hot: Vec<HotEntity>,
+}
+
+/// An entity that gets much of the load of its shard.
+#[data]
+pub struct HotEntity {
+    /// Its kind and key.
+    pub entity: String,
+    /// Requests and messages per second, estimated from a sample.
+    pub per_second: u64,
+}
+
+/// Counts in windows.
+#[derive(Debug, Default)]
+pub(super) struct LoadMeter {
+    open: Window,
+    closed: Window,
+}
+
+#[derive(Debug, Default)]
+struct Window {
+    began: Time,
+    count: u64,
+    /// Frequent items after Misra and Gries.
+    sampled: BTreeMap<Address, u64>,
+}
+
+impl LoadMeter {
+    /// Counts a request or a message.
+    pub(super) fn count(&mut self, to: &Address, now: Time) {
+        if now < self.open.began || now.since(self.open.began) >= WINDOW {
+            self.closed = take(&mut self.open);
+            self.open.began = now;
+        }
+        let Window { count, sampled, .. } = &mut self.open;
+        *count += 1;
+        if !count.is_multiple_of(SAMPLED_EVERY) {
+            return;
+        }
+        if let Some(count) = sampled.get_mut(to) {
+            *count += 1;
+        } else if sampled.len() < COUNTED_MAX {
+            sampled.insert(to.clone(), 1);
+        } else {
+            sampled.retain(|_, it| {
+                *it -= 1;
+                *it > 0
+            });
+        }
+    }
+
+    /// The last whole window, if that is recent.
+    pub(super) fn report(&self, now: Time, show: impl Fn(&Address) -> String) -> Load {
+        let is_last = |it: &&Window| (WINDOW..=2 * WINDOW).contains(&now.since(it.began));
+        let Some(window) = [&self.open, &self.closed].into_iter().find(is_last) else {
+            return Load::default();
+        };
+        let mut hot: Vec<_> = window.sampled.iter().filter(|(_, count)| **count > 1).collect();
+        hot.sort_by_key(|(_, count)| Reverse(**count));
+        let entity = |(to, count): (&Address, &u64)| HotEntity {
+            entity: show(to),
+            per_second: count * SAMPLED_EVERY / WINDOW.as_secs(),
+        };
+        let hot = hot.into_iter().take(HOT_MAX).map(entity).collect();
+        Load { per_second: window.count.div_ceil(WINDOW.as_secs()), hot }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_hottest_entity_is_found_among_many_and_forgotten_later() {
+        let (mut meter, at) = (LoadMeter::default(), |millis: u64| Time((9_000 + millis) * 1_000));
+        for millis in 0..6_000_u64 {
+            let key = if millis % 4 == 0 { vec![] } else { millis.to_be_bytes().to_vec() };
+            meter.count(&Address { kind: 1, key }, at(millis));
+        }
+        let load = meter.report(at(6_000), |it| it.key.len().to_string());
+        assert_eq!((load.per_second, load.hot.len(), &*load.hot[0].entity), (1_000, 1, "0"));
+        assert!((200..=250).contains(&load.hot[0].per_second), "{load:?}");
+        assert_eq!(meter.report(at(16_000), |_| String::new()), Load::default());
+    }
+}

@@ -1,0 +1,344 @@
+//! Splits: a shard gives the upper half of its slots to a new one, while it serves.
+//!
+//! 1. The parent scans the rows of these slots, and sends them over its link to the child, again whenever they change.
+//! 2. When little is left and the child serves, one record sends the rest and hands the slots over. Both shards begin a new activation.
+//! 3. The parent forwards messages for these slots, and removes their rows.
+//! 4. Each other shard learns of the split from the meta group, and [switches](super::control) to the child.
+//!
+//! All of it is records and envelopes, so it works on every ledger, and a backup cuts through it like through anything
+//! else. What is copied so far is known in memory only: the next activation of the parent begins again.
+
+use std::collections::BTreeMap;
+use std::mem::take;
+use std::sync::Arc;
+use std::time::Duration;
+
+use entity::transaction::Want;
+use entity::{Key, Time, data};
+
+use super::control::{Awaited, Control};
+use super::interface::{Admission, Setup};
+use super::operate::is_for_shard;
+use super::replies::Replies;
+use super::shard::Executor;
+use super::stored::encode;
+use super::walk::Walk;
+use crate::ledger::{Fetched, Ledger};
+use crate::limits::{
+    HANDOVER_BYTES_MAX, SPLIT_BACKLOG_BYTES_MAX, SPLIT_BYTES_PER_SECOND, SPLIT_STEP_BYTES,
+    SPLIT_WINDOW,
+};
+use crate::record::Write;
+use crate::slots::{Directory, META, SLOTS, ShardId, Slot};
+use crate::storage;
+
+/// Longest pause behind a page.
+const PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// Pause after the engine has reported back-pressure.
+const PRESSURE_PAUSE: Duration = Duration::from_millis(200);
+
+/// What a shard stores of splits.
+#[data]
+#[derive(Default)]
+pub(super) struct Routing {
+    /// The splits that it routes messages by: [`Directory::parents`].
+    pub(super) parents: Vec<ShardId>,
+    /// Senders whose [`Control::Release`] has come before their [`Control::Hold`].
+    pub(super) released: Vec<ShardId>,
+    /// Whether it still has rows of slots that it has handed over.
+    pub(super) has_leftovers: bool,
+}
+
+/// What an activation knows of splits.
+pub(super) struct Splits {
+    pub(super) routing: Routing,
+    pub(super) copied_bytes: u64,
+    /// The links that are out of line, by their senders.
+    pub(super) waiting: BTreeMap<ShardId, Awaited>,
+    /// The directory of the meta group, and the shard that is being split.
+    known: Arc<Directory>,
+    splitting: Option<ShardId>,
+    walk: Option<(Purpose, Walk)>,
+    /// Number of the envelope with which the copy under way has begun.
+    first_envelope: u64,
+    /// When the walk may read its next page.
+    reads_at: Time,
+    is_cleared: bool,
+    /// Whether the slots have changed, so that the activation ends with its open record.
+    have_slots_changed: bool,
+}
+
+/// What rows are scanned for.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Purpose {
+    /// They are sent to the child.
+    Copy,
+    /// They are of an earlier copy, and removed.
+    Clear,
+    /// They were handed over, and are removed.
+    Sweep,
+}
+
+impl Splits {
+    pub(super) fn new(setup: &Setup) -> Self {
+        Self {
+            routing: Routing::default(),
+            copied_bytes: 0,
+            waiting: BTreeMap::new(),
+            known: Arc::clone(&setup.directory),
+            splitting: None,
+            walk: None,
+            first_envelope: 0,
+            reads_at: Time::default(),
+            is_cleared: false,
+            have_slots_changed: false,
+        }
+    }
+
+    pub(super) fn learn(&mut self, directory: Arc<Directory>, splitting: Option<ShardId>) {
+        (self.known, self.splitting) = (directory, splitting);
+    }
+
+    /// Notes what a record writes, for the copy under way.
+    pub(super) fn note_writes(&mut self, sequence: u64, writes: &[Write]) {
+        if let Some((Purpose::Copy, walk)) = &mut self.walk
+            && !probe::mutant!(SplitMissesWrites)
+        {
+            walk.note(sequence, writes);
+        }
+    }
+
+    pub(super) fn awaits(&self, ticket: u64) -> bool {
+        self.walk.as_ref().is_some_and(|(_, it)| it.awaits(ticket))
+    }
+
+    /// Until when the walk pauses.
+    pub(super) fn paused_until(&self, now: Time) -> Option<Time> {
+        // A clock that was set back ends the pause.
+        let is_paused = now < self.reads_at && self.reads_at <= now + PAUSE_MAX;
+        (is_paused && self.walk.is_some()).then_some(self.reads_at)
+    }
+
+    pub(super) fn fetched(&mut self, fetched: Fetched, now: Time) {
+        if let (Some((_, walk)), Fetched::Rows(rows)) = (&mut self.walk, fetched) {
+            let bytes: u64 = rows.iter().map(|(key, row)| (key.len() + row.len()) as u64).sum();
+            let pause = Duration::from_micros(bytes * 1_000_000 / SPLIT_BYTES_PER_SECOND);
+            self.reads_at = now + pause.min(PAUSE_MAX);
+            walk.fetched(rows);
+        }
+    }
+}
+
+impl Executor {
+    /// Whether the slots of the shard have changed. The activation ends then, and the next one can begin at once.
+    pub fn has_split(&self) -> bool {
+        self.splits.have_slots_changed
+    }
+
+    /// Whether the entities with this encoded key are the shard's.
+    pub(super) fn has_key(&self, key: &[u8]) -> bool {
+        self.setup.directory.shard_of(key) == self.setup.shard
+    }
+
+    /// Whether it is the child of a split, and has no slots yet.
+    pub(super) fn is_being_filled(&self) -> bool {
+        self.setup.shard != META && self.setup.shard.0 >= self.setup.directory.count()
+    }
+
+    /// After loading: routes by the splits that were stored, and drops what was loaded of other slots than its own.
+    pub(super) fn route_as_stored(&mut self) {
+        if self.setup.shard == META {
+            return;
+        }
+        if self.setup.directory.parents() != self.splits.routing.parents {
+            self.setup.directory = self.stored_directory();
+        }
+        let (directory, own) = (&self.setup.directory, self.setup.shard);
+        self.wake_ups.retain(|_, it| directory.shard_of(&it.to.key) == own);
+        self.quarantined.retain(|it, _| directory.shard_of(&it.key) == own);
+        if self.is_being_filled() {
+            self.replies = Replies::default();
+        }
+    }
+
+    fn stored_directory(&self) -> Arc<Directory> {
+        let founded = self.setup.directory.founded();
+        let directory = Directory::after(founded, &self.splits.routing.parents);
+        Arc::new(directory.expect("the meta group has checked each split"))
+    }
+
+    /// Routes by these splits from the open record on.
+    pub(super) fn reroute(&mut self, parents: &[ShardId]) {
+        self.splits.routing.parents = parents.to_vec();
+        self.setup.directory = self.stored_directory();
+        self.store_routing();
+    }
+
+    pub(super) fn store_routing(&mut self) {
+        let row = encode(&self.splits.routing, self.setup.release);
+        self.batch.write(storage::routing(), Some(row));
+        self.batch.commands += 1;
+    }
+
+    /// Stores the slots that the shard has now, and has the activation end.
+    pub(super) fn change_slots(&mut self) {
+        let slots = self.setup.directory.range(self.setup.shard);
+        self.batch.write(storage::slots(), Some((slots.start, slots.end).to_bytes().into()));
+        self.splits.have_slots_changed = true;
+    }
+
+    /// Has all copied rows removed. Returns whether they are.
+    pub(super) fn clear(&mut self) -> bool {
+        if self.splits.walk.is_none() && !self.splits.is_cleared {
+            self.begin_walk(Purpose::Clear, &(0..SLOTS));
+        }
+        take(&mut self.splits.is_cleared)
+    }
+
+    /// Takes the next step of whatever splits ask of this shard. Returns whether it has added to the open record.
+    pub(super) fn advance_splits(&mut self, ledger: &mut dyn Ledger) -> bool {
+        if self.setup.shard == META || !self.has_room() {
+            return false;
+        }
+        let before = self.batch.commands;
+        if !self.is_being_filled() {
+            self.switch_to_next_child();
+            self.begin_due_walk();
+        }
+        if self.admission == Admission::None {
+            self.splits.reads_at = self.now + PRESSURE_PAUSE;
+        }
+        let may_read = self.splits.paused_until(self.now).is_none();
+        if let Some((purpose, mut walk)) = self.splits.walk.take() {
+            let is_over = match purpose {
+                Purpose::Copy => self.copy(&mut walk),
+                Purpose::Clear | Purpose::Sweep => self.remove(purpose, &mut walk),
+            };
+            if !is_over {
+                let ticket = self.ticket();
+                if may_read && let Some(range) = walk.next_fetch(ticket, self.flight.committed) {
+                    ledger.fetch(ticket, Want::Rows(range));
+                }
+                self.splits.walk = Some((purpose, walk));
+            }
+        }
+        self.batch.commands > before
+    }
+
+    /// Follows the next complete split of another shard, if there is one.
+    fn switch_to_next_child(&mut self) {
+        let known = Arc::clone(&self.splits.known);
+        let done = self.splits.routing.parents.len();
+        let next = known.parents().get(done).filter(|it| **it != self.setup.shard);
+        let Some(&parent) = next else { return };
+        let child = ShardId(self.setup.directory.count());
+        self.send_control(parent, &Control::Switch { child });
+        self.send_control(child, &Control::Hold);
+        self.reroute(&known.parents()[..=done]);
+    }
+
+    fn begin_due_walk(&mut self) {
+        let (own, directory) = (self.setup.shard, Arc::clone(&self.setup.directory));
+        let child = ShardId(directory.count());
+        if self.splits.walk.is_some() {
+            return;
+        }
+        if self.splits.routing.has_leftovers {
+            return self.begin_walk(Purpose::Sweep, &(directory.range(own).end..SLOTS));
+        }
+        let is_due = self.splits.splitting == Some(own) && self.splits.known.count() == child.0;
+        if is_due && self.outbox.backlog(child).0 == 0 {
+            self.splits.first_envelope = self.outbox.next_number(child);
+            self.send_control(child, &Control::Clear);
+            let slots = directory.upper_half(own).expect("the meta group has checked the split");
+            self.begin_walk(Purpose::Copy, &slots);
+        }
+    }
+
+    fn begin_walk(&mut self, purpose: Purpose, slots: &std::ops::Range<u16>) {
+        let mut ranges = storage::of_slots(slots);
+        if purpose != Purpose::Sweep && !probe::mutant!(SplitLeavesReplies) {
+            ranges.extend(storage::of_replies());
+        }
+        let last = self.flight.proposed + u64::from(!self.batch.is_empty());
+        self.splits.walk = Some((purpose, Walk::new(ranges, last)));
+    }
+
+    /// Removes the next rows. Returns whether all are gone.
+    fn remove(&mut self, purpose: Purpose, walk: &mut Walk) -> bool {
+        let rows = walk.take(usize::MAX);
+        self.batch.commands += rows.len();
+        for row in rows {
+            self.batch.write(row.key, None);
+        }
+        if !walk.is_read() {
+            return false;
+        }
+        if purpose == Purpose::Sweep {
+            self.splits.routing.has_leftovers = false;
+            self.store_routing();
+        } else {
+            self.splits.is_cleared = true;
+            self.resume_links(Awaited::Clearing);
+        }
+        true
+    }
+
+    /// Sends the next rows to the child. Returns whether the copy is over: handed over, or given up.
+    fn copy(&mut self, walk: &mut Walk) -> bool {
+        let child = ShardId(self.setup.directory.count());
+        let (envelopes, bytes) = self.outbox.backlog(child);
+        if envelopes >= SPLIT_WINDOW {
+            return walk.bytes() > SPLIT_BACKLOG_BYTES_MAX;
+        }
+        let is_close = walk.is_read() && bytes + walk.bytes() <= HANDOVER_BYTES_MAX;
+        // Requests would wait for the first election of the child.
+        let is_serving = self.outbox.is_acknowledged(child, self.splits.first_envelope);
+        // The writes of the open record are not noted yet.
+        if is_close && is_serving && self.batch.is_empty() && self.hand_over(child, walk) {
+            return true;
+        }
+        self.send_rows(child, walk.take(SPLIT_STEP_BYTES));
+        false
+    }
+
+    fn send_rows(&mut self, child: ShardId, rows: Vec<Write>) {
+        if rows.is_empty() {
+            return;
+        }
+        self.splits.copied_bytes += rows.iter().map(|it| it.bytes() as u64).sum::<u64>();
+        let row = |it: Write| (it.key.to_vec(), it.value.map(|it| it.to_vec()));
+        self.send_control(child, &Control::Rows(rows.into_iter().map(row).collect()));
+    }
+
+    /// Hands the slots over in the open record, unless the shard has too much to do on its link to itself.
+    fn hand_over(&mut self, child: ShardId, walk: &mut Walk) -> bool {
+        let own = self.setup.shard;
+        if self.outbox.backlog(own).1 > HANDOVER_BYTES_MAX {
+            return false;
+        }
+        let unhandled = self.inbox.unhandled(own);
+        if unhandled.iter().any(|it| is_for_shard(&it.from)) {
+            return false;
+        }
+
+        probe::sometimes!(SlotsHandedOver);
+        self.send_rows(child, [walk.take(usize::MAX), self.inherited_consumers()].concat());
+        let parents = [&self.splits.routing.parents[..], &[own]].concat();
+        self.splits.routing.has_leftovers = true;
+        self.reroute(&parents);
+        self.change_slots();
+        let mut sent = self.outbox.unacknowledged();
+        sent.insert(child, self.outbox.next_number(child));
+        self.send_control(child, &Control::Adopt { parents, sent: sent.into_iter().collect() });
+        let moved = self.setup.directory.range(child);
+        for mut parcel in unhandled {
+            parcel.targets.retain(|it| moved.contains(&Slot::of(it).0));
+            if !parcel.targets.is_empty() {
+                self.batch.send(child, parcel);
+            }
+        }
+        true
+    }
+}

@@ -1,0 +1,130 @@
+//! Splits in the meta entity: which shards were split, and which one is being split.
+
+use entity::{Context, Handle, Setting, Table, data, refusals};
+
+use super::api::{Assignment, Member, SHARDS_MAX};
+use super::backups::Backups;
+use super::entity::{Assignments, Meta, is_node};
+use super::moves::is_finalized;
+use super::refusals::MetaError;
+use crate::slots::{Directory, ShardId};
+
+type Cx<'a> = Context<'a, Meta>;
+
+/// Size above which a shard is split, in MiB of rows. 0 splits none for its size.
+#[derive(Debug)]
+pub enum SplitAboveMib {}
+
+impl Setting for SplitAboveMib {
+    const NAME: &'static str = "shards.split_above_mib";
+    const DEFAULT: u64 = 8 * 1_024;
+    const MIN: u64 = 0;
+    const MAX: u64 = 1 << 30;
+}
+
+/// Load above which a shard is split, in requests and messages per second. 0 splits none for its load.
+#[derive(Debug)]
+pub enum SplitAbovePerSecond {}
+
+impl Setting for SplitAbovePerSecond {
+    const NAME: &'static str = "shards.split_above_per_second";
+    const DEFAULT: u64 = 50_000;
+    const MIN: u64 = 0;
+    const MAX: u64 = 100_000_000;
+}
+
+/// The splits, by the number of their new shard. That of a split under way is the number of shards.
+pub enum Splits {}
+
+impl Table for Splits {
+    const NAME: &'static str = "splits";
+    const TAG: u8 = 10;
+    type Key = u32;
+    type Row = Split;
+}
+
+/// A split.
+#[data]
+pub struct Split {
+    /// The shard that gives away the upper half of its slots.
+    pub parent: ShardId,
+    /// The first members of the new shard's group, at most five. Its assignment may change before they have met.
+    pub founders: Vec<Member>,
+}
+
+/// Begins a split, with a new shard on the nodes of the parent. A repeat has no effect.
+#[data]
+pub struct BeginSplit {
+    /// The shard to split.
+    pub parent: ShardId,
+    /// The new shard: the number of shards.
+    pub child: ShardId,
+}
+
+/// Ends a split whose parent has handed the slots over. A repeat has no effect.
+#[data]
+pub struct EndSplit {
+    /// The new shard.
+    pub child: ShardId,
+}
+
+refusals! {
+    /// Why a shard is not split.
+    pub SplitError {
+        Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
+        NotFinalized => 409 "cluster_not_finalized" "The cluster is being upgraded; run `roost finalize` first.",
+        Shard => 404 "shard_unknown" "There is no such shard; `roost shards` lists them.",
+        Running => 409 "split_running" "Another shard is being split, or was a moment ago. Try again when that has ended.",
+        Backup => 409 "backup_running" "A backup is being made. Try again when it has ended.",
+        Slots => 409 "shard_indivisible" "The meta group and a shard of one slot cannot be split.",
+        Full => 409 "too_many_shards" "The cluster has {SHARDS_MAX} shards, as many as it can.",
+    }
+}
+
+impl Handle<BeginSplit> for Meta {
+    fn handle(&mut self, begin: BeginSplit, cx: &mut Cx<'_>) -> Result<(), SplitError> {
+        let BeginSplit { parent, child } = begin;
+        if !is_node(cx) {
+            return Err(SplitError::Forbidden);
+        }
+        if !is_finalized(&self.cluster) {
+            return Err(SplitError::NotFinalized);
+        }
+        let assignment = cx.get::<Assignments>(&parent.0).ok_or(SplitError::Shard)?;
+        match cx.get::<Splits>(&child.0) {
+            Some(split) if split.parent == parent => return Ok(()),
+            None if child.0 == self.cluster.shards => {}
+            Some(_) | None => return Err(SplitError::Running),
+        }
+        if child.0 == SHARDS_MAX {
+            return Err(SplitError::Full);
+        }
+        let splits = cx.scan_all::<Splits>(SHARDS_MAX as usize);
+        let first_count = splits.first().map_or(child.0, |(first, _)| *first);
+        let parents: Vec<_> = splits.iter().map(|(_, it)| it.parent).chain([parent]).collect();
+        Directory::after(first_count, &parents).ok_or(SplitError::Slots)?;
+        // A backup covers the shards that there were when it began.
+        let lease = cx.get::<Backups>(&0).and_then(|it| it.lease);
+        if lease.is_some_and(|(_, until)| until > cx.now()) {
+            return Err(SplitError::Backup);
+        }
+
+        let anew = |it: &Member| Member { node: it.node, life: self.life() };
+        let founders: Vec<_> = assignment.members.iter().map(anew).collect();
+        cx.put::<Assignments>(&child.0, &Assignment { version: 1, members: founders.clone() });
+        cx.put::<Splits>(&child.0, &Split { parent, founders });
+        Ok(())
+    }
+}
+
+impl Handle<EndSplit> for Meta {
+    fn handle(&mut self, EndSplit { child }: EndSplit, cx: &mut Cx<'_>) -> Result<(), MetaError> {
+        if !is_node(cx) {
+            return Err(MetaError::Forbidden);
+        }
+        if child.0 == self.cluster.shards && cx.get::<Splits>(&child.0).is_some() {
+            self.cluster.shards += 1;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,106 @@
+//! Routes that split shards, show their load, and choose the region of their leaders.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use client::placement::{HotEntity, LeaderRegion, ShardLoad, ShardLoads, SplitProgress};
+use cluster::executor::Load;
+use cluster::meta::api::MoveError;
+use cluster::meta::leaders::PreferRegion;
+use cluster::meta::splits::{BeginSplit, SplitError};
+use cluster::operator::ReadState;
+use cluster::slots::ShardId;
+use cluster::transport::NodeId;
+use entity::Method::{Get, Post, Put};
+use entity::{Problem, Refusal};
+use gateway::action::{Action, Nothing, change_meta};
+use gateway::part::Mount;
+use runtime::balancer::loads;
+use runtime::calls::ask;
+use runtime::client::Client;
+
+use crate::moves::find_shard;
+
+const SPLIT: &str = "/v1/operator/shards/{shard}/split";
+const REGION: &str = "/v1/operator/region";
+
+pub(crate) fn add(node: &mut Mount<'_>) {
+    let client = &Arc::new(node.gateway.client.clone());
+    let problems = &[SplitError::PROBLEMS, MoveError::PROBLEMS].concat();
+    let action = |name, method, path, summary| Action { name, method, path, summary, problems };
+
+    let summary = "Begins to give half of a shard to a new one. A repeat before that has ended has no effect.";
+    node.action(&action("SplitShard", Post, SPLIT, summary), client, split);
+    let summary = "Shows how far the last split of a shard has come.";
+    node.action(&action("ReadSplit", Get, SPLIT, summary), client, read_split);
+    let summary = "Shows the load of each shard and its hottest entities, the busiest shard first.";
+    node.action(&action("ReadHotShards", Get, "/v1/operator/hot", summary), client, read_hot);
+    let summary = "Shows the region in which shards are to be led.";
+    node.action(
+        &action("ReadRegion", Get, REGION, summary),
+        client,
+        |client, _, Nothing {}| async move {
+            Ok(LeaderRegion { region: client.router().roster().region.clone() })
+        },
+    );
+    let summary = "Has shards led in one region, or in any.";
+    node.action(&action("PreferRegion", Put, REGION, summary), client, prefer_region);
+}
+
+async fn split(client: Arc<Client>, shard: String, _: Nothing) -> Result<SplitProgress, Problem> {
+    let parent = find_shard(&client, &shard)?;
+    let child = ShardId(client.router().roster().cluster.shards);
+    change_meta(&client, &BeginSplit { parent, child }, |it| it.splits.contains_key(&child))
+        .await?;
+    Ok(SplitProgress {
+        shard: parent.0,
+        new_shard: Some(child.0),
+        is_running: true,
+        copied_bytes: 0,
+    })
+}
+
+async fn read_split(
+    client: Arc<Client>,
+    shard: String,
+    _: Nothing,
+) -> Result<SplitProgress, Problem> {
+    let (parent, roster) = (find_shard(&client, &shard)?, client.router().roster());
+    let new_shard = roster.splits.iter().rfind(|(_, it)| it.parent == parent).map(|(it, _)| it.0);
+    let is_running = new_shard == Some(roster.cluster.shards);
+    let mut copied_bytes = 0;
+    if is_running {
+        let Ok(state) = ask(&client, &parent, &ReadState {}).await.map_err(|it| it.problem())?;
+        copied_bytes = state.copied_bytes;
+    }
+    Ok(SplitProgress { shard: parent.0, new_shard, is_running, copied_bytes })
+}
+
+async fn read_hot(client: Arc<Client>, _: String, _: Nothing) -> Result<ShardLoads, Problem> {
+    let roster = client.router().roster();
+    let view = |(shard, (node, load)): (ShardId, (NodeId, Load))| {
+        let hot = load.hot.into_iter();
+        ShardLoad {
+            shard: shard.0,
+            leader: roster.nodes.get(&node).map(|it| it.name.clone()).unwrap_or_default(),
+            per_second: load.per_second,
+            hot: hot.map(|it| HotEntity { entity: it.entity, per_second: it.per_second }).collect(),
+        }
+    };
+    let loads = loads(client.node().rpc()).await;
+    let silent_shards =
+        (0..roster.cluster.shards).filter(|it| !loads.contains_key(&ShardId(*it))).collect();
+    let mut shards: Vec<_> = loads.into_iter().map(view).collect();
+    shards.sort_by_key(|it| Reverse(it.per_second));
+    Ok(ShardLoads { shards, silent_shards })
+}
+
+async fn prefer_region(
+    client: Arc<Client>,
+    _: String,
+    it: LeaderRegion,
+) -> Result<LeaderRegion, Problem> {
+    let prefer = PreferRegion { region: it.region.clone() };
+    change_meta(&client, &prefer, |roster| roster.region == prefer.region).await?;
+    Ok(it)
+}

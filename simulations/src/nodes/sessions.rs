@@ -1,0 +1,144 @@
+//! Clients that let replicas answer: a session reads its writes, never goes back and sees no effect before its cause; an
+//! eventual read is as young as it says.
+//!
+//! One client counts up the first of each pair of counters, and when that is acknowledged the second one.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use cluster::request::Answer;
+use entity::Data;
+use entity::registry::Outcome;
+use runtime::client::Client;
+use runtime::reads::{Consistency, Reads, SessionStamp};
+use tokio::task::spawn_local;
+use tokio::time::{Instant, sleep, timeout};
+use workload::Call;
+
+use super::cluster::{Phase, World};
+use super::load::attempt;
+use crate::chance::Chance;
+use crate::finding::Oracle;
+use crate::workloads::counter::{Add, Total, Totals};
+
+/// Cause and effect. No workload uses these counters.
+const PAIRS: [[u64; 2]; 2] = [[9_000, 9_001], [9_002, 9_003]];
+
+/// A node that is killed answers nothing.
+const TIMEOUT: Duration = Duration::from_secs(15);
+
+/// When each counter was known to have which sum.
+type Acknowledged = Rc<RefCell<Vec<(u64, Instant, u64)>>>;
+
+/// A client with a session.
+struct Session {
+    world: Rc<World>,
+    chance: Chance,
+    /// The node that it stays with, mostly.
+    client: Option<Client>,
+    stamp: Option<SessionStamp>,
+}
+
+/// Runs the clients while things go wrong.
+pub(super) fn begin(world: &Rc<World>) {
+    let acknowledged = Acknowledged::default();
+    for pair in PAIRS {
+        let session = |name| Session {
+            world: Rc::clone(world),
+            chance: Chance::of(world.parts.plan.seed, &format!("{name} of {pair:?}")),
+            client: None,
+            stamp: None,
+        };
+        spawn_local(session("writer").write(pair, Rc::clone(&acknowledged)));
+        spawn_local(session("reader").read(pair));
+        spawn_local(session("eventual reader").read_eventually(pair[0], Rc::clone(&acknowledged)));
+    }
+}
+
+impl Session {
+    async fn write(mut self, pair: [u64; 2], acknowledged: Acknowledged) {
+        while self.pause(300_000).await {
+            for counter in pair {
+                let add = Call::command(&counter, &Add { operation: 1, amount: 1 });
+                let Some(sum) = self.in_session::<u64>(&add).await else { break };
+                acknowledged.borrow_mut().push((counter, Instant::now(), sum));
+                if self.chance.flips() {
+                    let read = self.sum(counter).await;
+                    self.expect(read, sum, "it has written itself");
+                }
+            }
+        }
+    }
+
+    async fn read(mut self, [cause, effect]: [u64; 2]) {
+        let mut seen = 0;
+        while self.pause(60_000).await {
+            let read = self.sum(effect).await;
+            self.expect(read, seen, "it has seen before");
+            seen = read.unwrap_or(seen);
+            if self.chance.flips() {
+                let read = self.sum(cause).await;
+                self.expect(read, seen, "the effect that it has seen");
+            }
+        }
+    }
+
+    async fn read_eventually(mut self, counter: u64, acknowledged: Acknowledged) {
+        while self.pause(100_000).await {
+            let bound = self.chance.flips().then(|| self.chance.duration(0..=2_000_000));
+            let (total, asked) = (Call::query(&counter, &Total {}), Instant::now());
+            let answer = self.ask::<Totals>(Consistency::Eventual(bound), &total).await;
+            let Some((totals, reads)) = answer else { continue };
+            let age = reads.age();
+            let is_due = |it: &&(u64, Instant, u64)| it.0 == counter && it.1 + age < asked;
+            let due = acknowledged.borrow().iter().filter(is_due).map(|it| it.2).max();
+            self.expect(Some(totals.sum), due.unwrap_or(0), &format!("{age:?} before"));
+            if bound.is_some_and(|it| age > it) {
+                self.world
+                    .blame(Oracle::Consistency.finds(format!("{age:?} old, above {bound:?}")));
+            }
+        }
+    }
+
+    /// Waits for up to so many microseconds. Returns whether to go on.
+    async fn pause(&mut self, micros: u64) -> bool {
+        sleep(self.chance.duration(100..=micros)).await;
+        self.world.phase.get() == Phase::Faults
+    }
+
+    fn expect(&self, read: Option<u64>, least: u64, why: &str) {
+        if let Some(read) = read.filter(|it| *it < least) {
+            let what = format!("a client reads {read}, less than the {least} of {why}");
+            self.world.blame(Oracle::Consistency.finds(what));
+        }
+    }
+
+    async fn sum(&mut self, counter: u64) -> Option<u64> {
+        self.in_session::<Totals>(&Call::query(&counter, &Total {})).await.map(|it| it.sum)
+    }
+
+    async fn in_session<R: Data>(&mut self, call: &Call) -> Option<R> {
+        let (reply, reads) = self.ask(Consistency::Session(self.stamp), call).await?;
+        self.stamp = Some(reads.stamp());
+        Some(reply)
+    }
+
+    async fn ask<R: Data>(&mut self, consistency: Consistency, call: &Call) -> Option<(R, Reads)> {
+        let stays = |it: &Client| !it.router().peers().context().is_over();
+        let client = self.client.take().filter(stays).filter(|_| self.chance.below(50) > 0);
+        let client = client.or_else(|| self.world.any_client(&mut self.chance))?;
+        self.client = Some(client.clone());
+        let (reads, call) = (Reads::new(client.node(), consistency), call.clone());
+        // As a task of the node, which stands still and ends with it.
+        let asking = client.router().peers().context().clone().spawn(reads.scope(async move {
+            Reads::allow_replicas();
+            attempt(&client, &call, None).await
+        }));
+        let Answer::Outcome(Outcome::Reply(bytes)) = timeout(TIMEOUT, asking).await.ok()?.ok()?
+        else {
+            return None;
+        };
+        Some((R::decode(&bytes).expect("encoded by a counter"), reads))
+    }
+}
