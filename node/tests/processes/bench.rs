@@ -191,6 +191,12 @@ fn no_request_fails_during_a_drain() {
 }
 
 #[test]
+fn no_request_fails_during_a_split() {
+    let figures = measure("split", "--rate 50 --seconds 1");
+    assert!(figures["errors"] < 1.0 && figures["max_ms split"] > 0.0, "{figures:?}");
+}
+
+#[test]
 fn sockets_miss_nothing_during_a_restart() {
     let figures = measure("rolling", "--sockets 10 --restarts 1");
     assert!(["lost", "duplicates", "errors"].iter().all(|it| figures[*it] < 1.0), "{figures:?}");

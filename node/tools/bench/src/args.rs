@@ -30,6 +30,7 @@ use super::served::limits::Limits;
 use super::served::restart::Restart;
 use super::served::rolling::Rolling;
 use super::served::sockets::Sockets;
+use super::served::split::Split;
 use super::served::video::Video;
 use super::stopping::unless_stopped;
 use super::thumbnails::Thumbnails;
@@ -70,6 +71,7 @@ Examples:
   roost bench rolling --spawn 3
   roost bench sockets --spawn 3
   roost bench sockets --spawn 1 --count 10000 --tls
+  roost bench split --spawn 3
   roost bench thumbnails photo.jpg
   roost bench video --spawn 3
   roost bench recovery";
@@ -146,6 +148,9 @@ enum What {
     /// Memory and CPU time of idle WebSocket connections.
     #[command(after_help = OF_SOCKETS)]
     Sockets(Sockets),
+    /// Failed requests and the longest wait while shards are split under load.
+    #[command(after_help = OF_SPLIT)]
+    Split(Split),
     /// CPU time of a thumbnail, compared with `vipsthumbnail`.
     #[command(after_help = OF_THUMBNAILS)]
     Thumbnails(Thumbnails),
@@ -252,6 +257,11 @@ const OF_SOCKETS: &str = "\
 Examples:
   roost bench sockets --spawn 3
   roost bench sockets --spawn 1 --count 10000 --tls";
+
+const OF_SPLIT: &str = "\
+Examples:
+  roost bench split --spawn 3
+  roost bench split --spawn 3 --shards 2 --rate 5000";
 
 const OF_THUMBNAILS: &str = "\
 Examples:
@@ -369,6 +379,7 @@ impl What {
             Self::Restart(restart) => restart.run(progress).boxed_local(),
             Self::Rolling(rolling) => rolling.run(progress).boxed_local(),
             Self::Sockets(sockets) => sockets.run(progress).boxed_local(),
+            Self::Split(split) => split.run(progress).boxed_local(),
             Self::Video(video) => video.run(progress).boxed_local(),
             Self::Cluster(cluster) => return Ok(cluster.run()?),
             Self::Executor { commands, entities, in_flight, idle } => {

@@ -14,11 +14,12 @@
 //! - [`restart`]: how long a node with much data takes to be back, and what clients notice
 //! - [`rolling`]: whether sockets miss anything while nodes restart, and how soon they resume
 //! - [`sockets`]: what connections cost that say nothing
+//! - [`split`]: whether requests fail during a split, and how long they wait
 //! - [`video`]: how soon an uploaded video can be watched
 //! - `target`: which cluster: one that runs, or one that is started for this
 //! - `spawned`: the processes of the latter
 //! - `map`: the leader of each shard
-//! - `operator`: drains and backups by the operator's routes
+//! - `operator`: drains, splits and backups by the operator's routes
 //! - `phases`: writes that go on meanwhile
 //! - `way`: requests over HTTP, over sockets, or to etcd
 //! - `http`, `socket`, `etcd`: each of them
@@ -46,6 +47,7 @@ pub mod limits;
 pub mod restart;
 pub mod rolling;
 pub mod sockets;
+pub mod split;
 pub mod video;
 
 mod audience;

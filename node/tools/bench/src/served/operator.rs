@@ -1,4 +1,4 @@
-//! The operator's routes of one node: drains, backups, and their progress.
+//! The operator's routes of one node: drains, splits, backups, and their progress.
 
 use std::path::Path;
 use std::time::Duration;
@@ -7,6 +7,7 @@ use axum::http::Method;
 use boot::world;
 use client::api::{Api, ApiError, Call};
 use client::placement::NodePlacement;
+use cluster::slots::ShardId;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
@@ -46,6 +47,13 @@ impl Operator {
     pub(super) async fn undrain(&self, name: &str) -> Result<(), ServedError> {
         self.send(Method::DELETE, &format!("nodes/{name}/drain"), None).await?;
         self.rebalanced(name).await
+    }
+
+    /// Splits a shard, and waits until the new one serves.
+    pub(super) async fn split(&self, shard: ShardId) -> Result<(), ServedError> {
+        let path = format!("shards/{}/split", shard.0);
+        self.send(Method::POST, &path, None).await?;
+        self.until(&path, |it| it["is_running"] == false).await.map(drop)
     }
 
     /// Waits until all shards and blobs are where they should be, as seen by a cluster that knows this node.

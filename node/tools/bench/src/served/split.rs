@@ -1,0 +1,43 @@
+//! Shards are split while clients write at a fixed rate: failed requests, and how long a request waits.
+
+use std::time::Duration;
+
+use clap::Args;
+
+use super::operator::Operator;
+use super::phases::Phases;
+use super::target::{ServedError, Target};
+use crate::figure::Figure;
+use crate::progress::Progress;
+
+/// Concurrent clients: enough that a shard that pauses does not hold up the writes to the others.
+const IN_FLIGHT: u16 = 512;
+
+/// Splits each shard once. Clients keep writing to all nodes, and retry nothing.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct Split {
+    #[command(flatten)]
+    target: Target,
+    /// Requests per second, at fixed times.
+    #[arg(long, value_name = "NUMBER", default_value_t = 2_000,
+          value_parser = clap::value_parser!(u64).range(1..=100_000))]
+    rate: u64,
+    /// Duration of the measurement before each split, to compare with.
+    #[arg(long, value_name = "SECONDS", default_value_t = 3,
+          value_parser = clap::value_parser!(u64).range(1..=3_600))]
+    seconds: u64,
+}
+
+impl Split {
+    /// Measures.
+    pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
+        let (cluster, _spawned) = self.target.spawn("its shards are split", progress).await?;
+        let mut phases = Phases::start(&cluster, Some(self.rate), IN_FLIGHT, progress).await;
+        for (shard, url) in cluster.map.leaders.keys().zip(cluster.map.urls.values().cycle()) {
+            progress.within(format!("shard {}: ", shard.0));
+            phases.calm(Duration::from_secs(self.seconds)).await;
+            phases.during("split", Operator::new(url, &cluster.token)?.split(*shard)).await?;
+        }
+        Ok(phases.figures("split").await)
+    }
+}
