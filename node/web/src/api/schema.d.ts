@@ -2745,6 +2745,23 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/operator/hot": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Shows the load of each shard and its hottest entities, the busiest shard first. */
+        get: operations["ReadHotShards"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/operator/limits": {
         parameters: {
             query?: never;
@@ -3150,6 +3167,24 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/operator/region": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Shows the region in which shards are to be led. */
+        get: operations["ReadRegion"];
+        /** Has shards led in one region, or in any. */
+        put: operations["PreferRegion"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/operator/release": {
         parameters: {
             query?: never;
@@ -3538,6 +3573,24 @@ export interface paths {
          * @description Lets a quarantined entity handle commands again.
          */
         delete: operations["Release"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/shards/{shard}/split": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Shows how far the last split of a shard has come. */
+        get: operations["ReadSplit"];
+        put?: never;
+        /** Begins to give half of a shard to a new one. A repeat before that has ended has no effect. */
+        post: operations["SplitShard"];
+        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -5970,6 +6023,16 @@ export interface components {
             /** @description What readers are told before they see the text, at most 200 characters. */
             warning?: string | null;
         };
+        /** @description An entity that gets much of the load of its shard. */
+        HotEntity: {
+            /** @description Its kind and key. */
+            entity: string;
+            /**
+             * Format: uint64
+             * @description Requests and messages per second, estimated from a sample.
+             */
+            per_second: number;
+        };
         /** @description How an id is written. */
         IdFormat: "snowflake" | "ulid" | "uuid";
         /** @description How many notifications wait for the user. */
@@ -6082,6 +6145,11 @@ export interface components {
         };
         /** @description How the keys of a store are spread. */
         Layout: "single" | "sharded";
+        /** @description The region in which shards are to be led. */
+        LeaderRegion: {
+            /** @description What the zones of its nodes begin with, before the slash. None prefers no region. */
+            region?: string | null;
+        };
         /** @description A lease, for people. */
         LeaseView: {
             /** @description Whether the job should stop. */
@@ -7481,6 +7549,30 @@ export interface components {
              */
             unserved_ms?: number | null;
         };
+        /** @description What a shard has handled within five recent seconds. */
+        ShardLoad: {
+            /** @description The entities that get most of them, the hottest first; five at most. */
+            hot: components["schemas"]["HotEntity"][];
+            /** @description The name of the node that leads it. */
+            leader: string;
+            /**
+             * Format: uint64
+             * @description Requests and messages per second.
+             */
+            per_second: number;
+            /**
+             * Format: uint32
+             * @description Which.
+             */
+            shard: number;
+        };
+        /** @description The load of the shards. */
+        ShardLoads: {
+            /** @description All that have a leader, the busiest first. */
+            shards: components["schemas"]["ShardLoad"][];
+            /** @description The others, and those whose leader has not answered. */
+            silent_shards: number[];
+        };
         /** @description Why a shard is where it is. */
         ShardPlacement: {
             /** @description All nodes, by their rank for this shard. */
@@ -7508,6 +7600,11 @@ export interface components {
             leader?: number | null;
             /** @description What its leader says. */
             led?: components["schemas"]["LedReport"] | null;
+            /**
+             * Format: uint32
+             * @description The shard that it was split from.
+             */
+            parent?: number | null;
             /**
              * Format: uint32
              * @description Which. 4294967295 is the meta group: who is in the cluster, and who holds what.
@@ -7688,6 +7785,26 @@ export interface components {
             stream: number;
             /** @description Its title, at most 80 characters. */
             title?: string | null;
+        };
+        /** @description How far the last split of a shard has come. */
+        SplitProgress: {
+            /**
+             * Format: uint64
+             * @description Bytes that it has copied so far. It begins again with each new leader.
+             */
+            copied_bytes: number;
+            /** @description Whether the split is under way. */
+            is_running: boolean;
+            /**
+             * Format: uint32
+             * @description The shard that gets half of it. None if it was never split.
+             */
+            new_shard?: number | null;
+            /**
+             * Format: uint32
+             * @description The shard.
+             */
+            shard: number;
         };
         /** @description Whether an account may be used. */
         Standing: "active" | "pending" | "suspended";
@@ -8389,7 +8506,7 @@ export interface operations {
                     "application/json": Record<string, never>;
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -8514,7 +8631,7 @@ export interface operations {
                     "application/json": Record<string, never>;
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -8639,7 +8756,7 @@ export interface operations {
                     "application/x-ndjson": string;
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -8778,7 +8895,7 @@ export interface operations {
                     "text/event-stream": string;
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -8919,7 +9036,7 @@ export interface operations {
                     "text/event-stream": string;
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -9056,7 +9173,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -9308,7 +9425,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_json`, `malformed_protobuf`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_json`, `malformed_protobuf`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -9452,7 +9569,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `upload_header` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid`, `upload_header` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -9640,7 +9757,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -9769,7 +9886,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `upload_header` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid`, `upload_header` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -9953,7 +10070,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `upload_header` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid`, `upload_header` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -10143,7 +10260,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -10270,7 +10387,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `upload_header` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid`, `upload_header` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -10465,7 +10582,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `upload_header` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid`, `upload_header` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -10656,7 +10773,7 @@ export interface operations {
                     "application/json": components["schemas"]["FileView"];
                 };
             };
-            /** @description `body_incomplete`, `content_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `content_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -10821,7 +10938,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -11025,7 +11142,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -11357,7 +11474,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -11485,7 +11602,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -11606,7 +11723,7 @@ export interface operations {
                     "text/html": string;
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -11728,7 +11845,7 @@ export interface operations {
                     "text/html": string;
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -11881,7 +11998,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -12038,7 +12155,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -12188,7 +12305,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -12382,7 +12499,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -12513,7 +12630,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -12672,7 +12789,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -12831,7 +12948,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -12981,7 +13098,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -13141,7 +13258,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -13270,7 +13387,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -13439,7 +13556,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -13579,7 +13696,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -13745,7 +13862,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -13904,7 +14021,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -14065,7 +14182,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -14231,7 +14348,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -14397,7 +14514,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -14556,7 +14673,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -14713,7 +14830,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -14874,7 +14991,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -15030,7 +15147,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -15189,7 +15306,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -15312,7 +15429,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -15471,7 +15588,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -15658,7 +15775,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -15816,7 +15933,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -15981,7 +16098,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -16122,7 +16239,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -16289,7 +16406,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -16432,7 +16549,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -16592,7 +16709,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -16722,7 +16839,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -16869,7 +16986,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -17018,7 +17135,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -17166,7 +17283,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -17288,7 +17405,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -17437,7 +17554,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -17585,7 +17702,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -17707,7 +17824,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -17856,7 +17973,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -18015,7 +18132,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -18145,7 +18262,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -18308,7 +18425,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -18474,7 +18591,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -18602,7 +18719,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -18753,7 +18870,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -18919,7 +19036,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -19076,7 +19193,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -19243,7 +19360,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -19392,7 +19509,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -19540,7 +19657,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -19662,7 +19779,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -19811,7 +19928,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -19951,7 +20068,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -20101,7 +20218,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -20223,7 +20340,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -20381,7 +20498,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -20551,7 +20668,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -20708,7 +20825,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -20900,7 +21017,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -21059,7 +21176,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -21241,7 +21358,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -21424,7 +21541,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -21573,7 +21690,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -21729,7 +21846,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -21859,7 +21976,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -21994,7 +22111,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -22150,7 +22267,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -22299,7 +22416,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -22446,7 +22563,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -22578,7 +22695,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -22701,7 +22818,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -22860,7 +22977,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -23002,7 +23119,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -23134,7 +23251,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -23297,7 +23414,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -23463,7 +23580,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -23585,7 +23702,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -23734,7 +23851,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -23892,7 +24009,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -24022,7 +24139,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -24144,7 +24261,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -24302,7 +24419,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -24450,7 +24567,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -24594,7 +24711,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -24770,7 +24887,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -24917,7 +25034,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -25074,7 +25191,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -25231,7 +25348,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -25385,7 +25502,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -25534,7 +25651,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -25681,7 +25798,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -25847,7 +25964,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -25969,7 +26086,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -26118,7 +26235,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -26258,7 +26375,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -26398,7 +26515,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -26547,7 +26664,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -26731,7 +26848,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -26889,7 +27006,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -27038,7 +27155,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -27186,7 +27303,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -27317,7 +27434,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -27475,7 +27592,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -27617,7 +27734,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -27744,7 +27861,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -27903,7 +28020,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -28052,7 +28169,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -28216,7 +28333,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -28357,7 +28474,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -28516,7 +28633,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -28638,7 +28755,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -28764,7 +28881,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -28903,7 +29020,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -29051,7 +29168,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -29249,7 +29366,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -29398,7 +29515,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -29545,7 +29662,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -29699,7 +29816,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -29837,7 +29954,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -30005,7 +30122,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -30175,7 +30292,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -30338,7 +30455,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -30504,7 +30621,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -30626,7 +30743,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -30779,7 +30896,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -30911,7 +31028,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -31054,7 +31171,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -31223,7 +31340,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -31362,7 +31479,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -31535,7 +31652,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -31693,7 +31810,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -31852,7 +31969,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -31991,7 +32108,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -32140,7 +32257,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -32276,7 +32393,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -32514,7 +32631,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -32679,7 +32796,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -32828,7 +32945,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -32965,7 +33082,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupsView"];
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -33101,7 +33218,7 @@ export interface operations {
                     "application/json": components["schemas"]["BackupsView"];
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -33255,7 +33372,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -33374,7 +33491,7 @@ export interface operations {
                     "application/json": components["schemas"]["BlobsView"];
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -33500,7 +33617,7 @@ export interface operations {
                     "application/json": components["schemas"]["BlobsView"];
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -33527,7 +33644,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `node_unknown`, `not_found`, `shard_unknown` */
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
             404: {
                 headers: {
                     [name: string]: unknown;
@@ -33667,7 +33784,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -33872,6 +33989,143 @@ export interface operations {
             };
         };
     };
+    ReadHotShards: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["ShardLoads"];
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `backup_running`, `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `node_last`, `node_not_empty`, `node_takes_nothing`, `shard_indivisible`, `split_running`, `too_many_shards`, `weight_loses_copies` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `node_weight`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     ListLimits: {
         parameters: {
             query?: {
@@ -33901,7 +34155,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -34077,7 +34331,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -34226,7 +34480,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -34366,7 +34620,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -34524,7 +34778,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -34775,7 +35029,7 @@ export interface operations {
                     "application/json": components["schemas"]["NodePlacement"];
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -34802,7 +35056,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `node_unknown`, `not_found`, `shard_unknown` */
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
             404: {
                 headers: {
                     [name: string]: unknown;
@@ -34914,7 +35168,7 @@ export interface operations {
                     "application/json": components["schemas"]["NodePlacement"];
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -34941,7 +35195,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `node_unknown`, `not_found`, `shard_unknown` */
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
             404: {
                 headers: {
                     [name: string]: unknown;
@@ -35062,7 +35316,7 @@ export interface operations {
                     "application/json": components["schemas"]["NodePlacement"];
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -35089,7 +35343,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `node_unknown`, `not_found`, `shard_unknown` */
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
             404: {
                 headers: {
                     [name: string]: unknown;
@@ -35210,7 +35464,7 @@ export interface operations {
                     "application/json": components["schemas"]["NodePlacement"];
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -35237,7 +35491,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `node_unknown`, `not_found`, `shard_unknown` */
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
             404: {
                 headers: {
                     [name: string]: unknown;
@@ -35368,7 +35622,7 @@ export interface operations {
                     "application/json": components["schemas"]["NodePlacement"];
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -35395,7 +35649,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `node_unknown`, `not_found`, `shard_unknown` */
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
             404: {
                 headers: {
                     [name: string]: unknown;
@@ -35525,7 +35779,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -35673,7 +35927,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -35836,7 +36090,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -35986,7 +36240,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -36141,7 +36395,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -36288,7 +36542,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -36444,7 +36698,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -36584,7 +36838,7 @@ export interface operations {
                     "application/json": number;
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -36750,7 +37004,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -36884,7 +37138,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -37042,7 +37296,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -37180,7 +37434,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -37339,7 +37593,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -37513,7 +37767,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -37645,7 +37899,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -37786,7 +38040,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -37942,7 +38196,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -38098,7 +38352,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -38226,6 +38480,296 @@ export interface operations {
             };
         };
     };
+    ReadRegion: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LeaderRegion"];
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `backup_running`, `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `node_last`, `node_not_empty`, `node_takes_nothing`, `shard_indivisible`, `split_running`, `too_many_shards`, `weight_loses_copies` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `node_weight`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    PreferRegion: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /** @description What the zones of its nodes begin with, before the slash. None prefers no region. */
+                    region?: string | null;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["LeaderRegion"];
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `backup_running`, `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `node_last`, `node_not_empty`, `node_takes_nothing`, `request_expired`, `shard_indivisible`, `split_running`, `too_many_shards`, `weight_loses_copies` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `too_long` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `node_weight`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     Finalize: {
         parameters: {
             query?: never;
@@ -38255,7 +38799,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -38418,7 +38962,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -38540,7 +39084,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -38689,7 +39233,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -38837,7 +39381,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -38983,7 +39527,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -39109,7 +39653,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -39248,7 +39792,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -39396,7 +39940,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -39594,7 +40138,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -39743,7 +40287,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -39890,7 +40434,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -40155,7 +40699,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -40285,7 +40829,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -40435,7 +40979,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -40587,7 +41131,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -40710,7 +41254,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -40851,7 +41395,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -41014,7 +41558,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -41135,7 +41679,7 @@ export interface operations {
                     "application/json": components["schemas"]["ShardPlacement"];
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -41162,7 +41706,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `node_unknown`, `not_found`, `shard_unknown` */
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
             404: {
                 headers: {
                     [name: string]: unknown;
@@ -41281,7 +41825,7 @@ export interface operations {
                     "application/json": components["schemas"]["ShardPlacement"];
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -41308,7 +41852,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `node_unknown`, `not_found`, `shard_unknown` */
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
             404: {
                 headers: {
                     [name: string]: unknown;
@@ -41429,7 +41973,7 @@ export interface operations {
                     "application/json": components["schemas"]["ShardPlacement"];
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -41456,7 +42000,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `node_unknown`, `not_found`, `shard_unknown` */
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
             404: {
                 headers: {
                     [name: string]: unknown;
@@ -41588,7 +42132,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -41712,7 +42256,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -41831,6 +42375,293 @@ export interface operations {
             };
         };
     };
+    ReadSplit: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                shard: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SplitProgress"];
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `backup_running`, `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `node_last`, `node_not_empty`, `node_takes_nothing`, `shard_indivisible`, `split_running`, `too_many_shards`, `weight_loses_copies` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `node_weight`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    SplitShard: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                shard: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["SplitProgress"];
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `forbidden` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `node_unknown`, `not_found`, `region_unknown`, `shard_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `backup_running`, `blob_store_changed`, `cluster_not_finalized`, `drain_running`, `node_last`, `node_not_empty`, `node_takes_nothing`, `request_expired`, `shard_indivisible`, `split_running`, `too_many_shards`, `weight_loses_copies` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `too_long` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `node_weight`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     ListStorePorts: {
         parameters: {
             query?: never;
@@ -41849,7 +42680,7 @@ export interface operations {
                     "application/json": components["schemas"]["StorePorts"];
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -41983,7 +42814,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -42152,7 +42983,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -42318,7 +43149,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -42459,7 +43290,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -42626,7 +43457,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -42753,7 +43584,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -42887,7 +43718,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -43041,7 +43872,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -43197,7 +44028,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -43375,7 +44206,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -43597,7 +44428,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -43771,7 +44602,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -43944,7 +44775,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -44105,7 +44936,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -44254,7 +45085,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -44404,7 +45235,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -44551,7 +45382,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -44701,7 +45532,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -44851,7 +45682,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -45032,7 +45863,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -45227,7 +46058,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -45398,7 +46229,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -45587,7 +46418,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -45785,7 +46616,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -45956,7 +46787,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -46135,7 +46966,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -46313,7 +47144,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -46481,7 +47312,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -46611,7 +47442,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -46741,7 +47572,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -46872,7 +47703,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -47020,7 +47851,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -47152,7 +47983,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -47298,7 +48129,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -47435,7 +48266,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -47567,7 +48398,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -47708,7 +48539,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -47849,7 +48680,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -47992,7 +48823,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -48157,7 +48988,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -48301,7 +49132,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -48444,7 +49275,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -48577,7 +49408,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -48737,7 +49568,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -48891,7 +49722,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -49034,7 +49865,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -49167,7 +49998,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -49327,7 +50158,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -49481,7 +50312,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -49662,7 +50493,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -49830,7 +50661,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -49989,7 +50820,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -50195,7 +51026,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -50354,7 +51185,7 @@ export interface operations {
                     };
                 };
             };
-            /** @description `body_incomplete`, `body_unexpected`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -50476,7 +51307,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;
@@ -50642,7 +51473,7 @@ export interface operations {
                 };
                 content?: never;
             };
-            /** @description `body_incomplete`, `duplicate_parameter`, `malformed`, `malformed_query` */
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
             400: {
                 headers: {
                     [name: string]: unknown;

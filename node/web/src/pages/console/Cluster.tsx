@@ -4,6 +4,7 @@ import { useEffect } from 'preact/hooks';
 import { Choice } from '../../parts/Choice';
 import { Changes } from './Changes';
 import { cacheOf, Health, ledgerOf, sentenceOf, Totals } from './Health';
+import { Hot } from './Hot';
 import { Nodes } from './Nodes';
 import { isShardMeant, Shards } from './Shards';
 import { Copies, Store } from './Store';
@@ -66,6 +67,7 @@ const Board = ({ status: now }: { status: Status }) => {
           isWhole.value = true;
         }}
       />
+      <Hot />
     </div>
   );
 };

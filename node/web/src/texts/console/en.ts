@@ -142,6 +142,9 @@ export const en = {
   orphans: 'Led by nobody',
   showAll: (count: number) => `${count} more`,
   fewer: 'Fewer',
+  hotShards: 'Hot shards',
+  load: 'Requests and messages/s',
+  hotEntities: 'Hottest entities',
 
   changes: 'Changes',
   since: 'since this page was opened',

@@ -141,6 +141,9 @@ export const ko: Texts = {
   orphans: '리더 없는 샤드',
   showAll: (count) => `${count}개 더`,
   fewer: '접기',
+  hotShards: '부하가 높은 샤드',
+  load: '초당 요청과 메시지',
+  hotEntities: '부하가 높은 엔티티',
 
   changes: '변경 내역',
   since: '이 페이지를 연 뒤',
