@@ -7,12 +7,13 @@ import { useWatched } from './watched';
 import '../../style/jobs.css';
 
 const ROWS_MAX = 5;
+const PER_SECOND_MIN = 100; // Above what the nodes' own workers ask.
 
 const readHot = () => call('get', '/v1/operator/hot', { token: token.value ?? '', isPatient: false });
 
 export const Hot = () => {
   const [said, { value, error }] = [texts.value, useWatched('hot', readHot)];
-  const shards = value.value?.shards.filter((it) => it.hot.length).slice(0, ROWS_MAX);
+  const shards = value.value?.shards.filter((it) => it.per_second >= PER_SECOND_MIN).slice(0, ROWS_MAX);
   if (error.value || !shards?.length) return null;
   return (
     <section aria-labelledby="hot">
