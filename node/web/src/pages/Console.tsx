@@ -9,6 +9,7 @@ import { Frame, type Tab } from './console/Frame';
 import { lasting } from './console/format';
 import { Jobs } from './console/Jobs';
 import { Queue } from './console/Queue';
+import { Search } from './console/Search';
 import { Stores } from './console/Stores';
 import { leave, link, open, silentMs, status, token } from './console/session';
 import { texts } from './console/texts';
@@ -20,6 +21,7 @@ type Route = { tab: Tab; page: ComponentChildren };
 const ROUTES: Routes<Route> = {
   '/console/jobs': () => ({ tab: 'jobsPage', page: <Jobs /> }),
   '/console/jobs/:queue': ({ queue }) => ({ tab: 'jobsPage', page: <Queue key={queue} name={queue!} /> }),
+  '/console/search': () => ({ tab: 'searchPage', page: <Search /> }),
   '/console/stores': () => ({ tab: 'storesPage', page: <Stores /> }),
   '/console/videos/:video': ({ video }) => ({ tab: 'jobsPage', page: <Video key={video} id={video!} /> }),
 };

@@ -7,7 +7,13 @@ import { language, speak } from '../../texts';
 import { texts } from './texts';
 import '../../style/console.css';
 
-const TABS = { console: '/console', jobsPage: '/console/jobs', storesPage: '/console/stores', docs: '/docs' } as const;
+const TABS = {
+  console: '/console',
+  jobsPage: '/console/jobs',
+  storesPage: '/console/stores',
+  searchPage: '/console/search',
+  docs: '/docs',
+} as const;
 export type Tab = keyof typeof TABS;
 type Props = { here: Tab; aside?: ComponentChildren; children: ComponentChildren };
 
