@@ -57,6 +57,8 @@ const ResetPassword = later(async () => (await security()).ResetPassword);
 
 const Chat = later(async () => (await import('./chat/Chat')).Chat, <Ghosts />);
 
+const SearchPage = later(async () => (await import('./search/Page')).SearchPage, <Ghosts />);
+
 const moderation = () => import('./moderation/pages');
 const About = later(async () => (await moderation()).About, <Ghosts />);
 const Join = later(async () => (await moderation()).Join, <Ghosts />);
@@ -64,6 +66,8 @@ const Queue = later(async () => (await moderation()).Queue, <Ghosts />);
 const Accounts = later(async () => (await moderation()).Accounts, <Ghosts />);
 const Invitations = later(async () => (await moderation()).Invitations, <Ghosts />);
 const Log = later(async () => (await moderation()).Log, <Ghosts />);
+
+const SEQ = /^[1-9]\d{0,14}$/;
 
 const FOR_ALL: Routes<ComponentChildren> = {
   '/login': () => <Enter />,
@@ -85,8 +89,11 @@ const FOR_ACCOUNTS: Routes<ComponentChildren> = {
   '/chat/:id': ({ id }) => <Chat pane="messages" id={id!} />,
   '/chat/:id/details': ({ id }) => <Chat pane="details" id={id!} />,
   '/chat/:id/pins': ({ id }) => <Chat pane="pins" id={id!} />,
+  '/chat/:id/search': ({ id }) => <Chat pane="search" id={id!} />,
+  '/chat/:id/messages/:seq': ({ id, seq }) =>
+    SEQ.test(seq!) ? <Chat pane="messages" id={id!} sought={Number(seq)} /> : null,
   '/chat/:id/threads/:seq': ({ id, seq }) =>
-    /^[1-9]\d{0,14}$/.test(seq!) ? <Chat pane="messages" id={id!} thread={Number(seq)} /> : null,
+    SEQ.test(seq!) ? <Chat pane="messages" id={id!} thread={Number(seq)} /> : null,
   '/people': () => <People />,
   '/people/requests': () => <Requests />,
   '/lists': () => <Lists />,
@@ -119,6 +126,7 @@ const FOR_ACCOUNTS: Routes<ComponentChildren> = {
 };
 /** Pages that visitors read without an account. They show an account more, so they wait until that is known. */
 const PUBLIC: Routes<ComponentChildren> = {
+  '/search': () => <SearchPage key={place.value.entry} />,
   '/tags/:tag': ({ tag }) => <Tag key={tag} tag={tag!} />,
   '/u/:handle': ({ handle }) => <Profile key={handle} handle={handle!.toLowerCase()} />,
   '/u/:handle/:post': ({ handle, post }) => <PostPage key={post} handle={handle!.toLowerCase()} post={post!} />,

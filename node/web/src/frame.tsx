@@ -12,7 +12,7 @@ import { siteName } from './siteName';
 import { me } from './state';
 import { texts } from './texts';
 
-/** The site's name. On phones it also leads to the settings, for which the bottom bar has no room. */
+/** The site's name. On phones it also leads to search and the settings, for which the bottom bar has no room. */
 export const Top = () => (
   <header class="top">
     <a class="name" href="/">
@@ -20,6 +20,9 @@ export const Top = () => (
       <span>{siteName}</span>
     </a>
     <Connection />
+    <a class="plain narrow-only" href="/search" aria-label={texts.value.search}>
+      <Icon name="search" />
+    </a>
     {me.value && (
       <a class="plain narrow-only" href="/settings" aria-label={texts.value.settings}>
         <Icon name="settings" />
@@ -50,6 +53,7 @@ export const Rail = () => {
   const items: Item[] = account
     ? [
         ['/', 'home', said.home],
+        ['/search', 'search', said.search, 'wide-only'],
         ['/notifications', 'bell', said.notifications],
         ['/chat', 'chat', said.chat],
         ['/people', 'people', said.people],
@@ -59,6 +63,7 @@ export const Rail = () => {
       ]
     : [
         ['/', 'home', said.home],
+        ['/search', 'search', said.search, 'wide-only'],
         ['/login', 'enter', said.logIn],
         ['/settings', 'settings', said.settings],
       ];

@@ -30,9 +30,14 @@ export const Bubble = ({ message, history, isNamed, receipt, chosen }: Props) =>
   const { seq, author, state, mentions, sent_at, edited_at } = message;
   const user = me.value?.user;
   const isOwn = author?.user === user;
+  const isSought = seq === history.sought;
   const isMention = mentions.some((it) => it.user === user);
   return (
-    <li class={isOwn ? 'chat-message is-own' : 'chat-message'} data-seq={seq}>
+    <li
+      class={`chat-message ${isOwn ? 'is-own' : ''} ${isSought ? 'is-sought' : ''}`}
+      data-seq={seq}
+      aria-current={isSought || undefined}
+    >
       {author &&
         (isNamed && !isOwn ? (
           <p class="author">

@@ -15,10 +15,11 @@ import { New } from './New';
 import { Pins } from './Pins';
 import { Head } from './parts';
 import { hasRole } from './rules';
+import { Search } from './Search';
 import { texts } from './texts';
 import '../style/chat.css';
 
-type OpenProps = { pane: 'messages' | 'details' | 'pins'; id: string; thread?: number };
+type OpenProps = { pane: 'messages' | 'details' | 'pins' | 'search'; id: string; thread?: number; sought?: number };
 
 export const Chat = (props: { pane: 'none' | 'new' | 'channels' } | OpenProps) => (
   <div class={props.pane === 'none' ? 'chat' : 'chat has-pane'}>
@@ -37,7 +38,7 @@ const NoneOpen = () => {
   return conversations().listed.value.length > 0 && <Empty title={texts.value.choose} />;
 };
 
-const Open = ({ pane, id, thread }: OpenProps) => {
+const Open = ({ pane, id, thread, sought }: OpenProps) => {
   const all = conversations();
   const conversation = all.known.value.get(id);
   const refresh = () => all.refresh(id);
@@ -46,7 +47,15 @@ const Open = ({ pane, id, thread }: OpenProps) => {
     if (!hasRole(conversation, 'member')) return <Join conversation={conversation} />;
     if (pane === 'details') return <Details conversation={conversation} />;
     if (pane === 'pins') return <Pins conversation={conversation} />;
-    return <Messages key={thread} conversation={conversation} thread={thread ?? null} />;
+    if (pane === 'search') return <Search conversation={conversation} />;
+    return (
+      <Messages
+        key={`${thread} ${sought}`}
+        conversation={conversation}
+        thread={thread ?? null}
+        sought={sought ?? null}
+      />
+    );
   }
   const waiting = all.problem.value ? <Problem error={all.problem.value} onRetry={refresh} /> : <Ghosts />;
   return (

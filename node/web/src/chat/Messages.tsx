@@ -25,10 +25,10 @@ import type { Conversation, Message } from './types';
 
 type Props = { conversation: Conversation; thread: number | null };
 
-/** An open conversation, or one of its threads. */
-export const Messages = ({ conversation, thread }: Props) => {
+/** An open conversation, or one of its threads. `sought`: the message that a search has led to. */
+export const Messages = ({ conversation, thread, sought }: Props & { sought: number | null }) => {
   const id = conversation.conversation;
-  const history = useMemo(() => new History(id, thread), []);
+  const history = useMemo(() => new History(id, thread, sought), []);
   useLayoutEffect(() => history.open(), []);
   const [messages, from] = [history.messages.value, history.from.value];
   const { others, typing } = useActivity(conversation);
@@ -43,6 +43,7 @@ export const Messages = ({ conversation, thread }: Props) => {
     <>
       <Top conversation={conversation} thread={thread} />
       <Problem error={history.problem.value ?? error} onRetry={history.refresh} />
+      {from !== null && <OutOfReach history={history} />}
       <div
         class="chat-history"
         ref={scroll.element}
@@ -95,6 +96,9 @@ const Top = ({ conversation, thread }: Props) => {
       emblem={<Emblem of={conversation} presence={presence} />}
       note={noteOf(conversation, presence)}
     >
+      <a class="plain tool" href={`/chat/${id}/search`} aria-label={said.search} title={said.search}>
+        <Icon name="search" />
+      </a>
       <a class="plain tool" href={`/chat/${id}/pins`} aria-label={said.pins} title={said.pins}>
         <Icon name="pin" />
       </a>
@@ -102,6 +106,19 @@ const Top = ({ conversation, thread }: Props) => {
         <Icon name="details" />
       </a>
     </Head>
+  );
+};
+
+/** Shows a sought message by itself, where the list does not go back as far. */
+const OutOfReach = ({ history: { sought, from, known } }: { history: History }) => {
+  const message = sought && sought < from.value! ? known.value.get(sought) : null;
+  if (!message) return null;
+  return (
+    <div class="chat-sought" role="note" tabIndex={0}>
+      <p class="hint">{texts.value.tooFarBack}</p>
+      <b dir="auto">{nameOf(message.author)}</b> <time dateTime={message.sent_at}>{date(message.sent_at)}</time>
+      <p dir="auto">{excerptOf(message)}</p>
+    </div>
   );
 };
 

@@ -1,8 +1,8 @@
 import { following } from '../following';
-import { Search } from '../pages/People';
 import { Icon } from '../parts/Icon';
 import { PersonRow } from '../parts/Person';
 import { personOf } from '../people';
+import { Finder } from '../people/Finder';
 import { me } from '../state';
 import { texts as common } from '../texts';
 
@@ -16,7 +16,7 @@ type Props = {
   onPick: (user: string) => void;
 };
 
-/** Picks users: by handle, or among those whom one follows. */
+/** Picks users: by handle or name, or among those whom one follows. */
 export const Picker = ({ action, picked, onPick }: Props) => {
   const suggested = following.value?.slice(0, SUGGESTED_MAX) ?? [];
   const found = picked?.filter((it) => !suggested.includes(it)) ?? [];
@@ -45,7 +45,7 @@ export const Picker = ({ action, picked, onPick }: Props) => {
   };
   return (
     <div class="picker">
-      <Search row={row} />
+      <Finder row={row} />
       {[...found, ...suggested].map(row)}
     </div>
   );

@@ -8,6 +8,8 @@ import type { ChatEvent, Message } from './types';
 const PAGE_MESSAGES = 50;
 /** Most pages that are read at once, and that stay while one reads along at the end. */
 const KEPT_PAGES = 4;
+/** Most pages that are read to reach a search result: the list has no gaps, and all of it is in the page. */
+const SOUGHT_PAGES_MAX = 20;
 const AGAIN_AFTER_MS = 2_000;
 
 export class History {
@@ -31,6 +33,8 @@ export class History {
   constructor(
     readonly id: string,
     readonly thread: number | null,
+    /** The message at which it opens, if that is within reach. */
+    readonly sought: number | null,
   ) {}
 
   /** Reads and follows it until the returned function is called. */
@@ -50,13 +54,16 @@ export class History {
     };
   }
 
-  /** Reads the latest messages: at first back to the first unread one, later all that are shown. */
+  /** Reads the latest messages: at first back to the first unread or the sought one, later all that are shown. */
   readonly refresh = () =>
     this.enqueue(async () => {
       const read = conversations().known.value.get(this.id)?.counts?.read ?? 0;
       const wantedFrom = this.from.value ?? read + 1;
       let from = await this.readPage(null);
       for (let pages = 1; from > wantedFrom && pages < KEPT_PAGES; pages++) from = await this.readPage(from);
+      const { sought } = this;
+      if (sought && from - sought > SOUGHT_PAGES_MAX * PAGE_MESSAGES) await this.readOne(sought);
+      else while (sought && from > sought) from = await this.readPage(from);
       if (this.thread) await this.readOne(this.thread);
       this.from.value = from;
     });

@@ -1,4 +1,5 @@
 // Rules of chat that need no browser: merging by version, unread counts, roles, mentions.
+import { isImeKey } from '../parts/ime';
 import type { ChatEvent, Conversation, Message, Role } from './types';
 
 type Maybe<Value> = Value | null | undefined;
@@ -89,9 +90,5 @@ export function memberActions(own: Role, role: Role): MemberAction[] {
 /** The beginning of the handle that a text ends with, behind its `@`. */
 export const begunMention = (text: string) => /(?<![\w@#/&])@(\w{0,30})$/.exec(text)?.[1]?.toLowerCase() ?? null;
 
-/** Safari ends a composition before it tells of the key that did so, which then has this code. */
-const IME_KEY_CODE = 229;
-
 /** Whether a key sends: Enter, unless it breaks the line or confirms a syllable of an input method. */
-export const isSendKey = ({ key, shiftKey, isComposing, keyCode }: KeyboardEvent) =>
-  key === 'Enter' && !shiftKey && !isComposing && keyCode !== IME_KEY_CODE;
+export const isSendKey = (event: KeyboardEvent) => event.key === 'Enter' && !event.shiftKey && !isImeKey(event);

@@ -8,8 +8,8 @@ const END_PIXELS = 48;
 const TOP_PIXELS = 400;
 
 /**
- * Scrolls a list of messages. It opens at the first unread one, follows new ones while it is at its end, and otherwise
- * keeps what one reads in place. `onSeen` gets the last message on the screen, only while the page is visible.
+ * Scrolls a list of messages. It opens at the sought or the first unread one, follows new ones while it is at its end,
+ * and otherwise keeps what one reads in place. `onSeen` gets the last message on the screen, only while the page is visible.
  */
 export function useScroll(history: History, onSeen: (seq: number) => void) {
   const element = useRef<HTMLDivElement>(null);
@@ -23,11 +23,13 @@ export function useScroll(history: History, onSeen: (seq: number) => void) {
     if (!list || history.from.peek() === null) return;
     const end = list.scrollHeight - list.clientHeight;
     const unread = state.isOpened ? null : list.querySelector<HTMLElement>('.divider.new');
+    const sought = state.isOpened ? null : list.querySelector<HTMLElement>('.is-sought');
     state.isOpened = true;
     // A list that shrinks moves up too, but only as far as its end.
     const hasMovedUp = list.scrollTop < Math.min(state.top, end) - 1;
     const shift = state.anchor?.isConnected ? state.anchor.offsetTop - state.anchorTop : 0;
-    if (unread) list.scrollTop = unread.offsetTop;
+    if (sought) list.scrollTop = sought.offsetTop - list.clientHeight / 3;
+    else if (unread) list.scrollTop = unread.offsetTop;
     else if (isAtEnd.peek() && !hasMovedUp) list.scrollTop = end;
     else if (shift) list.scrollTop += shift;
     const hasMovedDown = list.scrollTop > state.top;

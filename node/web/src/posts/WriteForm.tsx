@@ -10,7 +10,7 @@ import { useWork } from '../parts/work';
 import { ChooseButton } from '../pictures/ChooseButton';
 import { me } from '../state';
 import { texts } from '../texts';
-import { useMentions } from './Mentions';
+import { useCompletion } from './Completion';
 import { isWhole, NEW_POLL, PollFields } from './PollFields';
 import { PICTURES_MAX, PictureFields, usePictures } from './PictureFields';
 import { QuotedText } from './Quoted';
@@ -62,7 +62,7 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
     if (isOpen) field.current?.focus();
   }, []);
   const { isOver, hasMore, add, handlers } = usePictures(writing);
-  const mentions = useMentions(field, (text) => change({ body: text }), comment?.people);
+  const completion = useCompletion(field, (text) => change({ body: text }), comment?.people);
   const hint = hasMore ? said.picturesFull(PICTURES_MAX) : hintFor(written, comment);
 
   const send = () =>
@@ -106,18 +106,18 @@ export const WriteForm = ({ writing, isOpen, onSent, comment }: Props) => {
           placeholder={poll ? said.askSomething : comment ? said.writeComment : said.whatIsNew}
           onInput={(event) => {
             change({ body: event.currentTarget.value });
-            mentions.update();
+            completion.onInput();
           }}
-          onKeyUp={mentions.update}
-          onClick={mentions.update}
+          {...completion.attributes}
           onKeyDown={(event) => {
             if (event.key === 'Enter' && (event.ctrlKey || event.metaKey) && isReady) void send();
+            else completion.onKeyDown(event);
           }}
           onFocus={() => {
             isBegun.value = true;
           }}
         />
-        {body !== '' && mentions.list}
+        {body !== '' && completion.list}
         {pictures.length > 0 && <PictureFields pictures={pictures} onChange={(it) => change({ pictures: it })} />}
         {poll && <PollFields poll={poll} onChange={(it) => change({ poll: it })} />}
         {quote && (

@@ -1,6 +1,9 @@
 // Rules of posts and threads that need no browser.
 type Named = { user: string; handle: string; display_name?: string | null | undefined };
 
+/** The mention or hashtag that is being typed at the end of a text, with its sign. Names may be in any script. */
+export const begunName = (text: string) => /(?<![\w@#/&=])[@#][\p{L}\p{N}\p{M}_]{0,60}$/u.exec(text)?.[0] ?? null;
+
 /** The people whose handle, or a word of whose name, begins with what follows an `@`. An exact handle comes first. */
 export function fitting<Person extends Named>(people: readonly Person[], begun: string) {
   const wordsOf = (it: Person) => [it.handle, ...(it.display_name?.toLowerCase().split(/\s+/) ?? [])];

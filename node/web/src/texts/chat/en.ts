@@ -52,6 +52,8 @@ export const en = {
   // Messages.
   messages: 'Messages',
   noMessages: 'No messages yet',
+  search: 'Search this conversation',
+  tooFarBack: 'This message is too far back to open the conversation there.',
   earlier: 'Earlier messages',
   newMessages: 'New messages',
   toLatest: 'Go to the latest',

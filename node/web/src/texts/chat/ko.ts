@@ -46,6 +46,8 @@ export const ko: Texts = {
 
   messages: '메시지 목록',
   noMessages: '아직 메시지가 없어요',
+  search: '이 대화에서 검색',
+  tooFarBack: '너무 오래된 메시지라 그 위치로 이동할 수 없어요.',
   earlier: '이전 메시지',
   newMessages: '새 메시지',
   toLatest: '최근 메시지로',

@@ -1,0 +1,107 @@
+// One result of a search, by its kind.
+import type { ComponentChildren } from 'preact';
+import { conversations } from '../chat/conversations';
+import { Face } from '../parts/Face';
+import { Icon } from '../parts/Icon';
+import { Name } from '../parts/Name';
+import { PersonRow } from '../parts/Person';
+import { addressOf as fileAddress } from '../pictures/address';
+import { addressOf } from '../posts/address';
+import { breaksAnywhere } from '../posts/Body';
+import { ReadBy } from '../posts/PostCard';
+import { PictureCount } from '../posts/Quoted';
+import { ago, texts as common, size } from '../texts';
+import { contained } from '../userText';
+import { behind, type Result, type Snippet } from './rules';
+
+export const keyOf = ({ kind, post, person, tag, file, message, conversation }: Result) =>
+  `${kind} ${post?.post ?? person?.user ?? tag ?? file?.file ?? `${conversation} ${message?.seq}`}`;
+
+export const Hit = ({ result: { snippet, post, person, tag, file, message, conversation } }: { result: Result }) => {
+  if (post) {
+    return (
+      <Row href={addressOf(post)} emblem={<Face user={post.author} handle={post.handle} />}>
+        <Heading at={post.created_at} note={post.reply_to && common.value.comment}>
+          <Name {...post} /> <ReadBy post={post} />
+        </Heading>
+        {post.warning && (
+          <small class="by hint">
+            <Icon name="warning" />
+            {common.value.warningName}
+          </small>
+        )}
+        {/* Of a post with a content warning, the server's snippet has only that. */}
+        <Marked snippet={snippet} />
+        {!post.warning && <PictureCount post={post} />}
+      </Row>
+    );
+  }
+  if (person) {
+    const names = [person.display_name, person.handle].filter(Boolean).join('\n');
+    return (
+      <>
+        <PersonRow person={person} />
+        {person.about && <Marked snippet={behind(`${names}\n`, snippet)} />}
+      </>
+    );
+  }
+  if (tag) {
+    return (
+      <Row href={`/tags/${encodeURIComponent(tag)}`} emblem={<Icon name="channel" />}>
+        <Marked snippet={[{ text: '#', is_match: false }, ...snippet]} />
+      </Row>
+    );
+  }
+  if (file) {
+    const isPicture = file.state === 'ready' && !file.is_video;
+    const link = isPicture
+      ? { href: fileAddress(file.owner, file.file, 'original'), target: '_blank' }
+      : { href: '/settings/files' };
+    return (
+      <Row {...link} emblem={<Icon name={file.is_video ? 'video' : 'picture'} />}>
+        <Marked snippet={snippet} />
+        <small class="hint">
+          {size(file.bytes)} · {ago(file.created_at)}
+        </small>
+      </Row>
+    );
+  }
+  if (!message || !conversation) return null;
+  const { author, seq, sent_at } = message;
+  const known = conversations().known.value.get(conversation);
+  const peer = known?.peer?.user === author?.user ? null : known?.peer;
+  return (
+    <Row href={`/chat/${conversation}/messages/${seq}`} emblem={author ? <Face {...author} /> : <Icon name="chat" />}>
+      <Heading at={sent_at} note={known?.name ?? peer?.display_name ?? peer?.handle ?? common.value.chat}>
+        {author && <Name {...author} />}
+      </Heading>
+      <Marked snippet={snippet} />
+    </Row>
+  );
+};
+
+type RowProps = { href: string; target?: string; emblem: ComponentChildren; children: ComponentChildren };
+
+/** All of a result is a link, so its text has none. */
+const Row = ({ emblem, children, ...link }: RowProps) => (
+  <a class="hit" {...link}>
+    {emblem}
+    <div>{children}</div>
+  </a>
+);
+
+type HeadingProps = { at: string; note: string | null | undefined; children: ComponentChildren };
+
+const Heading = ({ at, note, children }: HeadingProps) => (
+  <div class="hit-heading">
+    <b>{children}</b>
+    {note && <small dir="auto">{note}</small>}
+    <time dateTime={at}>{ago(at)}</time>
+  </div>
+);
+
+const Marked = ({ snippet }: { snippet: Snippet }) => (
+  <p class="snippet" dir="auto" style={snippet.some((it) => breaksAnywhere(it.text)) ? { wordBreak: 'normal' } : {}}>
+    {snippet.map(({ text, is_match }, at) => (is_match ? <mark key={at}>{contained(text)}</mark> : text))}
+  </p>
+);

@@ -1,0 +1,53 @@
+import { Empty } from '../parts/Empty';
+import { me } from '../state';
+import { texts as common, short } from '../texts';
+import { useTitle } from '../title';
+import { Box } from './Box';
+import { Results } from './Results';
+import { countOf, PRIVATE_TABS, queryString, TABS, type Tab } from './rules';
+import { texts } from './texts';
+import { type Searching, useSearch } from './useSearch';
+
+/** Searches all that the reader may see. */
+export const SearchPage = () => {
+  const search = useSearch();
+  const { q } = search.query;
+  const title = common.value.search;
+  useTitle(q.trim() ? `${q} · ${title}` : title);
+  return (
+    <>
+      <h1 class="title">{title}</h1>
+      <Box search={search} />
+      {q.trim() ? (
+        <Tabs search={search} />
+      ) : (
+        <Empty title={texts.value.invitation}>
+          <p>{texts.value.syntax}</p>
+        </Empty>
+      )}
+      {q.trim() && <Results search={search} />}
+    </>
+  );
+};
+
+const Tabs = ({ search: { query, found, choose } }: { search: Searching }) => (
+  <nav class="tabs search-tabs" aria-label={texts.value.kinds}>
+    {(Object.keys(TABS) as Tab[])
+      .filter((tab) => me.value || !PRIVATE_TABS.includes(tab))
+      .map((tab) => (
+        <a
+          key={tab}
+          href={`/search${queryString({ ...query, tab })}`}
+          aria-current={tab === query.tab ? 'page' : undefined}
+          onClick={(event) => {
+            if (event.ctrlKey || event.metaKey) return;
+            event.preventDefault();
+            choose({ tab });
+          }}
+        >
+          {texts.value.tabs[tab]}{' '}
+          {found?.facets && <small class="count">{short(countOf(tab, found.facets.kinds))}</small>}
+        </a>
+      ))}
+  </nav>
+);
