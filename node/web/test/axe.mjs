@@ -2,7 +2,7 @@
 //
 //   node test/axe.mjs URL [FOLDER]      with a folder, it puts a picture of each page there
 //
-// The server has the people of `roost dev --demo`.
+// The server has the people of `roost dev --demo`. With ROOST_TEST_OPERATOR_TOKEN it also opens the console.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { enter, launch, moduleAt, request } from './browser.mjs';
@@ -10,6 +10,8 @@ import { enter, launch, moduleAt, request } from './browser.mjs';
 const [base, folder] = process.argv.slice(2);
 const only = process.env.ROOST_PAGES?.split(',');
 const WIDTHS = [390, 768, 1_280];
+/** For suggestions and results, which have no placeholder while they load. */
+const SEARCH_MS = 500;
 const GUEST = {
   welcome: '/',
   login: '/login',
@@ -18,6 +20,7 @@ const GUEST = {
   reset: '/reset-code',
   'profile-guest': '/u/ben',
   'log-in-first': '/people',
+  'search-guest': '/search?q=birds',
   'settings-guest': '/settings',
 };
 const MEMBER = {
@@ -29,6 +32,10 @@ const MEMBER = {
   'chat-new': '/chat/new',
   'chat-channels': '/chat/channels',
   'chat-unknown': '/chat/nothing',
+  search: '/search',
+  'search-results': '/search?q=b&typing=1',
+  'search-people': '/search?q=ben&tab=people',
+  'search-nothing': '/search?q=qqqqzzzz',
   people: '/people',
   requests: '/people/requests',
   followers: '/u/ben/followers',
@@ -59,13 +66,13 @@ const axe = readFileSync(moduleAt('axe-core/axe.min.js'), 'utf8');
 const browser = await launch(600);
 let found = 0;
 
-/** Things to press that are smaller than a finger, other than words in a text. */
+/** Things to press that are smaller than a finger, other than words in a text and the header of the console. */
 const small = () =>
   [...document.querySelectorAll('a, button, input')]
     .filter((it) => {
       // All of a notification is its link.
       const { width, height } = (it.closest(it.matches('a') ? '.notice' : 'label') ?? it).getBoundingClientRect();
-      const isInText = it.closest('p, .made, .what') || it.classList.contains('jump');
+      const isInText = it.closest('p, .made, .what, .desk-top') || it.classList.contains('jump');
       return width > 0 && !isInText && (height < 43.5 || width < 43.5);
     })
     .map((it) => it.outerHTML.slice(0, 120));
@@ -108,6 +115,9 @@ async function chatPages(ann) {
   return [
     ['chat-direct', `/chat/${direct}`],
     ['chat-pins', `/chat/${id}/pins`],
+    ['chat-search', `/chat/${id}/search?q=river`],
+    ['chat-sought', `/chat/${id}/messages/2`],
+    ['search-messages', '/search?q=river&tab=messages'],
     ['chat-invitation', `/chat/${invitation}`],
     ['chat-messages', `/chat/${id}`],
     ['chat-actions', `/chat/${id}`, '.is-own [aria-haspopup]'],
@@ -137,6 +147,7 @@ async function threadPages(ann) {
   const address = `/u/ann/${posts[0]}`;
   return [
     ['thread', address, '.replies .replies .replies .replies .comment'],
+    ['search-suggestions', '/search?q=%40&typing=1', '[role=combobox]'],
     ['history', address, '.times button'],
     ['likes', `${address}/likes`],
     ['unavailable', `/u/ben/${posts[0]}`],
@@ -168,6 +179,7 @@ async function tour(pages, isMember) {
       await page.waitForSelector('.state.live', { state: 'attached' });
       await page.waitForSelector('.ghosts', { state: 'detached' });
       if (button) await page.click(button);
+      if (name.includes('search')) await page.waitForTimeout(SEARCH_MS);
       for (const width of WIDTHS) {
         await page.setViewportSize({ width, height: width === 390 ? 844 : 900 });
         await page.waitForTimeout(150);
@@ -178,6 +190,23 @@ async function tour(pages, isMember) {
   await context.close();
 }
 
+/** Looks at the console's page of search. */
+async function tourConsole(token) {
+  const page = await browser.newPage({ locale: process.env.ROOST_LOCALE ?? 'en-GB' });
+  await page.goto(`${base}/console/search`);
+  await page.fill('#token', token);
+  await page.press('#token', 'Enter');
+  await page.waitForSelector('[data-node]');
+  for (const theme of ['light', 'dark']) {
+    await page.emulateMedia({ colorScheme: theme });
+    for (const width of WIDTHS) {
+      await page.setViewportSize({ width, height: 900 });
+      await look(page, 'console-search', theme, width);
+    }
+  }
+}
+
+if (process.env.ROOST_TEST_OPERATOR_TOKEN) await tourConsole(process.env.ROOST_TEST_OPERATOR_TOKEN);
 await tour(GUEST, false);
 await tour(MEMBER, true);
 await browser.close();

@@ -21,6 +21,7 @@ const { labelOf, marksOf } = await load('posts/markup.ts');
 const { contained, isolated } = await load('userText.ts');
 const posts = await load('posts/rules.ts');
 const chat = await load('chat/rules.ts');
+const search = await load('search/rules.ts');
 const { blocksOf } = await load('chat/format.ts');
 const { LiveList } = await load('list.ts');
 
@@ -360,6 +361,23 @@ test('a mention suggests each person once, by handle or name, and the exact hand
     ['cho'],
     [],
   ]);
+});
+
+test('a mention or hashtag is completed in any script, but not within an address', () => {
+  const cases = ['hi @', '@김ㅁ', 'a #두루', 'a@b', 'x.org/#top', '#tea '];
+  assert.deepEqual(cases.map(posts.begunName), ['@', '@김ㅁ', '#두루', null, null, null]);
+});
+
+test('a search outlives its address, which may have anything in it', () => {
+  const query = { q: '#차 & "tea"', tab: 'people', sort: 'oldest', isTyping: true };
+  assert.deepEqual(search.queryIn(search.queryString(query)), query);
+  assert.equal(search.queryString(search.queryIn('?tab=constructor&sort=x&typing')), '');
+});
+
+test('a snippet loses its heading, also across marks, unless it was cut', () => {
+  const parts = (...texts) => texts.map((text, at) => ({ text, is_match: at % 2 === 1 }));
+  assert.deepEqual(search.behind('Ann\nann\n', parts('Ann\n', 'ann', '\nlikes ', 'ann')), parts('likes ', 'ann'));
+  assert.deepEqual(search.behind('ann\n', parts('…likes ', 'tea')), parts('…likes ', 'tea'));
 });
 
 test('a choice of a poll may not repeat another one', () => {
