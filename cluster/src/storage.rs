@@ -83,6 +83,14 @@ pub fn entity_prefix(address: &Address) -> Vec<u8> {
     prefix
 }
 
+/// Splits a key into slot, kind, the entity's key, and the rest. None for a row of the executor.
+pub fn entity_of(key: &[u8]) -> Option<(Slot, u16, &[u8], &[u8])> {
+    let (prefix, rest) = key.split_at_checked(ENTITY_PREFIX_BYTES)?;
+    let (slot, (kind, length)) = <(u16, (u16, u8))>::from_bytes(prefix)?;
+    let (entity, rest) = rest.split_at_checked(length.into())?;
+    (kind != EXECUTOR).then_some((Slot(slot), kind, entity, rest))
+}
+
 /// Key of an entity's head.
 pub fn head(address: &Address) -> Bytes {
     let mut key = entity_prefix(address);

@@ -262,6 +262,7 @@ impl World {
                     requests.iter().map(|it| self.answer(&it.to, caller, it.tag, &it.body));
                 Done::Reached(answers.map(Some).collect())
             }
+            Step::AskView(..) => Done::Viewed(None),
             Step::Call(Request { to, tag, body }) => {
                 Done::Outcome(self.run(&to, caller, tag, &body))
             }

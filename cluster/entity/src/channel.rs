@@ -9,8 +9,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::value::{RawValue, to_raw_value};
 
 use crate::kind::{Form, Kind, Stream};
+use crate::names::folder_name;
 use crate::operation::{Operating, Stop};
-use crate::registry::folder_name;
 use crate::{Address, Caller, Data, Id, Key};
 
 /// A stream that clients follow.

@@ -9,7 +9,8 @@ use schemars::{Schema, SchemaGenerator};
 use serde_json::Value;
 
 use crate::kind::Form;
-use crate::registry::{Family, Outcome, Show, show, type_name};
+use crate::names::type_name;
+use crate::registry::{Family, Outcome, Show, show};
 use crate::{Data, Key, Refusal, Release};
 
 /// A type that is stored or sent by itself.

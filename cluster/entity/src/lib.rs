@@ -17,6 +17,7 @@
 //! | [`header`]       | header of records, envelopes and snapshots                                                  |
 //! | [`transaction`]  | one run of a handler, type-erased: reads, effects, limits                                   |
 //! | [`registry`]     | registry of kinds, type-erased for the executor                                             |
+//! | `names`          | names of types                                                                              |
 //! | `layout`         | data layouts, for golden files; only with the feature `simulated`                           |
 //! | [`operation`]    | operations: requests from outside over many entities, run again until all answers are there |
 //! | [`gather`]       | mergeable commands, such as counted visits                                                  |
@@ -24,6 +25,7 @@
 //! | [`route`]        | HTTP routes: method, path, schema                                                           |
 //! | [`channel`]      | channels: streams that clients subscribe to                                                 |
 //! | [`mod@event`]    | events that services publish, and subscriptions to them                                     |
+//! | [`search`]       | searchable rows, and their documents                                                        |
 //! | [`setting`]      | settings of services                                                                        |
 //! | [`service`]      | service definition: entities, routes, channels, settings                                    |
 
@@ -45,11 +47,13 @@ pub mod kind;
 #[cfg(feature = "simulated")]
 pub mod layout;
 pub mod limits;
+mod names;
 pub mod operation;
 pub mod refusal;
 pub mod registry;
 pub mod reply;
 pub mod route;
+pub mod search;
 pub mod service;
 pub mod setting;
 pub mod time;

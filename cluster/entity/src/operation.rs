@@ -73,6 +73,8 @@ pub enum Step {
     AskRecent(Vec<Request>),
     /// Answers to queries, as far as there are some soon.
     AskReachable(Vec<Request>),
+    /// The answer of a view of the node, such as the search index: its name, and the encoded question.
+    AskView(&'static str, Bytes),
     /// The outcome of a command.
     Call(Request),
     /// A salted hash of a password.
@@ -101,6 +103,8 @@ pub enum Done {
     Answers(Vec<Outcome>),
     /// Of [`Step::AskReachable`].
     Reached(Vec<Option<Outcome>>),
+    /// Of [`Step::AskView`]; none if the view has not answered.
+    Viewed(Option<Bytes>),
     /// Of [`Step::Call`].
     Outcome(Outcome),
     /// Of [`Step::HashPassword`].
@@ -316,6 +320,22 @@ impl<'a> Operating<'a> {
             unreachable!("{MISPLACED}")
         };
         Ok(answers)
+    }
+
+    /// Asks a view of the node. None if it is not there, is overloaded, or answers with no bytes. `question` runs once.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`]
+    pub fn ask_view<Q: Data, A: Data>(
+        &mut self,
+        view: &'static str,
+        question: impl FnOnce() -> Q,
+    ) -> Result<Option<A>, Stop> {
+        let step = || Step::AskView(view, question().encoded(Release::NEWEST));
+        let Done::Viewed(answer) = self.step(step)? else { unreachable!("{MISPLACED}") };
+        let answer = answer.as_ref().filter(|it| !it.is_empty());
+        Ok(answer.map(|it| A::decode(it).expect("encoded by this program")))
     }
 
     /// Sends a command to one entity. A retry of the whole request does not repeat its effect.

@@ -11,6 +11,8 @@ use crate::kind::{Answer, Command, Durability, Entity, Form, Handle, Kind, Query
 #[cfg(feature = "simulated")]
 use crate::layout::{Layout, Layouts};
 use crate::limits::{ANSWER_BYTES_MAX, HEAD_BYTES_MAX, REPLY_BYTES_MAX};
+use crate::names::type_name;
+use crate::search::Searchable;
 use crate::setting::Settings;
 use crate::transaction::{Effects, Halt, Limit, Scope, Transaction, Want};
 use crate::{Context, Data, DataError, Key, Problem, Refusal, Release};
@@ -21,6 +23,8 @@ pub struct Registry {
     kinds: BTreeMap<u16, Family>,
     /// What entities publish and receive.
     pub events: Events,
+    /// What search finds.
+    pub searchables: Vec<Searchable>,
     /// What an operator changed.
     pub settings: Settings,
 }
@@ -473,20 +477,6 @@ fn entry<R: Data + Form, Reply: Data + Form, Error: Refusal>(tag: u16, frees_spa
         layouts: Layouts::of::<R, Reply, Error>(),
         show: show::<R>,
     }
-}
-
-/// The last part of a type's path.
-pub(crate) fn type_name<T>() -> &'static str {
-    last_part(std::any::type_name::<T>())
-}
-
-fn last_part(path: &str) -> &str {
-    path.rsplit("::").next().unwrap_or(path)
-}
-
-/// The folder that a type is declared in: the part of its path behind the crate.
-pub(crate) fn folder_name<T>() -> &'static str {
-    std::any::type_name::<T>().split("::").nth(1).unwrap_or_default()
 }
 
 /// The JSON of an encoded value.

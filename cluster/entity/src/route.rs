@@ -13,8 +13,8 @@ use serde_json::value::to_raw_value;
 use serde_json::{Map, Value};
 
 use crate::kind::{Form, Kind};
+use crate::names::{folder_name, type_name};
 use crate::operation::{Operating, Operation, Stop};
-use crate::registry::{folder_name, type_name};
 use crate::reply::{Content, Redirect, Reply, ReplyForm};
 use crate::{Caller, Command, ProblemClass, Query, Refusal};
 
@@ -113,6 +113,8 @@ pub struct Route {
     pub headers: Vec<(&'static str, &'static str)>,
     /// Whether a body of any type may come, which says nothing.
     pub ignores_body: bool,
+    /// For how many seconds the caller's browser may keep a reply.
+    pub max_age_seconds: Option<u32>,
     run: Box<Run>,
 }
 
@@ -204,6 +206,7 @@ impl Route {
             item_cursor: None,
             headers: Vec::new(),
             ignores_body: false,
+            max_age_seconds: None,
             run,
         }
     }
@@ -261,6 +264,13 @@ impl Route {
     #[must_use]
     pub fn ignores_body(mut self) -> Self {
         self.ignores_body = true;
+        self
+    }
+
+    /// Lets the caller's browser keep a reply.
+    #[must_use]
+    pub fn cached(mut self, max_age_seconds: u32) -> Self {
+        self.max_age_seconds = Some(max_age_seconds);
         self
     }
 

@@ -3,6 +3,7 @@
 use crate::event::{Commands, Event, EventType, Subscription};
 use crate::kind::{Entity, Kind};
 use crate::registry::{CommandSet, QuerySet, Registry};
+use crate::search::Searchable;
 use crate::setting::SettingType;
 use crate::{Channel, ChannelType, Command, Route, Setting};
 
@@ -17,6 +18,8 @@ pub struct Service {
     pub events: Vec<EventType>,
     /// Events of any service that its entities receive.
     subscriptions: Vec<Subscription>,
+    /// Rows that search finds.
+    searchables: Vec<Searchable>,
     /// Requests that lead to it.
     pub routes: Vec<Route>,
     /// Streams that clients follow.
@@ -28,9 +31,9 @@ pub struct Service {
 impl Service {
     /// A service that has nothing yet.
     pub fn new(name: &'static str) -> Self {
-        let (entities, events, subscriptions) = Default::default();
+        let (entities, events, subscriptions, searchables) = Default::default();
         let (routes, channels, settings) = Default::default();
-        Self { name, entities, events, subscriptions, routes, channels, settings }
+        Self { name, entities, events, subscriptions, searchables, routes, channels, settings }
     }
 
     /// Adds an entity. Does not compile unless `E` fulfils its whole contract.
@@ -60,6 +63,13 @@ impl Service {
         self
     }
 
+    /// Makes rows searchable.
+    #[must_use]
+    pub fn searchable(mut self, searchable: Searchable) -> Self {
+        self.searchables.push(searchable);
+        self
+    }
+
     /// Adds a route.
     #[must_use]
     pub fn route(mut self, route: Route) -> Self {
@@ -81,7 +91,7 @@ impl Service {
         self
     }
 
-    /// Adds its entities, events and subscriptions to those of a node.
+    /// Adds its entities, events, subscriptions and searchable rows to those of a node.
     ///
     /// # Panics
     ///
@@ -96,6 +106,7 @@ impl Service {
         for subscription in &self.subscriptions {
             registry.events.subscribe(subscription.clone());
         }
+        registry.searchables.extend(self.searchables.iter().cloned());
     }
 }
 

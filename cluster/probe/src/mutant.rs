@@ -159,6 +159,12 @@ named! {
         DeliveryUnchecked,
         /// A file is shown to those who may read none of the posts that show it.
         FileUnchecked,
+        /// A search counts private texts that are not for its caller.
+        SearchUnscoped,
+        /// An account that searches for a text again counts as another one.
+        SearcherCountedTwice,
+        /// The search index keeps the document of a row that is removed.
+        RemovalUnindexed,
         /// A share shows a post that its reader may not read.
         ShareUnchecked,
         /// The public channel shows posts across a block.

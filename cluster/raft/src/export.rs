@@ -1,4 +1,4 @@
-//! Export of a group for backups: a view of its rows, and the records that its log has behind a position.
+//! Export of a group for backups and views: a view of its rows, and the records that its log has behind a position.
 
 use std::io;
 
@@ -11,6 +11,12 @@ use crate::machine::Head;
 use crate::proposal::Proposal;
 
 impl Group {
+    /// The position of the last entry applied.
+    pub fn position(&self) -> Position {
+        let head = self.head();
+        Position { index: head.index(), fence: head.fence, time: head.time }
+    }
+
     /// A view of the rows, and the position that it shows. May wait for the disk.
     ///
     /// # Errors

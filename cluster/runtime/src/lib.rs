@@ -35,6 +35,7 @@
 //! | [`mailboxes`]           | mailboxes: what other nodes take for clients of this one                         |
 //! | [`rpc`]                 | calls between the parts of nodes                                                 |
 //! | [`backup`]              | export and import of shards, for backups                                         |
+//! | [`changes`]             | change feed of a shard, for views                                                |
 //! | `compactor`             | log compaction                                                                   |
 //! | [`supervisor`]          | restarts failed tasks                                                            |
 //! | [`report`], [`traffic`] | status reports and counters, for operators                                       |
@@ -44,6 +45,7 @@ pub mod asker;
 pub mod backup;
 pub mod balancer;
 pub mod calls;
+pub mod changes;
 pub mod client;
 pub mod clock;
 mod compactor;

@@ -182,6 +182,11 @@ impl Node {
         &self.host.0.rpc
     }
 
+    /// The registered kinds.
+    pub fn registry(&self) -> &Arc<Registry> {
+        &self.host.0.registry
+    }
+
     /// `FoundationDB`, if it is the ledger.
     pub fn fdb(&self) -> Option<&Fdb> {
         self.host.0.fdb.as_ref()

@@ -5,9 +5,9 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::Response;
 use bytes::Bytes;
 use cluster::request::Trace;
-use entity::Problem;
 use entity::digest::{hex, sha256};
 use entity::reply::{Content, Redirect, Reply, ReplyForm};
+use entity::{Caller, Problem};
 use http_range_header::parse_range_header;
 
 use crate::endpoint::Endpoint;
@@ -54,6 +54,14 @@ pub fn respond(
             Err(INTERNAL.because("The route answers with bytes and declares no type. Report it."))
         }
     }
+}
+
+/// Lets the caller's browser keep a response, and shared caches too if the caller is anonymous.
+pub(crate) fn allow_caching(headers: &mut HeaderMap, caller: &Caller, seconds: u32) {
+    let scope = if *caller == Caller::Anyone { "public" } else { "private" };
+    let value = HeaderValue::from_str(&format!("{scope}, max-age={seconds}"));
+    headers.insert(header::CACHE_CONTROL, value.expect("it is ASCII"));
+    headers.append(header::VARY, HeaderValue::from_static("Authorization, Cookie"));
 }
 
 /// Says that a range is outside of a content, and how long that is.

@@ -124,6 +124,11 @@ impl Driver {
                 let answers = client.ask_within(caller, requests, REACHABLE_MAX).await;
                 Done::Reached(answers.into_iter().map(|it| outcome(it).ok()).collect())
             }
+            Step::AskView(view, question) => {
+                let (me, rpc) = (self.client.router().peers().me(), self.client.node().rpc());
+                let limit = drive.deadline.saturating_duration_since(Instant::now());
+                Done::Viewed(rpc.call(me, view, question, limit).await.ok())
+            }
             Step::Call(request) => Done::Outcome(self.call(drive, request, taken).await?),
             Step::HashPassword(password) => Done::Hash(self.passwords.hash(password).await?),
             Step::VerifyPassword { password, hash } => {

@@ -94,7 +94,11 @@ async fn attempt(
     }
     let reply = pass.run(|cx| endpoint.run(&input, cx)).await?;
     let response = answer::respond(endpoint, arrival.trace, &head.headers, reply)?;
-    Compression::of(&head).apply(response).await
+    let mut response = Compression::of(&head).apply(response).await?;
+    if let Some(seconds) = endpoint.route.max_age_seconds {
+        answer::allow_caching(response.headers_mut(), pass.caller(), seconds);
+    }
+    Ok(response)
 }
 
 async fn read_body(

@@ -1,11 +1,11 @@
-//! Holds on the log: entries that compaction leaves until a backup has read them.
+//! Holds on the log: entries that compaction leaves until a backup or a view has read them.
 
 use std::collections::BTreeMap;
 
 use cluster::slots::ShardId;
 use tasks::{Moment, Shared};
 
-/// For each shard and backup target: the last entry that was read, and when the hold ends.
+/// For each shard and reader: the last entry that was read, and when the hold ends.
 #[derive(Default)]
 pub(crate) struct LogHolds(Shared<BTreeMap<(ShardId, String), (u64, Moment)>>);
 

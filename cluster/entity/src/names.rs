@@ -1,0 +1,15 @@
+//! Names of types, which routes, channels and commands go by.
+
+/// The last part of a type's path.
+pub(crate) fn type_name<T>() -> &'static str {
+    last_part(std::any::type_name::<T>())
+}
+
+fn last_part(path: &str) -> &str {
+    path.rsplit("::").next().unwrap_or(path)
+}
+
+/// The folder that a type is declared in: the part of its path behind the crate.
+pub(crate) fn folder_name<T>() -> &'static str {
+    std::any::type_name::<T>().split("::").nth(1).unwrap_or_default()
+}

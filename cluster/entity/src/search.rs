@@ -1,0 +1,131 @@
+//! Searchable rows: a service maps them to documents with a pure function, and the search index follows every change.
+
+use std::fmt;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::kind::{Entity, Kind, Table};
+use crate::{Data, DataError, Id, Key, Time};
+
+/// A row or an entity as the search index sees it.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct Document {
+    /// What it is, for filters and facets: `post`, `person`.
+    pub kind: &'static str,
+    /// Its date, for filters, sorting and freshness.
+    pub at: Time,
+    /// Whose it is. Blocks and mutes go by this account.
+    pub author: Option<Id>,
+    /// Who may find it; none if everyone may.
+    pub audience: Option<Vec<Readers>>,
+    /// The text that is searched.
+    pub text: String,
+    /// Names by whose beginnings it is suggested.
+    pub names: Vec<String>,
+    /// Its hashtags, in their normal form.
+    pub tags: Vec<String>,
+}
+
+/// Accounts that may find a document.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Readers {
+    /// This one.
+    Account(Id),
+    /// The followers of an account.
+    FollowersOf(Id),
+    /// Those who read a conversation.
+    MembersOf(Id),
+}
+
+/// The last row of each table that a [`Searchable`] [reads](Searchable::reads): tag, key and row.
+#[derive(Clone, Debug, Default)]
+pub struct Related(pub Vec<(u8, Bytes, Bytes)>);
+
+impl Related {
+    /// The last row of a table of the same entity, or its only one.
+    pub fn last<T: Table>(&self) -> Option<(T::Key, T::Row)> {
+        let (_, key, row) = self.0.iter().find(|it| it.0 == T::TAG)?;
+        T::Key::from_bytes(key).zip(T::Row::decode(row).ok())
+    }
+}
+
+/// What a document is made of, encoded.
+#[derive(Clone, Copy, Debug)]
+pub struct Source<'a> {
+    /// The key of the entity.
+    pub entity: &'a [u8],
+    /// The key of the row; empty for an entity.
+    pub key: &'a [u8],
+    /// The row, or the head of the entity; none if it is not there.
+    pub value: Option<&'a [u8]>,
+    /// Rows of other tables.
+    pub related: &'a Related,
+}
+
+type Mapping = dyn Fn(Source<'_>) -> Result<Option<Document>, DataError> + Send + Sync;
+
+/// Makes a document of each row of a table, or of each entity of a kind.
+#[derive(Clone)]
+pub struct Searchable {
+    /// [`Kind::TAG`]
+    pub kind: u16,
+    /// [`Table::TAG`]; none if the entities themselves are the documents.
+    pub table: Option<u8>,
+    /// The tables in [`Related`]. A change in one of them renews all documents of the entity.
+    pub related: Vec<u8>,
+    mapping: Arc<Mapping>,
+}
+
+/// Maps a row with its keys.
+pub type MapRow<K, T> =
+    fn(<K as Kind>::Key, <T as Table>::Key, <T as Table>::Row, &Related) -> Option<Document>;
+
+/// Maps an entity with its key.
+pub type MapEntity<E> = fn(<<E as Entity>::Kind as Kind>::Key, E, &Related) -> Option<Document>;
+
+impl Searchable {
+    /// The rows of a table. Those for which `document` yields nothing are not found.
+    pub fn rows<K: Kind, T: Table>(document: MapRow<K, T>) -> Self {
+        let mapping = move |it: Source<'_>| {
+            let Some(row) = it.value else { return Ok(None) };
+            Ok(document(key(it.entity)?, key(it.key)?, T::Row::decode(row)?, it.related))
+        };
+        Self { kind: K::TAG, table: Some(T::TAG), related: Vec::new(), mapping: Arc::new(mapping) }
+    }
+
+    /// The entities of a kind.
+    pub fn entities<E: Entity>(document: MapEntity<E>) -> Self {
+        let mapping = move |it: Source<'_>| {
+            let head = it.value.map(E::decode).transpose()?.unwrap_or_default();
+            Ok(document(key(it.entity)?, head, it.related))
+        };
+        Self { kind: E::Kind::TAG, table: None, related: Vec::new(), mapping: Arc::new(mapping) }
+    }
+
+    /// Gives the function the last row of another table of the entity.
+    #[must_use]
+    pub fn reads<T: Table>(mut self) -> Self {
+        self.related.push(T::TAG);
+        self
+    }
+
+    /// Runs the function.
+    ///
+    /// # Errors
+    ///
+    /// A key or the value is not of its type.
+    pub fn document(&self, source: Source<'_>) -> Result<Option<Document>, DataError> {
+        (self.mapping)(source)
+    }
+}
+
+impl fmt::Debug for Searchable {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Searchable({}, {:?})", self.kind, self.table)
+    }
+}
+
+fn key<K: Key>(bytes: &[u8]) -> Result<K, DataError> {
+    K::from_bytes(bytes).ok_or(DataError::Invalid)
+}
