@@ -9,6 +9,7 @@ use client::operate::files::Files;
 use client::operate::finalize::Finalize;
 use client::operate::jobs::Jobs;
 use client::operate::moves::Moves;
+use client::operate::search::Search;
 use client::operate::shards::Shards;
 use client::operate::splits::Splits;
 use client::operate::status::Status;
@@ -55,6 +56,8 @@ enum Command {
     Jobs(Jobs),
     /// Starts a node, alone or as a member of a cluster.
     Node(Node),
+    /// Shows how far the search index of each node is; rebuilds it.
+    Search(Search),
     /// Shows the status of the shards of a cluster: leader, replicas, lag.
     Shards(Shards),
     /// Shows the status of the nodes of a cluster and a summary of its shards.
@@ -88,6 +91,7 @@ impl Cli {
             Command::Jobs(jobs) => jobs.run().await?,
             Command::Moves(moves) => moves.run().await?,
             Command::Node(node) => node.run().await?,
+            Command::Search(search) => search.run().await?,
             Command::Shards(shards) => shards.run().await?,
             Command::Splits(splits) => splits.run().await?,
             Command::Status(status) => status.run().await?,

@@ -31,10 +31,12 @@ const INVISIBLE: [RangeInclusive<char>; 20] = [
 
 /// Whether a text shows nothing: it has no characters but spaces, line ends, and others without a glyph.
 pub fn is_blank(text: &str) -> bool {
-    let is_invisible = |it: char| {
-        it.is_whitespace() || it.is_control() || INVISIBLE.iter().any(|range| range.contains(&it))
-    };
-    text.chars().all(is_invisible)
+    text.chars().all(|it| it.is_whitespace() || it.is_control() || is_ignorable(it))
+}
+
+/// Whether a character has no glyph, and is neither white space nor a control character.
+pub fn is_ignorable(it: char) -> bool {
+    INVISIBLE.iter().any(|range| range.contains(&it))
 }
 
 /// Escapes a text for an HTML element, or for an attribute in double quotes.

@@ -6,6 +6,7 @@ use chat::chat::api::{ChatMessage, ConversationId};
 use entity::{Time, data};
 use files::media::api::FileView;
 use links::links::api::LinkView;
+use search::search::api::RecentSearches;
 use social::blocks::api::BarredUser;
 use social::follows::api::Followed;
 use social::lists::api::ListId;
@@ -49,6 +50,8 @@ pub enum ExportItem {
     Message(OwnMessage),
     /// How the user wants to be notified.
     NotificationSettings(SetPreferences),
+    /// What the user has searched for lately.
+    Searches(RecentSearches),
 }
 
 /// A message that the user has written.

@@ -6,6 +6,7 @@ use chat::chat::api::{ChatInboxId, PageWritten, find_messages};
 use entity::{Id, Operating, Stop, data};
 use files::media::api::{FileId, LibraryId, ListFiles};
 use links::links::api::{LinkOwnerId, ListLinks, ReadLink};
+use search::search::api::{ListSearches, SearcherId};
 use social::blocks::api::{BarredPage, BarredUser, BlockerId, ListBlocked, ListMuted};
 use social::follows::api::{FollowerId, Following};
 use social::lists::api::{AllMembers, ListId, ListOwnerId, ListView, MyLists};
@@ -55,6 +56,8 @@ pub enum Section {
     Messages,
     /// Settings of notifications.
     Notifications,
+    /// Recent searches.
+    Searches,
 }
 
 /// Some items of a section.
@@ -66,7 +69,7 @@ pub(super) struct Part {
 
 impl Section {
     /// Every section.
-    pub(super) const ALL: [Self; 16] = [
+    pub(super) const ALL: [Self; 17] = [
         Self::Profile,
         Self::Posts,
         Self::Comments,
@@ -83,6 +86,7 @@ impl Section {
         Self::Files,
         Self::Messages,
         Self::Notifications,
+        Self::Searches,
     ];
 
     /// What it is called in cursors.
@@ -104,6 +108,7 @@ impl Section {
             Self::Files => "files",
             Self::Messages => "messages",
             Self::Notifications => "notifications",
+            Self::Searches => "searches",
         }
     }
 
@@ -167,8 +172,15 @@ impl Section {
                 let settings = cx.ask(&DispatcherId(owner), &ReadPreferences {})??;
                 Part { items: vec![ExportItem::NotificationSettings(settings)], next: None }
             }
+            Self::Searches => searches(owner, cx)?,
         })
     }
+}
+
+fn searches(owner: UserId, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+    let recent = cx.if_supported(|cx| cx.ask(&SearcherId(owner), &ListSearches {}))?;
+    let recent = recent.into_iter().flatten().filter(|it| !it.searches.is_empty());
+    Ok(Part { items: recent.map(ExportItem::Searches).collect(), next: None })
 }
 
 fn texts(page: PostsPage, item: fn(PostView) -> ExportItem) -> Part {

@@ -117,7 +117,7 @@ fn export(owner: UserId, view: &mut View<'_>) -> Result<BTreeMap<Thing, u64>, St
                 ExportItem::Post(post) => Thing::Post(post.body),
                 ExportItem::Reaction(given) => Thing::Like(given.of.post),
                 ExportItem::Following(followed) => Thing::Following(followed.user),
-                ExportItem::NotificationSettings(_) => continue,
+                ExportItem::NotificationSettings(_) | ExportItem::Searches(_) => continue,
                 other @ (ExportItem::Profile(_)
                 | ExportItem::Comment(_)
                 | ExportItem::Block(_)

@@ -16,6 +16,7 @@ pub const PARTS: &[PartType] = &[
     PartType::of::<redis_port::RedisPort>(),
     PartType::of::<uploads::Uploads>(),
     PartType::of::<streaming::Streaming>(),
+    PartType::of::<search_part::Search>(),
     PartType::of::<backfill::Backfill>(),
     PartType::of::<backup::Backup>(),
     // These stay last: the console shows the figures of all others, over a channel of Centrifugo's.

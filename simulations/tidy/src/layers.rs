@@ -55,7 +55,10 @@ const LAYERS: [(&str, &[&str]); 35] = [
         ],
     ),
     ("node", &["client node/tools/* probe server"]),
-    ("simulations", &[RUNTIME, "actors boot centrifugo cluster/* gateway simulations/*"]),
+    (
+        "simulations",
+        &[RUNTIME, "actors boot centrifugo cluster/* gateway search-view simulations/*"],
+    ),
     // It sees no node from within: processes are asked as their clients ask them.
     ("simulations/chaos", &["chance cluster entity"]),
     ("simulations/*", &[]),
@@ -69,11 +72,12 @@ const PURE: [&str; 5] =
     ["actors", "actors/*", "actors/keys/*", "cluster/entity", "simulations/workload"];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
-const PURE_DEPENDENCIES: [&str; 17] = [
+const PURE_DEPENDENCIES: [&str; 18] = [
     "bytes",
     "crc32c",
     "data-encoding",
     "emojis",
+    "frostem",
     "hmac",
     "ipnet",
     "jiff",

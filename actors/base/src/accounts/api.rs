@@ -34,7 +34,7 @@ pub use crate::accounts::standing::{
     StandingChanged,
 };
 pub use crate::accounts::token::{Digest, Secret, Token};
-pub use crate::accounts::users::UserIds;
+pub use crate::accounts::users::{AllUsers, UserIds};
 use crate::sagas::api::SagaId;
 
 contract! {

@@ -9,7 +9,7 @@
 //! - `reserved`: handles that cannot be registered; `reserved_list`: those that operators add
 //! - `account`, with `credentials`, `handle_change`, and `profile` with `profile_text` and `unlocking`; `handle`: the entities
 //! - `standing`, `second_factor` with [`totp`], and `admission`: what a session needs besides the password
-//! - `rejection`: deletes a pending account
+//! - `rejection`: deletes a pending account; `searchable`: accounts in the search index
 //! - [`register`], [`log_in`], [`me`], [`users`], [`change_handle`], [`change_password`], [`reset_password`],
 //!   [`manage_second_factor`], [`delete_account`]: operations
 //! - [`service`]: service definition
@@ -37,6 +37,7 @@ mod rejection;
 mod reserved;
 mod reserved_list;
 pub mod reset_password;
+mod searchable;
 mod second_factor;
 mod service;
 mod standing;

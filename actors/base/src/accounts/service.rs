@@ -21,7 +21,7 @@ use crate::accounts::register::Register;
 use crate::accounts::reserved_list::ReservedList;
 use crate::accounts::reset_password::{MakeResetCode, ResetPassword};
 use crate::accounts::users::Users;
-use crate::accounts::{Account, Holder};
+use crate::accounts::{Account, Holder, searchable};
 
 /// Entities, events, routes of accounts.
 pub fn service() -> Service {
@@ -33,6 +33,7 @@ pub fn service() -> Service {
         .entity::<Account>()
         .entity::<Holder>()
         .entity::<ReservedList>()
+        .searchable(searchable::people())
         .publishes::<AccountOpened>()
         .publishes::<HandleChanged>()
         .publishes::<AccountClosed>()

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::str::FromStr;
 
-use entity::{Operating, Operation, ProblemClass, Stop, data};
+use entity::limits::SCAN_ROWS_MAX;
+use entity::{Context, Entity, Operating, Operation, ProblemClass, Stop, Table, data};
 
 use crate::accounts::api::{AccountProfile, Profile, UserId};
 use crate::page::PAGE_ITEMS_MAX;
@@ -25,6 +26,32 @@ pub struct Users {
 pub struct UserList {
     /// In the order asked, each once. Those that do not exist are left out.
     pub users: Vec<AccountProfile>,
+}
+
+/// The accounts of a whole table.
+#[data]
+pub struct AllUsers {
+    /// At most as many as the query says.
+    pub users: Vec<UserId>,
+}
+
+impl AllUsers {
+    /// The keys of a table, or the first `count_max` of them and the rest of that page.
+    pub fn in_table<T: Table<Key = UserId>, E: Entity>(
+        count_max: u32,
+        view: &Context<'_, E>,
+    ) -> Self {
+        let mut users = Vec::new();
+        while users.len() < count_max as usize {
+            let from = users.last().copied().map_or(UserId::MIN, UserId::next);
+            let rows = view.scan::<T>(&from, SCAN_ROWS_MAX);
+            users.extend(rows.iter().map(|it| it.0));
+            if rows.len() < SCAN_ROWS_MAX {
+                break;
+            }
+        }
+        Self { users }
+    }
 }
 
 /// Ids of accounts, written with commas between them: 1 to [`USERS_MAX`].

@@ -21,12 +21,14 @@ pub use crate::chat::read::{find_messages, read_message};
 pub use crate::chat::refusals::{
     ConversationError, InboxFullError, ListingError, MessageError, NoMemberError, PinMessageError,
 };
+pub use crate::chat::searchable::{ReadableConversations, visible_messages};
 pub use crate::chat::start::CreateConversation;
 pub use crate::chat::suspension::{NoteChatSuspension, WithdrawOffers};
 pub use crate::chat::take_down::{
     InspectMessage, InspectedMessage, RestoreMessage, TakeDownMessage,
 };
 pub use crate::chat::values::*;
+pub use crate::chat::view::MessageView;
 pub use crate::chat::waiting::{NoteChatBlock, NoteFollowedSender, NoteSender};
 
 contract! {
@@ -111,6 +113,7 @@ contract! {
             3: IsMember -> bool,
             4: PageWritten -> WrittenPage,
             5: ReadDeliveries -> DeliveredChanges,
+            6: ReadableConversations -> ConversationIds,
         }
     }
 

@@ -12,6 +12,7 @@
 //! - [`start`], [`write`](mod@write), [`read`]: operations; [`view`]: what they answer; `everyone`: mentions
 //! - `file_uses`: reports the files of messages; `file_pages`: lists them for the backfill
 //! - [`channel`]: live channels; `hiding`: blocks and mutes on them
+//! - `searchable`: messages in the search index
 //! - [`service`]: service definition
 //! - `workload`: simulation workload, with its access `oracle`
 
@@ -41,6 +42,7 @@ mod pins;
 pub mod read;
 mod refusals;
 mod reminders;
+mod searchable;
 mod service;
 pub mod start;
 mod suspension;

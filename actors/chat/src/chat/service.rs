@@ -19,6 +19,7 @@ use crate::chat::directory::ChannelDirectory;
 use crate::chat::inbox::ChatInbox;
 use crate::chat::read::{ChatHistory, ConversationMembers, MyConversations, ReadConversation};
 use crate::chat::reminders::{invited, missed};
+use crate::chat::searchable;
 use crate::chat::start::{
     BanFromConversation, CreateConversation, InviteToConversation, JoinConversation,
     OpenDirectConversation,
@@ -48,6 +49,7 @@ pub fn service() -> Service {
         .entity::<Conversation>()
         .entity::<ChatInbox>()
         .entity::<ChannelDirectory>()
+        .searchable(searchable::messages())
         .setting::<LargeAboveMembers>()
         .publishes::<MessageWritten>()
         .publishes::<MessageDeleted>()

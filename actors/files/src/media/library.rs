@@ -5,13 +5,14 @@ use base::jobs::api::{JobId, NewJob};
 use base::page::page;
 use base::text::is_blank;
 use entity::registry::Rows;
+use entity::search::{Document, Readers, Related};
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
 use crate::media::api::{
     AddFile, AddFileError, AnySize, CONTENT_TYPE_BYTES_MAX, CheckUpload, DESCRIPTION_CHARS_MAX,
     DeleteAllFiles, DeleteFile, DescribeFile, DescribeFileError, FILE_BYTES_MAX, FILES_MAX,
     FileAdded, FileDeleted, FileId, FileList, FileReady, FileRefused, FileState, FileView,
-    FindFileError, Libraries, ListFiles, LocateFile, Located, MediaJob, NAME_CHARS_MAX,
+    FindFileError, Libraries, LibraryId, ListFiles, LocateFile, Located, MediaJob, NAME_CHARS_MAX,
     NoteProcessed, Outcome, Picture, REASON_BYTES_MAX, ReadFile, Size, Stored, Task,
     UnknownFileError, VideoUploaded, WAITING_MAX, queue,
 };
@@ -281,6 +282,24 @@ pub(super) fn view(file: FileId, stored: StoredFile, cx: &Cx<'_>) -> FileView {
         description,
         created_at,
     }
+}
+
+/// A file in the search index. Only its owner finds it; others find the posts and messages that show it.
+#[expect(clippy::unnecessary_wraps, reason = "it has the signature of all mappings")]
+pub(super) fn document(
+    LibraryId(owner): LibraryId,
+    _: FileId,
+    stored: StoredFile,
+    _: &Related,
+) -> Option<Document> {
+    Some(Document {
+        kind: "file",
+        at: stored.created_at,
+        author: Some(owner.0),
+        audience: Some(vec![Readers::Account(owner.0)]),
+        text: format!("{}\n{}", stored.name, stored.description.unwrap_or_default()),
+        ..Document::default()
+    })
 }
 
 /// The media type that a client has named, without its parameters. What is none is [`BYTES`].

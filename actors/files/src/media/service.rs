@@ -5,19 +5,22 @@
 
 use base::accounts::api::AccountClosed;
 use entity::route::Of;
+use entity::search::Searchable;
 use entity::{Method, Route, Service};
 
 use crate::media::api::{
     DeleteAllFiles, DeleteFile, DescribeFile, FileAdded, FileDeleted, FileReady, FileRefused,
-    LibraryId, ListFiles, ReadFile, VideoUploaded,
+    Libraries, LibraryId, ListFiles, ReadFile, VideoUploaded,
 };
-use crate::media::{Library, edit_profile};
+use crate::media::library::document;
+use crate::media::{Files, Library, edit_profile};
 
 /// Entity, events, subscription, routes of uploaded files.
 pub fn service() -> Service {
     let (one, me) = ("/v1/me/files/{file}", Of::Caller);
     Service::new("media")
         .entity::<Library>()
+        .searchable(Searchable::rows::<Libraries, Files>(document))
         .publishes::<FileAdded>()
         .publishes::<FileReady>()
         .publishes::<VideoUploaded>()

@@ -1,6 +1,6 @@
 //! Contract of blocks: commands, queries, events, and limits.
 
-use base::accounts::api::UserId;
+use base::accounts::api::{AllUsers, UserId};
 use base::page::PageLimit;
 use entity::operation::ASKED_MAX;
 use entity::{Time, contract, data, event};
@@ -28,6 +28,7 @@ contract! {
             1: FindHidden -> HiddenUsers,
             2: ListBlocked -> BarredPage,
             3: ListMuted -> BarredPage,
+            4: AllHidden -> AllUsers,
         }
     }
 }
@@ -211,3 +212,7 @@ pub struct BarredUser {
     /// Since when.
     pub since: Time,
 }
+
+/// Asks for the ids of all whom the user blocks or mutes, and of the first [`BARRED_MAX`] who block the user.
+#[data]
+pub struct AllHidden {}

@@ -1,14 +1,14 @@
 //! Blocker entity: whom one user blocks and mutes, and who blocks the user.
 
-use base::accounts::api::UserId;
+use base::accounts::api::{AllUsers, UserId};
 use base::page::{PageLimit, page};
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
 
 use crate::blocks::api::{
-    BARRED_MAX, BarredPage, BarredUser, Block, BlockError, BlockerId, Blockers, FOUND_MAX,
-    FindHidden, HiddenUser, HiddenUsers, ListBlocked, ListMuted, Mute, NoteBlocked, NoteUnblocked,
-    Unblock, Unmute, UserBlocked, UserHidden, UserShown, UserUnblocked,
+    AllHidden, BARRED_MAX, BarredPage, BarredUser, Block, BlockError, BlockerId, Blockers,
+    FOUND_MAX, FindHidden, HiddenUser, HiddenUsers, ListBlocked, ListMuted, Mute, NoteBlocked,
+    NoteUnblocked, Unblock, Unmute, UserBlocked, UserHidden, UserShown, UserUnblocked,
 };
 
 /// A user as one who blocks and mutes others.
@@ -131,6 +131,17 @@ impl Answer<FindHidden> for Blocker {
     fn answer(&self, find: FindHidden, view: &Context<'_, Self>) -> Result<HiddenUsers, Never> {
         let users = find.users.into_iter().take(FOUND_MAX);
         Ok(HiddenUsers { users: users.filter_map(|it| look(it, view)).collect() })
+    }
+}
+
+impl Answer<AllHidden> for Blocker {
+    fn answer(&self, _: AllHidden, view: &Context<'_, Self>) -> Result<AllUsers, Never> {
+        let all = [
+            AllUsers::in_table::<Blocked, _>(BARRED_MAX, view),
+            AllUsers::in_table::<Muted, _>(BARRED_MAX, view),
+            AllUsers::in_table::<BlockedBy, _>(BARRED_MAX, view),
+        ];
+        Ok(AllUsers { users: all.into_iter().flat_map(|it| it.users).collect() })
     }
 }
 

@@ -1,5 +1,6 @@
 //! Contract of follows: commands, queries, and limits.
 
+use base::accounts::api::AllUsers;
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::{Id, Time, contract, data, event};
@@ -37,6 +38,7 @@ contract! {
             2: Counts -> FollowerCounts,
             3: ListRequests -> RequestsPage,
             4: FindRelation -> Relation,
+            5: AllFollowed -> AllUsers,
         }
     }
 }
@@ -260,3 +262,7 @@ pub struct FollowerCounts {
     /// At most [`FOLLOWING_MAX`].
     pub following: u32,
 }
+
+/// Asks for the ids of all whom the user follows: at most [`FOLLOWING_MAX`].
+#[data]
+pub struct AllFollowed {}

@@ -1,12 +1,12 @@
 //! Follower entity: the users that one user follows.
 
-use base::accounts::api::UserId;
+use base::accounts::api::{AllUsers, UserId};
 use base::page::page;
 use entity::registry::{Items, Rows};
 use entity::{Answer, Context, Entity, Handle, Never, Stream, Table, Time, data};
 
 use crate::follows::api::{
-    CHANGES_MAX, Counts, FOLLOWING_MAX, FindRelation, Follow, FollowError, Followed,
+    AllFollowed, CHANGES_MAX, Counts, FOLLOWING_MAX, FindRelation, Follow, FollowError, Followed,
     FollowerCounts, Followers, Following, FollowingPage, REQUESTED_MAX, Relation, Unfollow,
     UserFollowed, UserUnfollowed,
 };
@@ -97,6 +97,12 @@ impl Answer<Following> for Follower {
         let users =
             rows.into_iter().map(|(user, Since { time })| Followed { user, since: time }).collect();
         Ok(FollowingPage { users, next })
+    }
+}
+
+impl Answer<AllFollowed> for Follower {
+    fn answer(&self, _: AllFollowed, view: &Context<'_, Self>) -> Result<AllUsers, Never> {
+        Ok(AllUsers::in_table::<Follows, _>(FOLLOWING_MAX, view))
     }
 }
 

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::UserId;
 use entity::operation::Answers;
+use entity::search::Readers;
 use entity::{Answer, Caller, Context, Id, Kind, Never, Operating, Query, Stop, data};
 
 use crate::blocks::api::{BlockedError, BlockerId, FOUND_MAX, FindHidden, HiddenUser};
@@ -44,6 +45,17 @@ impl Visibility {
             Self::Followers => is_mentioned || is_follower || probe::mutant!(FollowersPostShown),
             Self::Mentioned => is_mentioned,
         }
+    }
+
+    /// The author and those whom it [admits](Self::admits), as the search index stores them. None is everyone.
+    pub(super) fn audience(self, author: UserId, mentions: &[Mention]) -> Option<Vec<Readers>> {
+        let followers = match self {
+            Self::Public => return None,
+            Self::Followers => Some(Readers::FollowersOf(author.0)),
+            Self::Mentioned => None,
+        };
+        let named = mentions.iter().map(|it| it.user).chain([author]);
+        Some(named.map(|it| Readers::Account(it.0)).chain(followers).collect())
     }
 }
 
@@ -108,6 +120,16 @@ impl Reader {
         cx: &mut Operating<'_>,
     ) -> Result<BTreeMap<PostId, PostView>, Stop> {
         let (found, _) = look_up_unchecked(posts, [], cx)?;
+        self.permitted(posts, found, cx)
+    }
+
+    /// Those of `posts` that were found, and that the reader may read.
+    pub(super) fn permitted(
+        &mut self,
+        posts: &[PostRef],
+        found: BTreeMap<PostId, PostView>,
+        cx: &mut Operating<'_>,
+    ) -> Result<BTreeMap<PostId, PostView>, Stop> {
         let blocked = self.blocked(posts.iter().map(|it| it.author).collect(), cx)?;
         let posts: Vec<_> =
             posts.iter().filter(|it| !blocked.contains(&it.author)).copied().collect();

@@ -14,7 +14,7 @@ pub use crate::posts::attach::NewAttachment;
 pub use crate::posts::attachment::{AttachedPicture, Attachment, Visibility};
 pub use crate::posts::attachment_pages::{AttachmentsPage, PageAttachments, PostAttachments};
 pub use crate::posts::backfill::{MeasureGap, PostIds, PostIdsPage};
-pub use crate::posts::card::{PostCard, cards, look_up_for_feed};
+pub use crate::posts::card::{PostCard, cards, current_cards, look_up_for_feed};
 pub use crate::posts::events::{
     PostCommented, PostDeleted, PostEdited, PostMentioned, PostPublished, PostRestored,
     PostTakenDown,

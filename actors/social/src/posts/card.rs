@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{AccountProfile, HandleName, Profile, UserId};
+use entity::operation::Answers;
 use entity::{Id, Operating, Stop, Time, data};
 
 use crate::posts::api::{
-    Attachment, Lookup, Mention, PostId, PostRef, PostView, Reader, Visibility, look_up,
+    Attachment, AuthorId, Lookup, Mention, PostId, PostRef, PostView, Reader, Visibility, look_up,
 };
 use crate::reactions::api::{Engagement, engagement};
 
@@ -52,7 +53,24 @@ pub struct PostCard {
 ///
 /// [`Stop::Suspended`]
 pub fn cards(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<PostCard>, Stop> {
-    let mut found = look_up(posts, cx)?;
+    make_cards(posts, look_up(posts, cx)?, cx)
+}
+
+/// As [`cards`], but past the read cache: a post that was deleted a moment ago has none.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn current_cards(posts: &[PostRef], cx: &mut Operating<'_>) -> Result<Vec<PostCard>, Stop> {
+    let found = by_id(cx.ask_many(lookups(posts))?);
+    make_cards(posts, Reader::of(cx).permitted(posts, found, cx)?, cx)
+}
+
+fn make_cards(
+    posts: &[PostRef],
+    mut found: BTreeMap<PostId, PostView>,
+    cx: &mut Operating<'_>,
+) -> Result<Vec<PostCard>, Stop> {
     found.retain(|_, it| it.share_of.is_none());
     let authors: BTreeSet<UserId> = posts.iter().map(|it| it.author).collect();
     let profiles = cx.ask_many_recent(authors.into_iter().map(|author| (author, Profile {})))?;
@@ -118,17 +136,24 @@ pub(super) fn look_up_unchecked(
     users: impl IntoIterator<Item = UserId>,
     cx: &mut Operating<'_>,
 ) -> Result<(BTreeMap<PostId, PostView>, Vec<AccountProfile>), Stop> {
+    let profiles = users.into_iter().map(|it| (it, Profile {}));
+    let (answers, profiles) = cx.ask_both_recent(lookups(posts), profiles)?;
+    Ok((by_id(answers), profiles.into_iter().flatten().collect()))
+}
+
+fn lookups(posts: &[PostRef]) -> impl Iterator<Item = (AuthorId, Lookup)> {
     let mut wanted = BTreeMap::<UserId, BTreeSet<PostId>>::new();
     for PostRef { author, post } in posts {
         wanted.entry(*author).or_default().insert(*post);
     }
-    let questions = wanted.into_iter().flat_map(|(author, posts)| Lookup::all(author, posts));
-    let profiles = users.into_iter().map(|it| (it, Profile {}));
-    let (answers, profiles) = cx.ask_both_recent(questions, profiles)?;
+    wanted.into_iter().flat_map(|(author, posts)| Lookup::all(author, posts))
+}
+
+fn by_id(answers: Answers<Lookup>) -> BTreeMap<PostId, PostView> {
     let mut found = BTreeMap::new();
     for answer in answers {
         let answer = answer.expect("each question has as many posts as a lookup may have");
         found.extend(answer.posts.into_iter().flatten().map(|it| (it.post, it)));
     }
-    Ok((found, profiles.into_iter().flatten().collect()))
+    found
 }

@@ -17,7 +17,7 @@
 //! - `shares`: posts of others that an author passes on
 //! - `tag`: posts with one hashtag; [`tag_name`]: its name
 //! - `released`: layouts of earlier releases
-//! - `card`: posts as lists show them
+//! - `card`: posts as lists show them; `searchable`: posts and tags in the search index
 //! - [`new_post`], [`edit_own_post`], [`tag_posts`], [`user_comments`], [`user_counts`], [`user_pins`], [`user_post`],
 //!   [`user_posts`]: operations
 //! - `channel`: live channel of an author's posts
@@ -50,6 +50,7 @@ mod post;
 mod read;
 mod refusals;
 mod released;
+mod searchable;
 mod service;
 mod settings;
 mod shares;

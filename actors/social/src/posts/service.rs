@@ -19,7 +19,7 @@ use crate::posts::user_counts::UserCounts;
 use crate::posts::user_pins::UserPins;
 use crate::posts::user_post::{UserPost, UserPostHistory};
 use crate::posts::user_posts::UserPosts;
-use crate::posts::{Author, PostsChannel, Tag};
+use crate::posts::{Archive, Author, CommentArchive, PostsChannel, Tag, searchable};
 use crate::reactions::api::{PostShared, PostUnshared};
 
 /// Entities, events, routes, channels and settings of posts.
@@ -27,6 +27,9 @@ pub fn service() -> Service {
     Service::new("posts")
         .entity::<Author>()
         .entity::<Tag>()
+        .searchable(searchable::posts::<Archive>())
+        .searchable(searchable::posts::<CommentArchive>())
+        .searchable(searchable::hashtags())
         .publishes::<PostPublished>()
         .publishes::<PostDeleted>()
         .publishes::<PostCommented>()

@@ -15,7 +15,7 @@ use crate::status::ConsumerStatus;
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct Consumers {
-    /// The consumer to look into, such as search.
+    /// The consumer to look into, such as archive.
     consumer: Option<String>,
     #[command(flatten)]
     asking: Asking,
@@ -24,7 +24,7 @@ pub struct Consumers {
 const EXAMPLES: &str = "\
 Examples:
   roost consumers
-  roost consumers search
+  roost consumers archive
 
 A consumer that has fallen behind misses events that are no longer kept: it has to rebuild.";
 

@@ -7,6 +7,7 @@
 //! - [`blobs`]: `roost blobs`: copies of blobs, and their move to another store
 //! - [`jobs`]: `roost jobs`: the job queues
 //! - [`consumers`]: `roost consumers`: the consumers of events
+//! - [`search`]: `roost search`: the search index
 //! - [`stores`]: `roost stores`: key-value stores and their access keys
 //! - [`files`]: `roost files`: the files of an account
 //! - [`finalize`]: `roost finalize`: the end of an upgrade
@@ -26,6 +27,7 @@ pub mod jobs;
 pub mod moves;
 mod progress;
 pub mod proof;
+pub mod search;
 pub mod shards;
 pub mod splits;
 pub mod status;

@@ -1,0 +1,71 @@
+//! Messages in the search index, and what a search asks of chat.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use entity::search::{Document, Readers, Related, Searchable};
+use entity::{Answer, Context, Never, Operating, Stop, data};
+
+use crate::chat::api::{
+    CONVERSATIONS_MAX, ChatMessage, ChatRole, ConversationId, ConversationIds, Conversations,
+    FoundMessage, PageMessages, Seq,
+};
+use crate::chat::inbox::{ChatInbox, Listed};
+use crate::chat::read::show_messages;
+use crate::chat::tables::Messages;
+use crate::chat::view::{MessageState, MessageView};
+
+/// Asks for the conversations whose messages the user reads. Invitations to groups are not among them.
+#[data]
+pub struct ReadableConversations {}
+
+impl Answer<ReadableConversations> for ChatInbox {
+    fn answer(
+        &self,
+        _: ReadableConversations,
+        cx: &Context<'_, Self>,
+    ) -> Result<ConversationIds, Never> {
+        let rows = cx.scan_all::<Listed>(CONVERSATIONS_MAX).into_iter();
+        let readable = rows.filter(|(id, role)| *role >= ChatRole::Member || id.is_direct());
+        Ok(ConversationIds { conversations: readable.map(|it| it.0).collect() })
+    }
+}
+
+/// The messages that are neither deleted nor taken down.
+pub(super) fn messages() -> Searchable {
+    Searchable::rows::<Conversations, Messages>(document)
+}
+
+fn document(of: ConversationId, _: Seq, message: ChatMessage, _: &Related) -> Option<Document> {
+    let files = message.files.into_iter().flat_map(|it| [Some(it.name), it.description]);
+    let texts: Vec<_> = [message.body].into_iter().chain(files.flatten()).collect();
+    Some(Document {
+        kind: "message",
+        at: message.sent_at,
+        author: Some(message.author?.0),
+        audience: Some(vec![Readers::MembersOf(of.0)]),
+        text: texts.join("\n"),
+        ..Document::default()
+    })
+}
+
+/// Those of some messages whose content the history shows to the caller now.
+///
+/// # Errors
+///
+/// [`Stop::Suspended`]
+pub fn visible_messages(
+    wanted: &BTreeSet<(ConversationId, Seq)>,
+    cx: &mut Operating<'_>,
+) -> Result<BTreeMap<(ConversationId, Seq), MessageView>, Stop> {
+    let limit = 1.try_into().expect("a page may have one item");
+    let before = |seq: Seq| Some(Seq(seq.0.saturating_add(1)));
+    let page = |seq| PageMessages { cursor: before(seq), is_forward: false, thread: None, limit };
+    let pages = cx.ask_many(wanted.iter().map(|(id, seq)| (*id, page(*seq))))?;
+    let found = wanted.iter().zip(pages).filter_map(|((id, _), page)| {
+        let found = page.ok()?.messages.pop()?;
+        Some(((*id, found.message.seq), found))
+    });
+    let (keys, found): (Vec<_>, Vec<FoundMessage>) = found.unzip();
+    let shown = keys.into_iter().zip(show_messages(found, cx)?);
+    Ok(shown.filter(|(_, it)| it.state == MessageState::Visible).collect())
+}

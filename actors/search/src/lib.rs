@@ -1,0 +1,3 @@
+//! Search and suggestions.
+
+pub mod search;

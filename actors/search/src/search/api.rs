@@ -1,0 +1,206 @@
+//! Contract of the entities behind suggestions: commands, queries, settings, and limits.
+
+use base::accounts::api::UserId;
+use entity::{Setting, Time, contract, data};
+
+pub use crate::search::refusals::{BlockSuggestionError, SearchError};
+
+contract! {
+    /// The family of users as those who search, one per user.
+    pub Searchers(SearcherId) "search.searcher" {
+        commands {
+            1: NoteSearches -> (),
+            #[frees_space]
+            2: ForgetSearches -> (),
+            #[frees_space]
+            3: EraseSearches -> (),
+        }
+        queries {
+            1: ListSearches -> RecentSearches,
+        }
+    }
+
+    /// The family of counters of searches. Each has the queries of one hash bucket.
+    pub QueryCounters(QueryCounterId) "search.counter" {
+        commands {
+            1: CountSearch -> (),
+        }
+        queries {
+            1: IsSuggested -> bool,
+        }
+    }
+
+    /// The family of the one blocklist of suggestions.
+    pub Blocklists(BlocklistId) "search.blocklist" {
+        commands {
+            1: BlockSuggestion -> () | BlockSuggestionError,
+            #[frees_space]
+            2: UnblockSuggestion -> (),
+        }
+        queries {
+            1: ListBlockedSuggestions -> BlockedSuggestions,
+            2: ReadBlocklist -> BlockedPhrases,
+        }
+    }
+}
+
+/// Names a user as one who searches. Lives where the user's account lives.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct SearcherId(pub UserId);
+
+/// Names a counter of searches.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct QueryCounterId(pub u32);
+
+/// Names the blocklist.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct BlocklistId(pub u32);
+
+entity::key! { SearcherId(UserId) QueryCounterId(u32) BlocklistId(u32) }
+
+impl BlocklistId {
+    /// The only one.
+    pub const ONLY: Self = Self(0);
+}
+
+/// Longest query, in characters: a few sentences. Its cursor still fits into an address.
+pub const QUERY_CHARS_MAX: usize = 300;
+
+/// Longest query that is remembered and suggested, and longest entry of the blocklist, in characters: one line.
+pub const REMEMBERED_CHARS_MAX: usize = 80;
+
+/// Most searches in the history of a user.
+pub const HISTORY_MAX: usize = 30;
+
+/// Most suggestions for one prefix.
+pub const SUGGESTIONS_MAX: usize = 10;
+
+/// Most entries of the blocklist. Each suggestion is compared with all.
+pub const BLOCKED_MAX: usize = 1_000;
+
+/// How many accounts have to search for a text before it is suggested to others.
+#[derive(Debug)]
+pub enum SearchersMin {}
+
+/// One of so many searches is counted for suggestions.
+#[derive(Debug)]
+pub enum SampleOneIn {}
+
+impl Setting for SearchersMin {
+    const NAME: &'static str = "suggestions.accounts_min";
+    const DEFAULT: u64 = 5;
+    const MIN: u64 = 2;
+    const MAX: u64 = 1_000;
+}
+
+impl Setting for SampleOneIn {
+    const NAME: &'static str = "suggestions.sample_one_in";
+    const DEFAULT: u64 = 1;
+    const MIN: u64 = 1;
+    const MAX: u64 = 10_000;
+}
+
+/// Adds searches to the history, and has those counted that are the user's first for their text within 24 hours.
+#[data]
+pub struct NoteSearches {
+    /// The oldest first, at most [`HISTORY_MAX`].
+    pub searches: Vec<Searched>,
+}
+
+/// A search.
+#[data]
+pub struct Searched {
+    /// The query in its normal form, at most [`REMEMBERED_CHARS_MAX`] characters.
+    pub q: String,
+    /// Whether it may be suggested to others.
+    pub is_counted: bool,
+}
+
+/// Removes a search from the caller's history, or all. A repeat changes nothing.
+#[data]
+pub struct ForgetSearches {
+    /// The query, at most 80 characters; all when not given.
+    pub q: Option<String>,
+}
+
+/// Removes the history of a deleted account.
+#[data]
+pub struct EraseSearches {
+    /// Whether this is the final pass.
+    pub is_last: bool,
+}
+
+/// Asks for the caller's latest searches.
+#[data]
+pub struct ListSearches {}
+
+/// The history of a user.
+#[data]
+pub struct RecentSearches {
+    /// The latest first, at most 30.
+    pub searches: Vec<RecentSearch>,
+}
+
+/// A search in a history.
+#[data]
+pub struct RecentSearch {
+    /// The query in lower case, at most 80 characters.
+    pub q: String,
+    /// When it was last made.
+    pub at: Time,
+}
+
+/// Counts a search.
+#[data]
+pub struct CountSearch {
+    /// The query in its normal form, at most [`REMEMBERED_CHARS_MAX`] characters.
+    pub q: String,
+    /// A hash of account and query: it tells those apart who have searched for this one.
+    pub searcher: u32,
+}
+
+/// Asks whether enough accounts have searched for a text.
+#[data]
+pub struct IsSuggested {
+    /// The query in its normal form, at most [`REMEMBERED_CHARS_MAX`] characters.
+    pub q: String,
+}
+
+/// Keeps searches and hashtags that have a word or a phrase out of suggestions. A repeat changes nothing.
+#[data]
+pub struct BlockSuggestion {
+    /// At most 80 characters. It matches as a phrase of a search does.
+    pub text: String,
+}
+
+/// Takes a text off the blocklist. A repeat changes nothing.
+#[data]
+pub struct UnblockSuggestion {
+    /// As it is listed, at most 80 characters.
+    pub text: String,
+}
+
+/// Asks for the blocklist of suggestions.
+#[data]
+pub struct ListBlockedSuggestions {}
+
+/// The blocklist of suggestions.
+#[data]
+pub struct BlockedSuggestions {
+    /// In alphabetical order, at most 1,000.
+    pub texts: Vec<String>,
+}
+
+/// Asks for the blocklist in the form in which it is matched.
+#[data]
+pub struct ReadBlocklist {}
+
+/// The blocklist as tokens.
+#[data]
+pub struct BlockedPhrases {
+    /// At most [`BLOCKED_MAX`], with a space before and behind each token.
+    pub phrases: Vec<String>,
+}

@@ -1,0 +1,227 @@
+//! Search operation: asks the index within the caller's scope, checks the hits, and asks again without those that fail.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base::accounts::api::{AccountProfile, Profile, UserId};
+use base::page::PageLimit;
+use chat::chat::api::NoMemberError;
+use entity::operation::{NO_ACCOUNT, STEPS_MAX};
+use entity::{Data, Operating, Operation, ProblemClass, Refusal, Release, Stop};
+use social::posts::api::{Authors, PostId, Visibility};
+
+use crate::search::api::{NoteSearches, QUERY_CHARS_MAX, SearchError, Searched, SearcherId};
+use crate::search::cursor::SearchCursor;
+use crate::search::hits::{LOAD_STEPS_MAX, Loaded, keys, load};
+use crate::search::index::{FACETS, FRESH_MAX_AGE_MS, Hits, IndexQuery, Keyword, Matcher, hit_id};
+use crate::search::parse::{Matching, ParsedQuery};
+use crate::search::popularity::QUERY_KIND;
+use crate::search::request::{
+    AuthorCount, KindCount, Search, SearchFacets, SearchKind, SearchPage, SearchResult, TagCount,
+};
+use crate::search::scope::{Scope, caller};
+use crate::search::snippet::snippet;
+
+/// Most rounds in which hits are loaded for one page.
+const ROUNDS_MAX: usize = 3;
+
+// Beside the rounds there are the scope and the looser queries.
+const _: () = assert!(ROUNDS_MAX * (LOAD_STEPS_MAX + 2) + 7 <= STEPS_MAX);
+
+/// Values of a facet that clients get.
+const FACET_VALUES: usize = 10;
+
+/// What the rounds of a search have learned.
+#[derive(Default)]
+struct Checked {
+    results: BTreeMap<u64, Loaded>,
+    /// Ids of hits that are no results.
+    dropped: Vec<u64>,
+    authors: BTreeMap<UserId, AccountProfile>,
+}
+
+impl Operation for Search {
+    type Reply = SearchPage;
+
+    fn problems() -> Vec<ProblemClass> {
+        [SearchError::PROBLEMS, NoMemberError::PROBLEMS, &[NO_ACCOUNT]].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<SearchPage, Stop> {
+        let parsed = self.parse()?;
+        let mut scope = self.scope(cx)?;
+        let given = self.cursor.as_ref().map(|it| it.matching).or(self.matching);
+        let (mut matching, mut checked) = (given.unwrap_or(Matching::All), Checked::default());
+        let (mut query, mut rounds) = (self.filtered(parsed.to_index(matching)), 0);
+        loop {
+            query.dropped.clone_from(&checked.dropped);
+            let found = scope.ask(&query, cx)?;
+            let is_open = found.total == 0 && given.is_none();
+            if let Some(looser) = is_open.then(|| parsed.looser(matching)).flatten() {
+                (matching, query) = (looser, self.filtered(parsed.to_index(looser)));
+                continue;
+            }
+            rounds += 1;
+            if checked.check(&found, self.limit, &mut scope, cx)? || rounds == ROUNDS_MAX {
+                let page = self.page(found, checked, (matching, &parsed.to_index(matching)));
+                self.remember(&page, cx);
+                return Ok(page);
+            }
+        }
+    }
+}
+
+impl Search {
+    fn parse(&self) -> Result<ParsedQuery, SearchError> {
+        let chars = self.q.chars().count();
+        if chars > QUERY_CHARS_MAX {
+            return Err(SearchError::QuerySize { chars: chars as u64 });
+        }
+        let parse = if self.typing { ParsedQuery::of_unfinished } else { ParsedQuery::of };
+        let parsed = parse(&self.q);
+        let has_filter = self.author.is_some() || self.tag.is_some() || self.conversation.is_some();
+        if parsed.is_empty() && !has_filter {
+            return Err(SearchError::QueryEmpty);
+        }
+        if self.cursor.as_ref().is_some_and(|it| it.fingerprint != self.fingerprint()) {
+            return Err(SearchError::Cursor);
+        }
+        Ok(parsed)
+    }
+
+    /// A hash of the fields that all pages of a search share.
+    fn fingerprint(&self) -> u64 {
+        let (cursor, limit, facets, matching) = Default::default();
+        hit_id(&Self { matching, facets, cursor, limit, ..self.clone() }.encoded(Release::NEWEST))
+    }
+
+    fn scope(&self, cx: &mut Operating<'_>) -> Result<Scope, Stop> {
+        let is_only = |of: [SearchKind; 2]| {
+            self.kind.as_ref().is_some_and(|kinds| kinds.0.iter().all(|it| of.contains(it)))
+        };
+        match self.conversation {
+            Some(conversation) => Scope::conversation(conversation, cx),
+            None if is_only([SearchKind::Person, SearchKind::Tag]) => Scope::public(cx),
+            None if is_only([SearchKind::File, SearchKind::Message]) => {
+                cx.account()?;
+                Ok(Scope { is_private_only: true, ..Scope::whole(cx)? })
+            }
+            None => Scope::whole(cx),
+        }
+    }
+
+    fn filtered(&self, mut query: IndexQuery) -> IndexQuery {
+        let tag = self.tag.as_ref().map(ToString::to_string);
+        let filters = [
+            self.kind
+                .as_ref()
+                .map(|it| Matcher::any(it.0.iter().map(|it| Keyword::Kind(it.name())))),
+            self.author.map(|it| Matcher::any([Keyword::Author(it.0)])),
+            tag.map(|it| Matcher::any([Keyword::Tag(&it)])),
+        ];
+        query.required.extend(filters.into_iter().flatten().map(Into::into));
+        query.excluded.push(Matcher::any([Keyword::Kind(QUERY_KIND)]));
+        let cursor = self.cursor.as_ref();
+        IndexQuery {
+            since: self.since,
+            until: self.until,
+            sort: self.sort,
+            after: cursor.map(|it| it.after),
+            now: cursor.and_then(|it| it.now),
+            statistics: cursor.and_then(|it| it.statistics.clone()),
+            limit: u32::from(self.limit) + 1,
+            has_facets: self.facets,
+            max_age_ms: FRESH_MAX_AGE_MS,
+            ..query
+        }
+    }
+
+    fn page(
+        &self,
+        found: Hits,
+        mut checked: Checked,
+        (matching, words): (Matching, &IndexQuery),
+    ) -> SearchPage {
+        let facets = self.facets.then(|| checked.facets(&found));
+        let Hits { hits, total, now, statistics, is_partial, .. } = found;
+        let (hits, more) = hits.split_at(hits.len().min(self.limit.items()));
+        let results = hits.iter().filter_map(|it| checked.results.remove(&it.place.id));
+        let items: Vec<_> = results
+            .map(|(it, text)| SearchResult { snippet: snippet(words, &text), ..it })
+            .collect();
+        let next = hits.last().filter(|_| !more.is_empty()).map(|last| SearchCursor {
+            fingerprint: self.fingerprint(),
+            matching,
+            after: last.place,
+            now,
+            statistics,
+        });
+        let total = total.saturating_sub((hits.len() - items.len()) as u64);
+        SearchPage { items, next, total, matching, facets, is_partial }
+    }
+
+    /// Adds a search to the caller's history. It counts for suggestions if it has found something public as it was typed.
+    fn remember(&self, page: &SearchPage, cx: &mut Operating<'_>) {
+        let is_new = !self.typing && self.cursor.is_none() && self.conversation.is_none();
+        let is_public = |it: &SearchResult| match &it.post {
+            Some(post) => post.visibility == Visibility::Public,
+            None => it.person.is_some() || it.tag.is_some(),
+        };
+        let is_counted = page.matching == Matching::All && page.items.iter().any(is_public);
+        if let Some((user, searched)) =
+            caller(cx).zip(Searched::of(&self.q, is_counted)).filter(|_| is_new)
+        {
+            cx.gather(&SearcherId(user), NoteSearches { searches: vec![searched] });
+        }
+    }
+}
+
+impl Checked {
+    /// Loads the hits of a page and the authors of the facets. Returns whether the caller may see all; if not, the next
+    /// query leaves out the others.
+    fn check(
+        &mut self,
+        found: &Hits,
+        limit: PageLimit,
+        scope: &mut Scope,
+        cx: &mut Operating<'_>,
+    ) -> Result<bool, Stop> {
+        let page = found.hits.iter().take(limit.items());
+        let new: Vec<_> =
+            page.filter(|it| !self.results.contains_key(&it.place.id)).cloned().collect();
+        self.results.append(&mut load(&new, cx)?);
+        let named = values(found, FACETS[1]).filter_map(|it| it.0.parse().ok());
+        // The posts of a deleted account are removed page by page.
+        let dropped: Vec<_> =
+            new.into_iter().filter(|it| !self.results.contains_key(&it.place.id)).collect();
+        let named =
+            named.chain(keys::<Authors, UserId, PostId>(&dropped).into_keys().map(|it| it.0));
+        let named: BTreeSet<UserId> = named.filter(|it| !self.authors.contains_key(it)).collect();
+        let profiles = cx.ask_many_recent(named.iter().map(|it| (*it, Profile {})))?;
+        self.authors.extend(profiles.into_iter().flatten().map(|it| (it.user, it)));
+
+        let before = (self.dropped.len(), scope.hidden.len());
+        self.dropped.extend(dropped.iter().map(|it| it.place.id));
+        scope.hidden.extend(named.into_iter().filter(|it| !self.authors.contains_key(it)));
+        Ok(before == (self.dropped.len(), scope.hidden.len()))
+    }
+
+    fn facets(&self, found: &Hits) -> SearchFacets {
+        let [kinds, authors, tags] = FACETS.map(|it| values(found, it));
+        let kinds =
+            kinds.filter_map(|(it, count)| Some(KindCount { kind: SearchKind::named(it)?, count }));
+        let authors = authors.filter_map(|(it, count)| {
+            Some(AuthorCount { author: self.authors.get(&it.parse().ok()?)?.clone(), count })
+        });
+        let tags = tags.filter_map(|(it, count)| Some(TagCount { tag: it.parse().ok()?, count }));
+        SearchFacets {
+            kinds: kinds.collect(),
+            authors: authors.take(FACET_VALUES).collect(),
+            tags: tags.take(FACET_VALUES).collect(),
+        }
+    }
+}
+
+/// The values of one facet, with their counts.
+fn values<'a>(found: &'a Hits, facet: &'static str) -> impl Iterator<Item = (&'a str, u64)> {
+    found.facets.iter().filter_map(move |(it, count)| Some((it.strip_prefix(facet)?, *count)))
+}

@@ -1,0 +1,17 @@
+//! Contract of the search index: its entries, queries and results. Engines analyse no text, and know no access rule.
+//!
+//! - `entry`: a document as tokens and keywords
+//! - `query`: what is asked, and what is found
+//! - `scan`: the meaning of a query, as a plain scan
+
+mod entry;
+mod query;
+mod scan;
+
+pub(super) use entry::word_keywords;
+pub use entry::{Entry, FACETS, Keyword, hit_id};
+pub use query::{
+    BASE_SCORE, BOOST_SCORE, Clause, FACET_VALUES_MAX, FRESH_MAX_AGE_MS, FRESHNESS_BOOST,
+    FRESHNESS_HALF_LIFE, Hit, Hits, IndexQueries, IndexQuery, Matcher, PhraseTerm, Place,
+    SearchSort, Statistics, VIEW,
+};

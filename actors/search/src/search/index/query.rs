@@ -1,0 +1,225 @@
+//! Queries to the index, and their results. A query is flat: nothing in it nests.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use entity::{Time, data};
+
+use super::entry::{FACETS, Keyword};
+
+/// The view that operations ask. It takes [`IndexQueries`], and answers with their merged [`Hits`].
+pub const VIEW: &str = "search";
+
+/// [`IndexQuery::max_age_ms`] where new things have to be found within a second: indexing takes the rest of it.
+pub const FRESH_MAX_AGE_MS: u32 = 250;
+
+/// Score of every match. BM25 is added to it.
+pub const BASE_SCORE: f32 = 0.1;
+
+/// Score of each of [`IndexQuery::boosted`]: more than a word or two get by BM25.
+pub const BOOST_SCORE: f32 = 20.0;
+
+/// The share by which the score of a new document is raised.
+pub const FRESHNESS_BOOST: f32 = 0.5;
+
+/// The age at which half of [`FRESHNESS_BOOST`] is left.
+pub const FRESHNESS_HALF_LIFE: Duration = Duration::from_hours(7 * 24);
+
+/// Most values of each facet that an engine reports. Clients get fewer, so sums over nodes are seldom too low.
+pub const FACET_VALUES_MAX: usize = 30;
+
+/// A condition on an entry.
+#[data]
+pub enum Matcher {
+    /// It has these tokens at consecutive positions.
+    Phrase(Vec<PhraseTerm>),
+    /// It has one of these keywords.
+    Keywords(Vec<String>),
+    /// It has a keyword that begins so.
+    Prefix(String),
+    /// It has a keyword within a Damerau-Levenshtein distance, 1 or 2.
+    Fuzzy(String, u8),
+    /// It has a keyword whose beginning is within a distance of 1.
+    FuzzyPrefix(String),
+}
+
+/// A token of a phrase.
+#[data]
+pub struct PhraseTerm {
+    /// The token.
+    pub text: String,
+    /// Whether it is there whenever the others are, so that engines may skip it.
+    pub is_implied: bool,
+}
+
+/// Alternatives, of which one has to match.
+#[data]
+pub struct Clause(pub Vec<Matcher>);
+
+/// The order of results.
+#[data]
+#[derive(Copy, Default)]
+pub enum SearchSort {
+    /// The best matches first, and newer ones before older ones that match as well.
+    #[default]
+    Relevance,
+    /// The newest first.
+    Newest,
+    /// The oldest first.
+    Oldest,
+}
+
+/// Queries with one order and limit, whose hits are merged.
+#[data]
+pub struct IndexQueries(pub Vec<IndexQuery>);
+
+/// A query to the public or the private entries.
+#[data]
+#[derive(Default)]
+pub struct IndexQuery {
+    /// Which entries.
+    pub is_private: bool,
+    /// All of these match. There is one at least.
+    pub required: Vec<Clause>,
+    /// None of these matches.
+    pub excluded: Vec<Matcher>,
+    /// Tokens that add their BM25 to the score.
+    pub scored: Vec<String>,
+    /// Each adds [`BOOST_SCORE`].
+    pub boosted: Vec<Matcher>,
+    /// The earliest date.
+    pub since: Option<Time>,
+    /// The first date that is too late.
+    pub until: Option<Time>,
+    /// Ids of hits that are left out, also from counts.
+    pub dropped: Vec<u64>,
+    /// The order.
+    pub sort: SearchSort,
+    /// Hits begin behind this one. Counts do not.
+    pub after: Option<Place>,
+    /// The time from which ages count, if it is fixed by an earlier page.
+    pub now: Option<Time>,
+    /// What scores are computed with; those of the index when not given.
+    pub statistics: Option<Statistics>,
+    /// Most hits.
+    pub limit: u32,
+    /// Whether [`FACETS`] are counted.
+    pub has_facets: bool,
+    /// For how long the hits of a public query may come from the cache, in milliseconds.
+    pub max_age_ms: u32,
+}
+
+/// The inputs of BM25 that change with the index. With them fixed, a document has one score on every node and page. They are
+/// those of public entries, so no score tells of private text.
+#[data]
+#[derive(Default)]
+pub struct Statistics {
+    /// Entries with text.
+    pub documents: u64,
+    /// Their tokens.
+    pub tokens: u64,
+    /// In how many of them each of [`IndexQuery::scored`] is.
+    pub frequencies: Vec<u32>,
+}
+
+/// The place of a hit in the order of a query. Greater ones come first.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct Place {
+    /// See [`IndexQuery::rank`].
+    pub rank: u64,
+    /// See [`hit_id`](super::hit_id).
+    pub id: u64,
+}
+
+/// An entry that matches.
+#[data]
+pub struct Hit {
+    /// Its place.
+    pub place: Place,
+    /// The tag of its entity's kind.
+    pub kind: u16,
+    /// The encoded key of its entity.
+    pub entity: Vec<u8>,
+    /// The encoded key of its row; empty if it is the entity.
+    pub row: Vec<u8>,
+}
+
+/// What queries have found.
+#[data]
+#[derive(Default)]
+pub struct Hits {
+    /// In their order.
+    pub hits: Vec<Hit>,
+    /// How many entries match.
+    pub total: u64,
+    /// Keywords with their counts, the most frequent first.
+    pub facets: Vec<(String, u64)>,
+    /// [`IndexQuery::now`], as it was used.
+    pub now: Option<Time>,
+    /// [`IndexQuery::statistics`], as they were used.
+    pub statistics: Option<Statistics>,
+    /// Whether a shard has not answered, or from an index that is behind.
+    pub is_partial: bool,
+}
+
+impl Matcher {
+    /// Matches one of some keywords.
+    pub fn any<'a>(keywords: impl IntoIterator<Item = Keyword<'a>>) -> Self {
+        Self::Keywords(keywords.into_iter().map(|it| it.to_string()).collect())
+    }
+}
+
+impl From<Matcher> for Clause {
+    fn from(matcher: Matcher) -> Self {
+        Self(vec![matcher])
+    }
+}
+
+impl IndexQuery {
+    /// Whether an entry is within the dates, and not dropped.
+    pub fn admits(&self, at: Time, id: u64) -> bool {
+        self.since.is_none_or(|it| at >= it)
+            && self.until.is_none_or(|it| at < it)
+            && !self.dropped.contains(&id)
+    }
+
+    /// The rank of an entry with a score and a date.
+    #[expect(clippy::cast_precision_loss, reason = "ages need no more precision than scores")]
+    pub fn rank(&self, score: f32, at: Time) -> u64 {
+        match self.sort {
+            SearchSort::Newest => at.0,
+            SearchSort::Oldest => Time::MAX.0.saturating_sub(at.0),
+            SearchSort::Relevance => {
+                let age = self.now.unwrap_or_default().0.saturating_sub(at.0);
+                let half_lives = age as f32 / (FRESHNESS_HALF_LIFE.as_secs() * 1_000_000) as f32;
+                let score = score * (1.0 + FRESHNESS_BOOST * (-half_lives).exp2());
+                // The last bits depend on the order of a sum. Newer ones win among equals.
+                u64::from(score.to_bits() >> 8) << 40 | (at.0 >> 12).min((1 << 40) - 1)
+            }
+        }
+    }
+}
+
+impl Hits {
+    /// Takes in those of other entries, and keeps the first `limit`.
+    pub fn merge(&mut self, other: Self, limit: u32) {
+        self.hits.extend(other.hits);
+        self.hits.sort_by_key(|it| Reverse(it.place));
+        self.hits.truncate(limit as usize);
+        self.total += other.total;
+        self.is_partial |= other.is_partial;
+        self.now = self.now.or(other.now);
+        self.statistics = self.statistics.take().or(other.statistics);
+        let mut counts = BTreeMap::<String, u64>::new();
+        for (keyword, count) in self.facets.drain(..).chain(other.facets) {
+            *counts.entry(keyword).or_default() += count;
+        }
+        for facet in FACETS {
+            let mut values: Vec<_> = counts.extract_if(.., |it, _| it.starts_with(facet)).collect();
+            values.sort_by_key(|it| Reverse(it.1));
+            self.facets.extend(values.into_iter().take(FACET_VALUES_MAX));
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Counter entity: how popular searches are. Those of enough accounts are documents of the search index.
+//!
+//! Counts decay forward (Cormode and others, 2009): a score is the time at which a single search would weigh as much as all
+//! together. So time alone changes neither a row nor the order, and the index sorts by popularity as it sorts by date.
+
+use std::time::Duration;
+
+use base::accounts::api::UserId;
+use entity::registry::Rows;
+use entity::search::{Document, Related, Searchable};
+use entity::{Answer, Context, Entity, Handle, Never, Table, Time, data};
+
+use crate::search::api::{CountSearch, IsSuggested, QueryCounterId, QueryCounters, SearchersMin};
+use crate::search::index::hit_id;
+
+/// The kind of these documents. Searches do not find them.
+pub(super) const QUERY_KIND: &str = "query";
+
+/// Number of counters, for ever.
+const COUNTERS: u64 = 256;
+
+/// Time in which a search loses half of its weight.
+const HALF_LIFE: Duration = Duration::from_hours(7 * 24);
+
+/// A query is forgotten when it weighs less than one search of this age.
+const FORGOTTEN_AFTER: Duration = Duration::from_hours(30 * 24);
+
+/// Rows that each count looks at, to forget them: more than it adds.
+const SWEPT_ROWS: usize = 2;
+
+/// Counts the searches of one hash bucket.
+#[data]
+#[derive(Default)]
+pub(super) struct QueryCounter {
+    /// The query at which the sweep goes on.
+    sweep_from: String,
+}
+
+impl Entity for QueryCounter {
+    type Kind = QueryCounters;
+    type Tables = (Rows<Queries>,);
+}
+
+/// Queries in their normal form.
+pub(super) enum Queries {}
+
+impl Table for Queries {
+    const NAME: &'static str = "queries";
+    const TAG: u8 = 1;
+    type Key = String;
+    type Row = Popularity;
+}
+
+#[data]
+pub(super) struct Popularity {
+    score: Time,
+    /// Who has searched for it, until they are enough.
+    searchers: Option<Vec<u32>>,
+}
+
+impl Handle<CountSearch> for QueryCounter {
+    fn handle(&mut self, count: CountSearch, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let CountSearch { q, searcher } = count;
+        self.sweep(cx);
+        let before = cx.get::<Queries>(&q);
+        let score = before.as_ref().map_or(cx.now(), |it| sum(it.score, cx.now()));
+        let searchers = before.map_or(Some(Vec::new()), |it| it.searchers).map(|mut all| {
+            all.retain(|it| *it != searcher || probe::mutant!(SearcherCountedTwice));
+            all.push(searcher);
+            all
+        });
+        let searchers = searchers.filter(|it| (it.len() as u64) < cx.setting::<SearchersMin>());
+        cx.put::<Queries>(&q, &Popularity { score, searchers });
+        Ok(())
+    }
+}
+
+impl Answer<IsSuggested> for QueryCounter {
+    fn answer(&self, asked: IsSuggested, cx: &Context<'_, Self>) -> Result<bool, Never> {
+        Ok(cx.get::<Queries>(&asked.q).is_some_and(|it| it.searchers.is_none()))
+    }
+}
+
+impl QueryCounter {
+    fn sweep(&mut self, cx: &mut Context<'_, Self>) {
+        let mut rows = cx.scan::<Queries>(&self.sweep_from, SWEPT_ROWS + 1).into_iter();
+        for (query, row) in rows.by_ref().take(SWEPT_ROWS) {
+            if cx.now().since(row.score) > FORGOTTEN_AFTER {
+                cx.remove::<Queries>(&query);
+            }
+        }
+        self.sweep_from = rows.next().map(|it| it.0).unwrap_or_default();
+    }
+}
+
+impl QueryCounterId {
+    pub(super) fn of(query: &str) -> Self {
+        Self(u32::try_from(hit_id(query.as_bytes()) % COUNTERS).expect("they are few"))
+    }
+}
+
+impl CountSearch {
+    pub(super) fn of(user: UserId, query: &str) -> Self {
+        let hash = hit_id(format!("{user} {query}").as_bytes());
+        Self {
+            q: query.to_owned(),
+            searcher: u32::try_from(hash >> 32).expect("it is the upper half"),
+        }
+    }
+}
+
+/// The queries that are suggested.
+pub(super) fn suggested() -> Searchable {
+    Searchable::rows::<QueryCounters, Queries>(|_, query, row, _: &Related| {
+        let (kind, at, names) = (QUERY_KIND, row.score, vec![query]);
+        row.searchers.is_none().then(|| Document { kind, at, names, ..Document::default() })
+    })
+}
+
+/// The score of two scores together, to a millisecond.
+fn sum(one: Time, other: Time) -> Time {
+    let (less, more) = (one.min(other), one.max(other));
+    let share = (-more.since(less).div_duration_f64(HALF_LIFE)).exp2();
+    let gain = HALF_LIFE.mul_f64((1.0 + share).log2());
+    more + Duration::new(gain.as_secs(), gain.subsec_millis() * 1_000_000)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn four_searches_weigh_as_one_that_is_two_half_lives_later() {
+        let at = Time(1_800_000_000_000_000);
+        let four = [at; 3].into_iter().fold(at, sum);
+        assert!((at + 2 * HALF_LIFE).since(four) < Duration::from_secs(1));
+        assert!(four <= at + 2 * HALF_LIFE);
+        assert_eq!(sum(Time(0), at), at);
+    }
+}

@@ -1,0 +1,21 @@
+//! Refusals of search and suggestions.
+
+use entity::refusals;
+
+use crate::search::api::{BLOCKED_MAX, QUERY_CHARS_MAX, REMEMBERED_CHARS_MAX};
+
+refusals! {
+    /// Why nothing is searched.
+    pub SearchError {
+        QueryEmpty => 422 "search_query_empty" "The query has no word to look for; give one, or an author, a tag or a conversation.",
+        QuerySize { chars: u64 } => 422 "search_query_size" "The query has {chars} characters; use at most {QUERY_CHARS_MAX}.",
+        Cursor => 422 "search_cursor" "The cursor is of another search; send the fields of the page before.",
+        Unavailable => 503 "search_unavailable" "No search index answers now; try again later.",
+    }
+
+    /// Why a text is not put on the blocklist.
+    pub BlockSuggestionError {
+        Text => 422 "blocked_suggestion_text" "Give a word or a phrase of at most {REMEMBERED_CHARS_MAX} characters.",
+        Full => 409 "blocked_suggestions_full" "The blocklist has {BLOCKED_MAX} entries; remove one first.",
+    }
+}

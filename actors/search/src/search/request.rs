@@ -1,0 +1,206 @@
+//! The fields of a search, and its results.
+
+use std::fmt;
+use std::str::FromStr;
+
+use base::accounts::api::{AccountProfile, UserId, UserProfile};
+use base::page::PageLimit;
+use base::text::text;
+use chat::chat::api::{ConversationId, MessageView};
+use entity::{Time, data};
+use files::media::api::FileView;
+use social::posts::api::{PostCard, TagName};
+
+use crate::search::api::QUERY_CHARS_MAX;
+use crate::search::cursor::SearchCursor;
+use crate::search::index::SearchSort;
+use crate::search::parse::Matching;
+use crate::search::snippet::SnippetPart;
+
+/// Searches all that the caller may see, except what belongs to blocked and muted users.
+#[data]
+pub struct Search {
+    /// Words, `"phrases"`, `-excluded`, `prefix*` and `#tags`. It may be left out with `author`, `tag` or `conversation`.
+    #[serde(default)]
+    #[schemars(length(max = QUERY_CHARS_MAX), extend("examples" = ["tea"]))]
+    pub q: String,
+    /// Only these kinds, with commas between them.
+    pub kind: Option<SearchKinds>,
+    /// Only what this user has written.
+    pub author: Option<UserId>,
+    /// Only what has this hashtag, without `#`.
+    pub tag: Option<TagName>,
+    /// Only the messages of this conversation.
+    pub conversation: Option<ConversationId>,
+    /// Only what is of this time or later.
+    pub since: Option<Time>,
+    /// Only what is earlier than this time.
+    pub until: Option<Time>,
+    /// The order; by relevance when not given.
+    #[serde(default)]
+    pub sort: SearchSort,
+    /// How words match. When not given, the strictest way that finds something.
+    pub matching: Option<Matching>,
+    /// Whether the user is still typing: the last word is a prefix, and the search is not remembered.
+    #[serde(default)]
+    pub typing: bool,
+    /// Whether the results are counted by kind, author and tag.
+    #[serde(default)]
+    pub facets: bool,
+    /// The `next` of the page before, which had the same fields; begins with the first when not given.
+    pub cursor: Option<SearchCursor>,
+    /// Most results wanted: 1 to 100, 20 when not given.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Some results of a search.
+#[data]
+pub struct SearchPage {
+    /// At most as many as wanted. There may be fewer although more follow.
+    pub items: Vec<SearchResult>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<SearchCursor>,
+    /// How many results there are on all pages.
+    pub total: u64,
+    /// How the words were matched.
+    pub matching: Matching,
+    /// The counts, if they were asked for.
+    pub facets: Option<SearchFacets>,
+    /// Whether results may be missing, because a part of the index has not answered or is behind.
+    pub is_partial: bool,
+}
+
+/// Something that was found. It has the fields of its kind.
+#[data]
+pub struct SearchResult {
+    /// What it is.
+    pub kind: SearchKind,
+    /// Its text around the first match; of a post with a content warning, only that.
+    pub snippet: Vec<SnippetPart>,
+    /// A post, a comment or a video.
+    pub post: Option<PostCard>,
+    /// A person.
+    pub person: Option<UserProfile>,
+    /// A hashtag.
+    pub tag: Option<TagName>,
+    /// A file of the caller.
+    pub file: Option<FileView>,
+    /// A chat message.
+    pub message: Option<MessageView>,
+    /// The conversation of the message.
+    pub conversation: Option<ConversationId>,
+}
+
+/// Counts of all results, each list with the greatest first.
+#[data]
+pub struct SearchFacets {
+    /// By kind.
+    pub kinds: Vec<KindCount>,
+    /// By author, the first ten.
+    pub authors: Vec<AuthorCount>,
+    /// By hashtag, the first ten.
+    pub tags: Vec<TagCount>,
+}
+
+/// The results of one kind.
+#[data]
+pub struct KindCount {
+    /// Which.
+    pub kind: SearchKind,
+    /// How many.
+    pub count: u64,
+}
+
+/// The results of one author.
+#[data]
+pub struct AuthorCount {
+    /// Who.
+    pub author: AccountProfile,
+    /// How many.
+    pub count: u64,
+}
+
+/// The results with one hashtag.
+#[data]
+pub struct TagCount {
+    /// Which.
+    pub tag: TagName,
+    /// How many.
+    pub count: u64,
+}
+
+/// What can be found. Everything has one kind.
+#[data]
+#[derive(Copy)]
+pub enum SearchKind {
+    /// A post without a video that answers no other.
+    Post,
+    /// A post without a video that answers another.
+    Comment,
+    /// A post or comment with a video.
+    Video,
+    /// An account.
+    Person,
+    /// A hashtag.
+    Tag,
+    /// A file of the caller.
+    File,
+    /// A message in a conversation of the caller.
+    Message,
+}
+
+impl SearchKind {
+    pub(super) const ALL: [Self; 7] = [
+        Self::Post,
+        Self::Comment,
+        Self::Video,
+        Self::Person,
+        Self::Tag,
+        Self::File,
+        Self::Message,
+    ];
+
+    /// Its name in documents and requests.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Post => "post",
+            Self::Comment => "comment",
+            Self::Video => "video",
+            Self::Person => "person",
+            Self::Tag => "tag",
+            Self::File => "file",
+            Self::Message => "message",
+        }
+    }
+
+    pub(super) fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|it| it.name() == name)
+    }
+}
+
+/// Kinds, written with commas between them.
+#[data]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend(
+    "pattern" = "^(post|comment|video|person|tag|file|message)(,(post|comment|video|person|tag|file|message))*$",
+    "examples" = ["post,comment,video"],
+))]
+pub struct SearchKinds(pub(super) Vec<SearchKind>);
+
+impl FromStr for SearchKinds {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let kinds: Option<Vec<_>> = text.split(',').map(SearchKind::named).collect();
+        kinds.map(Self).ok_or_else(|| format!("expected some of {}", Self(SearchKind::ALL.into())))
+    }
+}
+
+impl fmt::Display for SearchKinds {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0.iter().map(|it| it.name()).collect::<Vec<_>>().join(","))
+    }
+}
+
+text!(SearchKinds);

@@ -1,0 +1,91 @@
+//! Scope of a search: the audiences that its caller is in, and the users who are hidden from the caller.
+//!
+//! It narrows hits and counts within the index, and is at most a second old. The owner of each hit has the last word.
+
+use base::accounts::api::UserId;
+use chat::chat::api::{ChatInboxId, ConversationId, PageMessages, ReadableConversations};
+use entity::search::Readers;
+use entity::{Caller, Operating, Stop};
+use social::blocks::api::{AllHidden, BlockerId};
+use social::follows::api::{AllFollowed, FollowerId};
+
+use crate::search::api::SearchError;
+use crate::search::index::{Hits, IndexQueries, IndexQuery, Keyword, Matcher, VIEW};
+
+/// What a caller may find.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Scope {
+    pub is_private_only: bool,
+    pub readers: Vec<Readers>,
+    pub followed: Vec<UserId>,
+    pub hidden: Vec<UserId>,
+}
+
+/// The calling account.
+pub(super) fn caller(cx: &Operating<'_>) -> Option<UserId> {
+    if let Caller::Account(account) = cx.caller() { Some(UserId(*account)) } else { None }
+}
+
+impl Scope {
+    /// What is public, without hidden users.
+    pub(super) fn public(cx: &mut Operating<'_>) -> Result<Self, Stop> {
+        let Some(user) = caller(cx) else { return Ok(Self::default()) };
+        let (hidden, followed) =
+            ([(BlockerId(user), AllHidden {})], [(FollowerId(user), AllFollowed {})]);
+        let (mut hidden, mut followed) = supported(cx, |cx| cx.ask_both_recent(hidden, followed))?;
+        let (hidden, followed) = (hidden.remove(0)?.users, followed.remove(0)?.users);
+        Ok(Self { followed, hidden, ..Self::default() })
+    }
+
+    /// All that the caller may find.
+    pub(super) fn whole(cx: &mut Operating<'_>) -> Result<Self, Stop> {
+        let mut scope = Self::public(cx)?;
+        let Some(user) = caller(cx) else { return Ok(scope) };
+        let asked = [(ChatInboxId(user), ReadableConversations {})];
+        let conversations = supported(cx, |cx| cx.ask_many_recent(asked))?.remove(0)?.conversations;
+        scope.readers.push(Readers::Account(user.0));
+        scope.readers.extend(scope.followed.iter().map(|it| Readers::FollowersOf(it.0)));
+        scope.readers.extend(conversations.iter().map(|it| Readers::MembersOf(it.0)));
+        Ok(scope)
+    }
+
+    /// One conversation, which the caller has to read.
+    pub(super) fn conversation(of: ConversationId, cx: &mut Operating<'_>) -> Result<Self, Stop> {
+        cx.account()?;
+        let limit = 1.try_into().expect("a page may have one item");
+        cx.ask(&of, &PageMessages { cursor: None, is_forward: false, thread: None, limit })??;
+        let readers = vec![Readers::MembersOf(of.0)];
+        Ok(Self { is_private_only: true, readers, ..Self::public(cx)? })
+    }
+
+    /// Runs a query on the public entries and on the private ones, as far as they are in the scope.
+    pub(super) fn ask(&self, query: &IndexQuery, cx: &mut Operating<'_>) -> Result<Hits, Stop> {
+        let queries = || {
+            let mut public = query.clone();
+            if !self.hidden.is_empty() {
+                public
+                    .excluded
+                    .push(Matcher::any(self.hidden.iter().map(|it| Keyword::Author(it.0))));
+            }
+            // The index does not know whether the author of a message is suspended: its facets name whom to check.
+            let mut private = IndexQuery { is_private: true, has_facets: true, ..public.clone() };
+            if !probe::mutant!(SearchUnscoped) {
+                private
+                    .required
+                    .push(Matcher::any(self.readers.iter().copied().map(Keyword::Readers)).into());
+            }
+            let public = Some(public).filter(|_| !self.is_private_only);
+            let private = Some(private).filter(|_| !self.readers.is_empty());
+            IndexQueries(public.into_iter().chain(private).collect())
+        };
+        Ok(cx.ask_view(VIEW, queries)?.ok_or(SearchError::Unavailable)?)
+    }
+}
+
+/// Nodes of the previous release cannot say what a user may find.
+pub(super) fn supported<T>(
+    cx: &mut Operating<'_>,
+    steps: impl FnOnce(&mut Operating<'_>) -> Result<T, Stop>,
+) -> Result<T, Stop> {
+    Ok(cx.if_supported(steps)?.ok_or(SearchError::Unavailable)?)
+}

@@ -1,0 +1,113 @@
+//! Searcher entity: the latest searches of one user.
+
+use std::time::Duration;
+
+use base::closing::go_on;
+use base::text::{is_blank, is_ignorable};
+use entity::{Answer, Context, Entity, Gather, Handle, Never, Release, Time, data};
+use unicode_normalization::UnicodeNormalization;
+
+use crate::search::api::{
+    CountSearch, EraseSearches, ForgetSearches, HISTORY_MAX, ListSearches, NoteSearches,
+    QueryCounterId, REMEMBERED_CHARS_MAX, RecentSearch, RecentSearches, SampleOneIn, Searched,
+    Searchers,
+};
+
+/// A repeat of a search counts after so long.
+const COUNTED_AGAIN_AFTER: Duration = Duration::from_hours(24);
+
+/// The release that has the entities of this service.
+const SINCE: Release = Release(3);
+
+/// A user as one who searches.
+#[data]
+#[derive(Default)]
+pub(super) struct Searcher {
+    /// The latest first.
+    history: Vec<Remembered>,
+}
+
+#[data]
+struct Remembered {
+    search: RecentSearch,
+    counted_at: Time,
+}
+
+impl Entity for Searcher {
+    type Kind = Searchers;
+    type Tables = ();
+}
+
+impl Handle<NoteSearches> for Searcher {
+    fn handle(&mut self, note: NoteSearches, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if cx.release() < SINCE {
+            return Ok(());
+        }
+        for Searched { q, is_counted } in note.searches {
+            let before = self.history.extract_if(.., |it| it.search.q == q).next();
+            let mut counted_at = before.map(|it| it.counted_at).unwrap_or_default();
+            if is_counted && cx.now().since(counted_at) >= COUNTED_AGAIN_AFTER {
+                counted_at = cx.now();
+                if cx.entropy().is_multiple_of(cx.setting::<SampleOneIn>()) {
+                    cx.send(&QueryCounterId::of(&q), &CountSearch::of(cx.key().0, &q));
+                }
+            }
+            self.history
+                .insert(0, Remembered { search: RecentSearch { q, at: cx.now() }, counted_at });
+        }
+        self.history.truncate(HISTORY_MAX);
+        Ok(())
+    }
+}
+
+impl Handle<ForgetSearches> for Searcher {
+    fn handle(&mut self, forget: ForgetSearches, _: &mut Context<'_, Self>) -> Result<(), Never> {
+        let only = forget.q.as_deref().map(normal_form);
+        self.history.retain(|it| only.as_ref().is_some_and(|q| *q != it.search.q));
+        Ok(())
+    }
+}
+
+impl Handle<EraseSearches> for Searcher {
+    fn handle(&mut self, erase: EraseSearches, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        self.history.clear();
+        go_on(
+            false,
+            erase.is_last || cx.release() < SINCE,
+            |is_last| EraseSearches { is_last },
+            cx,
+        );
+        Ok(())
+    }
+}
+
+impl Answer<ListSearches> for Searcher {
+    fn answer(&self, _: ListSearches, _: &Context<'_, Self>) -> Result<RecentSearches, Never> {
+        Ok(RecentSearches { searches: self.history.iter().map(|it| it.search.clone()).collect() })
+    }
+}
+
+impl Gather for NoteSearches {
+    fn gather(&mut self, other: Self) {
+        self.searches.extend(other.searches);
+        self.searches.drain(..self.searches.len().saturating_sub(HISTORY_MAX));
+    }
+}
+
+impl Searched {
+    /// A search, unless its query is too long to be remembered, or shows nothing.
+    pub(super) fn of(query: &str, is_counted: bool) -> Option<Self> {
+        let q = normal_form(query);
+        (!is_blank(&q) && q.chars().count() <= REMEMBERED_CHARS_MAX)
+            .then_some(Self { q, is_counted })
+    }
+}
+
+/// A text as it is shown again: in lower case, on one line, and without invisible characters but joiners.
+pub(super) fn normal_form(text: &str) -> String {
+    let is_kept =
+        |it: &char| !is_ignorable(*it) || matches!(it, '\u{200C}' | '\u{200D}' | '\u{FE0F}');
+    let text: String = text.to_lowercase().chars().filter(is_kept).nfc().collect();
+    let words = text.split(|it: char| it.is_whitespace() || it.is_control());
+    words.filter(|it| !it.is_empty()).collect::<Vec<_>>().join(" ")
+}

@@ -1,0 +1,43 @@
+//! Service definition of search: entities, subscription, routes, and settings.
+
+use base::accounts::api::AccountClosed;
+use entity::Method::{Delete, Get, Put};
+use entity::route::Of;
+use entity::{Route, Service};
+
+use crate::search::api::{
+    BlockSuggestion, EraseSearches, ForgetSearches, ListBlockedSuggestions, ListSearches,
+    SampleOneIn, SearcherId, SearchersMin, UnblockSuggestion,
+};
+use crate::search::blocklist::Blocklist;
+use crate::search::popularity::{QueryCounter, suggested};
+use crate::search::request::Search;
+use crate::search::searcher::Searcher;
+use crate::search::suggest::Suggest;
+
+/// For how long browsers keep suggestions, in seconds: while a user types and deletes letters.
+const SUGGESTIONS_MAX_AGE_SECONDS: u32 = 30;
+
+/// Entities, subscription, routes and settings of search.
+pub fn service() -> Service {
+    let (blocked, list) = ("/v1/operator/blocked-suggestions/{text}", Of::Only("0"));
+    let suggest = Route::operation::<Suggest>(Get, "/v1/suggestions");
+    Service::new("search")
+        .entity::<Searcher>()
+        .entity::<QueryCounter>()
+        .entity::<Blocklist>()
+        .searchable(suggested())
+        .on(|it: &AccountClosed| vec![(SearcherId(it.user), EraseSearches { is_last: false })])
+        .route(Route::operation::<Search>(Get, "/v1/search").anyone())
+        .route(suggest.anyone().cached(SUGGESTIONS_MAX_AGE_SECONDS))
+        .route(Route::query::<ListSearches>("/v1/me/searches", Of::Caller))
+        .route(Route::command::<ForgetSearches>(Delete, "/v1/me/searches", Of::Caller))
+        .route(
+            Route::query::<ListBlockedSuggestions>("/v1/operator/blocked-suggestions", list)
+                .operator(),
+        )
+        .route(Route::command::<BlockSuggestion>(Put, blocked, list).operator())
+        .route(Route::command::<UnblockSuggestion>(Delete, blocked, list).operator())
+        .setting::<SearchersMin>()
+        .setting::<SampleOneIn>()
+}

@@ -1,0 +1,87 @@
+//! Normalisation: NFKC, lower case, and no accents or invisible characters.
+
+use std::ops::Range;
+
+use base::text::is_ignorable;
+use unicode_normalization::UnicodeNormalization;
+use unicode_normalization::char::is_combining_mark;
+
+use super::hangul::{is_letter, is_syllable};
+
+/// Calls `emit` with each character of the normal form, and the bytes of the text that it stands for.
+pub(super) fn fold(text: &str, mut emit: impl FnMut(char, Range<usize>)) {
+    let mut chars = text.char_indices().peekable();
+    while let Some((start, first)) = chars.next() {
+        while chars.next_if(|it| continues_cluster(it.1)).is_some() {}
+        let span = start..chars.peek().map_or(text.len(), |it| it.0);
+        let is_plain = span.len() == first.len_utf8() && (first.is_ascii() || is_syllable(first));
+        // NFKC would join typed Korean letters to syllables.
+        if is_plain || is_letter(first) {
+            emit(first.to_ascii_lowercase(), span);
+            continue;
+        }
+        // In Cyrillic the marks make other letters.
+        let has_accents = !matches!(first, '\u{400}'..='\u{52F}') || matches!(first, 'ё' | 'Ё');
+        let is_accent = |it: char| has_accents && matches!(it, '\u{300}'..='\u{36F}');
+        let parts = text[span.clone()].nfkd().flat_map(char::to_lowercase);
+        for it in parts.filter(|it| !is_accent(*it) && !is_optional(*it)).nfc() {
+            match it {
+                'ß' => "ss".chars().for_each(|it| emit(it, span.clone())),
+                _ => emit(plain_letter(it), span.clone()),
+            }
+        }
+    }
+}
+
+/// Marks, the voicing marks of half-width kana, and the vowels and finals of decomposed Korean.
+fn continues_cluster(it: char) -> bool {
+    !it.is_ascii()
+        && (is_combining_mark(it)
+            || matches!(it, '\u{FF9E}' | '\u{FF9F}' | '\u{1161}'..='\u{11FF}'))
+}
+
+/// What writers may leave out: the vowel points of Hebrew and Arabic, the tatweel, and skin tones.
+fn is_optional(it: char) -> bool {
+    is_ignorable(it)
+        || matches!(it, '\u{591}'..='\u{5C7}' | '\u{610}'..='\u{670}') && is_combining_mark(it)
+        || matches!(it, '\u{640}' | '\u{1F3FB}'..='\u{1F3FF}')
+}
+
+/// Letters that Unicode does not decompose.
+fn plain_letter(it: char) -> char {
+    match it {
+        'ς' => 'σ',
+        'ø' => 'o',
+        'ł' => 'l',
+        'đ' => 'd',
+        'ı' => 'i',
+        _ => it,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn forms_of_a_text_become_one() {
+        let cases = [
+            ("Café STRAßE Łódź İı", "cafe strasse lodz ii"),
+            ("cafe\u{301}", "cafe"),
+            ("ＳＮＳ ｶﾞｲﾄﾞ", "sns ガイド"),
+            ("학\u{200B}교 so\u{AD}ft", "학교 soft"),
+            ("\u{1112}\u{1161}\u{11A8}\u{1100}\u{116D}", "학교"),
+            ("ㅋㅋㅠㅠ", "ㅋㅋㅠㅠ"),
+            ("हिन्दी ไม่ใช่", "हिन्दी ไม่ใช่"),
+            ("كَتَبَ שָׁלוֹם", "كتب שלום"),
+            ("Мой ёж", "мой еж"),
+            ("ΟΔΌΣ οδός", "οδοσ οδοσ"),
+            ("👍🏽 ❤\u{FE0F}", "👍 ❤"),
+        ];
+        for (text, expected) in cases {
+            let mut folded = String::new();
+            fold(text, |it, _| folded.push(it));
+            assert_eq!(folded, expected);
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Tokenizer: stemmed words, and unigrams and bigrams in Korean, Chinese, Japanese, Thai and their like.
+//!
+//! 학교에 is 학, 학교, 교, 교에, 에, at consecutive positions. So any part of a word is a phrase of tokens.
+
+use std::ops::Range;
+
+use frostem::{Algorithm, Stemmer};
+use unicode_normalization::char::is_combining_mark;
+
+use super::fold::fold;
+use super::hangul::{is_letter, is_syllable, keystrokes};
+
+/// Longer words and names count by their beginning, in characters.
+const WORD_CHARS_MAX: usize = 64;
+
+/// How a script is cut into tokens.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(in crate::search) enum Script {
+    /// Spaces separate words.
+    Spaced,
+    /// Spaces separate words with their particles.
+    Hangul,
+    /// Nothing separates words.
+    Unspaced,
+    /// Each character is a word.
+    Emoji,
+}
+
+/// Consecutive characters of one script, normalised.
+#[derive(Clone, Debug)]
+pub(in crate::search) struct Run {
+    pub script: Script,
+    /// Each with its bytes in the text.
+    chars: Vec<(char, Range<usize>)>,
+}
+
+/// What the index has a position for.
+#[derive(Clone, Debug)]
+pub(in crate::search) struct Token {
+    pub text: String,
+    /// Its bytes in the text.
+    pub span: Range<usize>,
+    /// Whether a bigram next to it has its character too.
+    pub is_implied: bool,
+}
+
+fn script(it: char) -> Option<Script> {
+    match it {
+        _ if it.is_ascii() => it.is_ascii_alphanumeric().then_some(Script::Spaced),
+        _ if is_syllable(it) || is_letter(it) => Some(Script::Hangul),
+        '\u{2600}'..='\u{27BF}' | '\u{2B50}' | '\u{1F300}'..='\u{1FAFF}' => Some(Script::Emoji),
+        _ if !it.is_alphanumeric() && !is_combining_mark(it) => None,
+        // Thai, Lao, Tibetan, Myanmar; Khmer; kana and Han.
+        '\u{E00}'..='\u{109F}'
+        | '\u{1780}'..='\u{17FF}'
+        | '\u{3005}'..='\u{9FFF}'
+        | '\u{F900}'..='\u{FAFF}'
+        | '\u{20000}'..='\u{3FFFF}' => Some(Script::Unspaced),
+        _ => Some(Script::Spaced),
+    }
+}
+
+/// The runs of a text. Spaces and punctuation are in none.
+pub(in crate::search) fn runs(text: &str) -> Vec<Run> {
+    let (mut runs, mut before) = (Vec::<Run>::new(), None);
+    fold(text, |it, span| {
+        let now = script(it);
+        match (now, runs.last_mut()) {
+            (None, _) => {}
+            (Some(script), Some(run)) if now == before && script != Script::Emoji => {
+                run.chars.push((it, span));
+            }
+            (Some(script), _) => runs.push(Run { script, chars: vec![(it, span)] }),
+        }
+        before = now;
+    });
+    runs
+}
+
+/// The tokens of some runs, in the order of their positions.
+pub(in crate::search) fn tokens(runs: &[Run]) -> Vec<Token> {
+    let (mut tokens, stemmer) = (Vec::new(), Stemmer::new(Algorithm::English));
+    for run in runs {
+        if matches!(run.script, Script::Spaced | Script::Emoji) {
+            let word = run.word();
+            let is_english = word.bytes().all(|it| it.is_ascii_alphabetic());
+            let text = if is_english { stemmer.stem(&word).into_owned() } else { word };
+            tokens.push(Token { text, span: run.span(), is_implied: false });
+            continue;
+        }
+        let is_implied = run.chars.len() > 1;
+        for (at, (it, span)) in run.chars.iter().enumerate() {
+            tokens.push(Token { text: it.to_string(), span: span.clone(), is_implied });
+            if let Some((next, end)) = run.chars.get(at + 1) {
+                let (text, span) = (String::from_iter([it, next]), span.start..end.end);
+                tokens.push(Token { text, span, is_implied: false });
+            }
+        }
+    }
+    tokens
+}
+
+/// A name as it is typed, without spaces and punctuation.
+pub(in crate::search) fn name_key(name: &str) -> String {
+    let chars = runs(name).into_iter().flat_map(|it| it.chars);
+    keystrokes(&chars.map(|it| it.0).take(WORD_CHARS_MAX).collect::<String>())
+}
+
+impl Run {
+    pub(in crate::search) fn word(&self) -> String {
+        self.chars.iter().map(|it| it.0).take(WORD_CHARS_MAX).collect()
+    }
+
+    /// Its bytes in the text.
+    pub(in crate::search) fn span(&self) -> Range<usize> {
+        self.chars[0].1.start..self.chars[self.chars.len() - 1].1.end
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn texts_are_cut_by_their_scripts() {
+        let cases = [
+            ("Running dogs, 12:30", "run dog 12 30"),
+            ("iPhone을 학교에", "iphon 을 학 학교 교 교에 에"),
+            ("東京へ。行く", "東 東京 京 京へ へ 行 行く く"),
+            ("ไม่", "ไ ไม ม ม่ ่"),
+            ("हिन्दी भाषा", "हिन्दी भाषा"),
+            ("🎉🎉!", "🎉 🎉"),
+            ("\u{200B} …", ""),
+        ];
+        for (text, expected) in cases {
+            let found: Vec<_> = tokens(&runs(text)).into_iter().map(|it| it.text).collect();
+            assert_eq!(found.join(" "), expected);
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Simulation workload: accounts search for a few texts, and clear their histories. A text is suggested exactly if enough
+//! different accounts have searched for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use base::accounts::api::UserId;
+use entity::Id;
+use entity::setting::Settings;
+use workload::{Call, Chance, Done, Fate, PendingOperations, View, Workload, Wrong, holds};
+
+use crate::search::api::{
+    ForgetSearches, IsSuggested, NoteSearches, QueryCounterId, Searched, SearcherId, SearchersMin,
+};
+
+/// The first user of this workload.
+const USERS_FROM: u128 = 58_000_000;
+
+/// The workload of search.
+pub fn workload(chance: &mut Chance, settings: &Settings) -> Box<dyn Workload> {
+    Box::new(Searching {
+        clients: chance.within(1..=8).try_into().expect("a few"),
+        users: chance.within(1..=8),
+        searchers_min: settings.get::<SearchersMin>(),
+        pending: PendingOperations::default(),
+        searched: BTreeMap::new(),
+    })
+}
+
+/// Who has searched for a text.
+#[derive(Debug, Default)]
+struct Accounts {
+    /// For sure.
+    done: BTreeSet<UserId>,
+    /// Those with an unknown outcome included.
+    tried: BTreeSet<UserId>,
+}
+
+#[derive(Debug)]
+struct Searching {
+    clients: usize,
+    users: u64,
+    searchers_min: u64,
+    pending: PendingOperations<Option<(String, UserId)>>,
+    searched: BTreeMap<String, Accounts>,
+}
+
+impl Workload for Searching {
+    fn clients(&self) -> usize {
+        self.clients
+    }
+
+    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        let user = UserId(Id(USERS_FROM + u128::from(chance.below(self.users))));
+        if chance.below(3) == 0 {
+            self.pending.begin(client, None);
+            return Some(Call::command(&SearcherId(user), &ForgetSearches { q: None }));
+        }
+        let q = format!("text {}", chance.below(4));
+        self.searched.entry(q.clone()).or_default().tried.insert(user);
+        self.pending.begin(client, Some((q.clone(), user)));
+        let searches = vec![Searched { q, is_counted: true }];
+        Some(Call::command(&SearcherId(user), &NoteSearches { searches }))
+    }
+
+    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        if let Some((q, user)) = self.pending.end(client).filter(|_| Fate::of(done) == Fate::Done) {
+            self.searched.entry(q).or_default().done.insert(user);
+        }
+        holds(Fate::of(done) != Fate::Refused, || format!("client {client} is refused"))
+    }
+
+    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        for (q, accounts) in &self.searched {
+            let is_suggested = view.ask(&QueryCounterId::of(q), &IsSuggested { q: q.clone() })?;
+            let is_enough = |it: &BTreeSet<UserId>| it.len() as u64 >= self.searchers_min;
+            let is_right = if is_suggested {
+                is_enough(&accounts.tried)
+            } else {
+                !is_enough(&accounts.done) || !view.is_at_rest()
+            };
+            holds(is_right, || format!("{q} is suggested: {is_suggested}, after {accounts:?}"))?;
+        }
+        Ok(())
+    }
+}

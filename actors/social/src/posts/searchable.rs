@@ -1,0 +1,48 @@
+//! Posts and hashtags in the search index.
+
+use entity::Table;
+use entity::search::{Document, Related, Searchable};
+
+use crate::posts::api::{Attachment, AuthorId, Authors, PostId, TagName, tags};
+use crate::posts::{Post, Suspension, Tag, Tagged};
+
+/// The posts of a table, unless their author is suspended.
+pub(super) fn posts<T: Table<Key = PostId, Row = Post>>() -> Searchable {
+    Searchable::rows::<Authors, T>(post).reads::<Suspension>()
+}
+
+/// The hashtags of public posts, each dated by its latest one.
+pub(super) fn hashtags() -> Searchable {
+    Searchable::entities(hashtag).reads::<Tagged>()
+}
+
+fn post(AuthorId(author): AuthorId, id: PostId, row: Post, related: &Related) -> Option<Document> {
+    if related.last::<Suspension>().is_some() {
+        return None;
+    }
+    let details = row.details.unwrap_or_default();
+    let files = details.attachments.iter().flat_map(|it| match it {
+        Attachment::Files(files) => &files[..],
+        Attachment::Poll(_) => &[],
+    });
+    let has_video = files.clone().any(|it| it.duration_ms.is_some());
+    let kind = if details.reply_to.is_some() { "comment" } else { "post" };
+    let descriptions = files.filter_map(|it| it.description.as_deref());
+    let texts = details.warning.as_deref().into_iter().chain([&*row.body]).chain(descriptions);
+    Some(Document {
+        kind: if has_video { "video" } else { kind },
+        at: id.0.time(),
+        author: Some(author.0),
+        audience: details.visibility.audience(author, &details.mentions),
+        text: texts.collect::<Vec<_>>().join("\n"),
+        names: Vec::new(),
+        tags: tags(&row.body).into_iter().map(String::from).collect(),
+    })
+}
+
+fn hashtag(name: TagName, _: Tag, related: &Related) -> Option<Document> {
+    let (latest, _) = related.last::<Tagged>()?;
+    let name = String::from(name);
+    let (kind, at, names) = ("tag", latest.0.time(), vec![name.clone()]);
+    Some(Document { kind, at, tags: names.clone(), names, text: name, ..Document::default() })
+}

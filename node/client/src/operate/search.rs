@@ -1,0 +1,111 @@
+//! `roost search`: the state of the search index, and its rebuild.
+
+use std::io::{self, Write};
+use std::time::Duration;
+
+use axum::http::Method;
+use clap::{Args, ValueEnum};
+
+use serde::Deserialize;
+use tokio::time::sleep;
+
+use super::asking::{Asking, OperateError};
+use super::table::{Table, or_dash};
+
+/// Poll interval for a rebuild. Nodes have begun theirs after the first one.
+const POLL_PERIOD: Duration = Duration::from_secs(2);
+
+/// Shows how far the search index of each node is; rebuilds it.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = EXAMPLES)]
+pub struct Search {
+    /// What to do besides.
+    action: Option<Action>,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Action {
+    /// Indexes all rows again, and returns when that is done. Search answers meanwhile; it goes on after Ctrl-C.
+    Rebuild,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  roost search
+  roost search rebuild";
+
+#[derive(Deserialize)]
+struct Node {
+    name: String,
+    index: Option<Index>,
+}
+
+#[derive(Deserialize)]
+struct Index {
+    shards: Vec<Shard>,
+    error: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Shard {
+    state: String,
+    lag_ms: u64,
+    rebuilt_percent: Option<u8>,
+}
+
+impl Search {
+    /// Orders a rebuild if that is asked for, and prints the status.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        let is_rebuilding = matches!(self.action, Some(Action::Rebuild));
+        if is_rebuilding {
+            self.asking.send(Method::POST, "search/rebuild", None).await?;
+            sleep(POLL_PERIOD).await;
+        }
+        let (answer, nodes) = loop {
+            let answer = self.asking.send(Method::GET, "search", None).await?;
+            let nodes = Vec::<Node>::deserialize(&answer["nodes"]).map_err(OperateError::Answer)?;
+            let mut shards = nodes.iter().flat_map(|it| &it.index).flat_map(|it| &it.shards);
+            if !is_rebuilding || shards.all(|it| it.rebuilt_percent.is_none()) {
+                break (answer, nodes);
+            }
+            eprint!("{}", table(&nodes));
+            sleep(POLL_PERIOD).await;
+        };
+        let engine = answer["engine"].as_str().unwrap_or_default();
+        let text = if self.asking.json {
+            format!("{answer}\n")
+        } else {
+            format!("Engine: {engine}\n{}", table(&nodes))
+        };
+        // A closed output is no failure.
+        io::stdout().write_all(text.as_bytes()).ok();
+        Ok(())
+    }
+}
+
+fn table(nodes: &[Node]) -> String {
+    let mut table = Table::new(&["node", "shards", "current", "lag", "rebuilt", "error"]);
+    for Node { name, index } in nodes {
+        let shards = index.as_ref().map_or(&[][..], |it| &it.shards);
+        let percents: Vec<_> =
+            shards.iter().filter_map(|it| it.rebuilt_percent).map(usize::from).collect();
+        let done = percents.iter().sum::<usize>() + 100 * (shards.len() - percents.len());
+        table.row(vec![
+            name.clone(),
+            shards.len().to_string(),
+            shards.iter().filter(|it| it.state == "current").count().to_string(),
+            format!("{} ms", shards.iter().map(|it| it.lag_ms).max().unwrap_or(0)),
+            if percents.is_empty() { "-".to_owned() } else { format!("{} %", done / shards.len()) },
+            index.as_ref().map_or("no answer".to_owned(), |it| {
+                or_dash(it.error.as_deref().unwrap_or_default())
+            }),
+        ]);
+    }
+    table.to_string()
+}

@@ -1,0 +1,98 @@
+//! Translates a query for tantivy. Its own parser never sees a user's text: deep brackets overflow its stack.
+
+use std::ops::Bound;
+
+use search::search::index::{BASE_SCORE, BOOST_SCORE, IndexQuery, Matcher, Statistics};
+use tantivy::query::{
+    Bm25StatisticsProvider, BooleanQuery, ConstScoreQuery, EmptyQuery, FuzzyTermQuery,
+    InvertedIndexRangeQuery, Occur, PhraseQuery, Query, TermQuery, TermSetQuery,
+};
+use tantivy::schema::{Field, IndexRecordOption};
+use tantivy::{Searcher, Term};
+
+use crate::schema::{HAS_TEXT, TextFields};
+
+/// The query, on one pair of fields.
+pub(crate) fn translate(query: &IndexQuery, fields: TextFields) -> Box<dyn Query> {
+    let any = |all: &[Matcher]| match all {
+        [one] => matcher(one, fields),
+        _ => Box::new(BooleanQuery::union(all.iter().map(|it| matcher(it, fields)).collect())),
+    };
+    let required = query.required.iter().map(|it| (Occur::Must, any(&it.0)));
+    let excluded = query.excluded.iter().map(|it| (Occur::MustNot, matcher(it, fields)));
+    let filter = BooleanQuery::new(required.chain(excluded).collect());
+    let constant =
+        |query, score| -> Box<dyn Query> { Box::new(ConstScoreQuery::new(query, score)) };
+    let scored = query.scored.iter().map(|it| -> Box<dyn Query> {
+        Box::new(TermQuery::new(
+            Term::from_field_text(fields.tokens, it),
+            IndexRecordOption::WithFreqs,
+        ))
+    });
+    let boosted = query.boosted.iter().map(|it| constant(matcher(it, fields), BOOST_SCORE));
+    let optional = scored.chain(boosted).map(|it| (Occur::Should, it));
+    let all = [(Occur::Must, constant(Box::new(filter), BASE_SCORE))].into_iter().chain(optional);
+    Box::new(BooleanQuery::new(all.collect()))
+}
+
+pub(crate) fn matcher(matcher: &Matcher, fields: TextFields) -> Box<dyn Query> {
+    let keyword = |text: &str| Term::from_field_text(fields.keywords, text);
+    let term = |it| Box::new(TermQuery::new(it, IndexRecordOption::Basic));
+    match matcher {
+        Matcher::Phrase(terms) => {
+            let needed = terms.iter().enumerate().filter(|it| !it.1.is_implied);
+            let mut terms: Vec<_> = needed
+                .map(|(at, it)| (at, Term::from_field_text(fields.tokens, &it.text)))
+                .collect();
+            match terms.len() {
+                0 => Box::new(EmptyQuery),
+                1 => term(terms.remove(0).1),
+                _ => Box::new(PhraseQuery::new_with_offset(terms)),
+            }
+        }
+        Matcher::Keywords(any) if any.len() == 1 => term(keyword(&any[0])),
+        Matcher::Keywords(any) => Box::new(TermSetQuery::new(any.iter().map(|it| keyword(it)))),
+        Matcher::Prefix(prefix) => Box::new(InvertedIndexRangeQuery::new(
+            Bound::Included(keyword(prefix)),
+            Bound::Included(keyword(&format!("{prefix}{}", char::MAX))),
+        )),
+        Matcher::Fuzzy(word, edits) => Box::new(FuzzyTermQuery::new(keyword(word), *edits, true)),
+        Matcher::FuzzyPrefix(word) => Box::new(FuzzyTermQuery::new_prefix(keyword(word), 1, true)),
+    }
+}
+
+/// The statistics of the public entries.
+pub(crate) fn statistics(
+    searcher: &Searcher,
+    public: TextFields,
+    scored: &[String],
+) -> tantivy::Result<Statistics> {
+    let frequency = |it: &String| {
+        let count = searcher.doc_freq(&Term::from_field_text(public.tokens, it))?;
+        Ok(u32::try_from(count).unwrap_or(u32::MAX))
+    };
+    Ok(Statistics {
+        documents: searcher.doc_freq(&Term::from_field_text(public.keywords, HAS_TEXT))?,
+        tokens: searcher.total_num_tokens(public.tokens)?,
+        frequencies: scored.iter().map(frequency).collect::<tantivy::Result<_>>()?,
+    })
+}
+
+/// Statistics for the scored tokens of a query. They may come from a client's cursor, so any numbers have to work.
+pub(crate) struct FixedStatistics<'a>(pub &'a Statistics, pub &'a [String]);
+
+impl Bm25StatisticsProvider for FixedStatistics<'_> {
+    fn total_num_tokens(&self, _: Field) -> tantivy::Result<u64> {
+        Ok(self.0.tokens.max(self.total_num_docs()?))
+    }
+
+    fn total_num_docs(&self) -> tantivy::Result<u64> {
+        Ok(self.0.documents.max(1))
+    }
+
+    fn doc_freq(&self, term: &Term) -> tantivy::Result<u64> {
+        let at = self.1.binary_search_by(|it| it.as_bytes().cmp(term.serialized_value_bytes()));
+        let frequency = at.ok().and_then(|it| self.0.frequencies.get(it)).copied().unwrap_or(0);
+        Ok(u64::from(frequency).min(self.total_num_docs()?))
+    }
+}

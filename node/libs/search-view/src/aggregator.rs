@@ -1,0 +1,173 @@
+//! Aggregator: asks nodes that cover all shards, this one first, and merges their hits.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::meta::Roster;
+use cluster::slots::{Directory, ShardId};
+use cluster::transport::NodeId;
+use entity::{Data, Release, data};
+use futures::future::join_all;
+use search::search::index::{Hits, IndexQueries, IndexQuery};
+
+use crate::cache::QueryCache;
+use crate::port::ShardFilter;
+use crate::status::IndexState;
+use crate::view::SearchView;
+
+/// The call by which a node asks another for some of its shards.
+pub(crate) const PART_SERVICE: &str = "search.part";
+
+/// Timeout for the answer of another node.
+const PART_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The shards of so many of the latest splits may still have documents that they have handed over.
+const SPLITS_WITH_LEFTOVERS: usize = 8;
+
+#[data]
+struct PartRequest {
+    query: IndexQuery,
+    shards: Vec<ShardFilter>,
+    /// Shards in a worse state are left out.
+    state_min: IndexState,
+}
+
+#[data]
+#[derive(Default)]
+struct PartResponse {
+    hits: Hits,
+    /// The shards that the hits are of.
+    answered: Vec<ShardId>,
+}
+
+/// Answers an operation of this node; with no bytes if no shard has answered.
+pub(crate) async fn answer(view: Arc<SearchView>, question: Bytes) -> Vec<u8> {
+    let IndexQueries(queries) = IndexQueries::decode(&question).expect("encoded by this program");
+    let mut all = Hits::default();
+    for mut query in queries {
+        query.now = query.now.or(all.now);
+        query.statistics = query.statistics.or(all.statistics.clone());
+        let (limit, now, key) = (query.limit, view.context().now(), QueryCache::key(&query));
+        let cached = key.as_ref().and_then(|it| view.cache.get(it, now));
+        view.count_query(cached.is_some().into());
+        if let Some(hits) = cached {
+            all.merge(hits, limit);
+            continue;
+        }
+        let until = now + Duration::from_millis(query.max_age_ms.into());
+        let Some(hits) = cover(&view, query).await else { return Vec::new() };
+        if let Some(key) = key.filter(|_| !hits.is_partial) {
+            view.cache.put(key, &hits, now..until);
+        }
+        all.merge(hits, limit);
+    }
+    all.encoded(Release::NEWEST).into()
+}
+
+/// Answers another node.
+pub(crate) async fn answer_part(view: Arc<SearchView>, request: Bytes) -> Vec<u8> {
+    let Ok(request) = PartRequest::decode(&request) else { return Vec::new() };
+    search_here(&view, request)
+        .await
+        .map(|it| it.encoded(Release::NEWEST).into())
+        .unwrap_or_default()
+}
+
+/// Runs a query on every shard once: on a current index if any node has one, and otherwise on the best there is.
+async fn cover(view: &SearchView, mut query: IndexQuery) -> Option<Hits> {
+    let roster = view.node().router().roster();
+    let directory = roster.directory()?;
+    let mut open: BTreeSet<_> = (0..directory.count()).map(ShardId).collect();
+    query.now = query.now.or(Some(view.client.now()));
+    let (mut all, mut failed) = (Hits { now: query.now, ..Hits::default() }, BTreeSet::new());
+    for state_min in [IndexState::Current, IndexState::Behind, IndexState::Building] {
+        let mut tried = BTreeSet::new();
+        while !open.is_empty() {
+            let mut plan =
+                plan(view, &roster, &open, |it| !failed.contains(&it.0) && !tried.contains(&it));
+            if plan.is_empty() {
+                break;
+            }
+            // The statistics of the first node are those of all, so that their scores compare.
+            if query.statistics.is_none() && !query.scored.is_empty() {
+                plan.truncate(1);
+            }
+            let asked = plan.iter().map(|(node, shards)| {
+                let shards = shards.iter().map(|it| filter(&directory, *it)).collect();
+                ask(view, *node, PartRequest { query: query.clone(), shards, state_min })
+            });
+            for ((node, shards), response) in plan.iter().zip(join_all(asked).await) {
+                tried.extend(shards.iter().map(|it| (*node, *it)));
+                failed.extend(response.is_none().then_some(*node));
+                let PartResponse { hits, answered } = response.unwrap_or_default();
+                all.is_partial |= state_min < IndexState::Current && !answered.is_empty();
+                open.retain(|it| !answered.contains(it));
+                all.merge(hits, query.limit);
+            }
+            query.statistics = query.statistics.or(all.statistics.clone());
+        }
+    }
+    all.is_partial |= !open.is_empty();
+    (open.len() < directory.count() as usize).then_some(all)
+}
+
+/// Assigns shards to few nodes: to this one, and then to the one that has most of the rest.
+fn plan(
+    view: &SearchView,
+    roster: &Roster,
+    shards: &BTreeSet<ShardId>,
+    may_ask: impl Fn((NodeId, ShardId)) -> bool,
+) -> Vec<(NodeId, Vec<ShardId>)> {
+    let me = view.node().router().peers().me();
+    let mut offers = BTreeMap::<NodeId, Vec<ShardId>>::new();
+    for shard in shards {
+        let members = roster.members(*shard).into_iter().map(|it| NodeId(it.node));
+        let nodes = if view.index.is_shared() { vec![me] } else { members.collect() };
+        for node in nodes.into_iter().filter(|it| may_ask((*it, *shard))) {
+            offers.entry(node).or_default().push(*shard);
+        }
+    }
+    let mut plan = Vec::new();
+    while let Some(best) =
+        offers.iter().max_by_key(|(node, it)| (**node == me, it.len())).map(|it| *it.0)
+    {
+        let taken = offers.remove(&best).unwrap_or_default();
+        offers.retain(|_, offered| {
+            offered.retain(|it| taken.binary_search(it).is_err());
+            !offered.is_empty()
+        });
+        plan.push((best, taken));
+    }
+    plan
+}
+
+fn filter(directory: &Directory, shard: ShardId) -> ShardFilter {
+    let is_split =
+        directory.parents().iter().rev().take(SPLITS_WITH_LEFTOVERS).any(|it| *it == shard);
+    ShardFilter { shard, slots_end: is_split.then(|| directory.range(shard).end) }
+}
+
+async fn ask(view: &SearchView, node: NodeId, request: PartRequest) -> Option<PartResponse> {
+    if node == view.node().router().peers().me() {
+        return search_here(view, request).await;
+    }
+    let body = request.encoded(Release::NEWEST);
+    PartResponse::decode(
+        &view.node().rpc().call(node, PART_SERVICE, body, PART_TIMEOUT).await.ok()?,
+    )
+    .ok()
+}
+
+async fn search_here(view: &SearchView, request: PartRequest) -> Option<PartResponse> {
+    let PartRequest { query, mut shards, state_min } = request;
+    shards.retain(|it| view.state_of(it.shard) >= Some(state_min));
+    let answered: Vec<_> = shards.iter().map(|it| it.shard).collect();
+    if answered.is_empty() {
+        return Some(PartResponse::default());
+    }
+    let hits =
+        view.index.search(query, shards).await.inspect_err(|it| view.query_failed(it)).ok()?;
+    Some(PartResponse { hits, answered })
+}

@@ -1,0 +1,127 @@
+//! Port to a search engine. It stores documents by shard and key, and how far each shard is indexed.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use cluster::backup::Position;
+use cluster::slots::ShardId;
+use cluster::storage::entity_of;
+use entity::search::Document;
+use entity::{Time, data};
+use search::search::index::{Hit, Hits, IndexQuery, Place};
+
+/// A search engine. After any error it is opened again.
+#[async_trait]
+pub trait Index: Send + Sync {
+    /// Whether all nodes have the same one. The leader of each shard feeds it then, and not every replica.
+    fn is_shared(&self) -> bool;
+
+    /// Opens the index, unless it is open, and yields its checkpoints. One that is damaged or gone begins empty.
+    async fn open(&self) -> io::Result<Checkpoints>;
+
+    /// Fails if the index is no longer what was opened. It is called every few seconds.
+    async fn check(&self) -> io::Result<()>;
+
+    /// Applies changes in order, and then stores the checkpoints. Queries see all of it when this returns.
+    async fn write(&self, batch: Batch) -> io::Result<()>;
+
+    /// Runs a query on the documents of some shards.
+    async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits>;
+}
+
+/// How far each shard is indexed.
+pub type Checkpoints = BTreeMap<ShardId, Checkpoint>;
+
+/// How far a shard is indexed: its log up to a position, and all its rows but those that wait for a scan.
+#[data]
+#[derive(Default)]
+pub struct Checkpoint {
+    /// The last entry of the log that was read.
+    pub position: Position,
+    /// First key and end of the ranges of rows that are still to be read. The last one is next.
+    pub scans: Vec<(Vec<u8>, Vec<u8>)>,
+    /// The stamp with which a rebuild has begun, until it ends.
+    pub rebuild: Option<Time>,
+    /// Whether changes are missing that only the rebuild will bring.
+    pub has_gap: bool,
+}
+
+/// What is written at once.
+#[derive(Debug, Default)]
+pub struct Batch {
+    /// In order.
+    pub changes: Vec<Change>,
+    /// Those that have changed; none for a shard that the index is to forget.
+    pub checkpoints: BTreeMap<ShardId, Option<Checkpoint>>,
+}
+
+/// A change of the documents of a shard.
+#[derive(Debug)]
+pub struct Change {
+    /// The shard. During a split two have the same row.
+    pub shard: ShardId,
+    /// The time of the shard's last record that was read. It never falls, so a shared engine refuses late writers by it.
+    pub stamp: Time,
+    /// What changes.
+    pub edit: Edit,
+}
+
+/// What a [`Change`] does.
+#[derive(Debug)]
+pub enum Edit {
+    /// Replaces the document of a storage key.
+    Put(Bytes, Box<Document>),
+    /// Removes it, if there is one.
+    Remove(Bytes),
+    /// Removes all documents with a lower stamp.
+    Sweep,
+}
+
+/// The documents of one shard that a query reads.
+#[data]
+#[derive(Copy)]
+pub struct ShardFilter {
+    /// The shard.
+    pub shard: ShardId,
+    /// After a split, the first slot that it has handed over. It may still have their documents.
+    pub slots_end: Option<u16>,
+}
+
+impl ShardFilter {
+    /// Whether it reads a slot of a shard.
+    pub fn admits(self, shard: ShardId, slot: u16) -> bool {
+        shard == self.shard && self.slots_end.is_none_or(|it| slot < it)
+    }
+}
+
+/// The slot of a storage key.
+pub fn slot_of(key: &[u8]) -> u16 {
+    key.first_chunk().map_or(0, |it| u16::from_be_bytes(*it))
+}
+
+/// The hit for a storage key.
+///
+/// # Errors
+///
+/// It is no key of an entity: the index is damaged.
+pub fn hit(key: &[u8], place: Place) -> io::Result<Hit> {
+    let (_, kind, entity, rest) =
+        entity_of(key).ok_or_else(|| io::Error::other("malformed key"))?;
+    // A row's key follows its part and its table.
+    Ok(Hit {
+        place,
+        kind,
+        entity: entity.to_vec(),
+        row: rest.get(2..).unwrap_or_default().to_vec(),
+    })
+}
+
+/// Applies the checkpoints of a [`Batch`].
+pub fn update(all: &mut Checkpoints, changed: BTreeMap<ShardId, Option<Checkpoint>>) {
+    for (shard, checkpoint) in changed {
+        all.remove(&shard);
+        all.extend(checkpoint.map(|it| (shard, it)));
+    }
+}

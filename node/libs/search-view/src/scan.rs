@@ -1,0 +1,79 @@
+//! An engine in memory that scans all entries. It has no threads and no files, and gives all matches one score.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use cluster::slots::ShardId;
+use entity::Time;
+use search::search::index::{BASE_SCORE, Entry, Hits, IndexQuery, Place, hit_id};
+use tasks::Shared;
+
+use crate::port::{Batch, Change, Checkpoints, Edit, Index, ShardFilter, hit, slot_of, update};
+
+/// The engine.
+#[derive(Default)]
+pub struct ScanIndex(Shared<Stored>);
+
+#[derive(Default)]
+struct Stored {
+    /// Each with its stamp.
+    entries: BTreeMap<(ShardId, Bytes), (Entry, Time)>,
+    checkpoints: Checkpoints,
+}
+
+#[async_trait]
+impl Index for ScanIndex {
+    fn is_shared(&self) -> bool {
+        false
+    }
+
+    async fn open(&self) -> io::Result<Checkpoints> {
+        Ok(self.0.with(|it| it.checkpoints.clone()))
+    }
+
+    async fn check(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    async fn write(&self, batch: Batch) -> io::Result<()> {
+        self.0.with(|Stored { entries, checkpoints }| {
+            for Change { shard, stamp, edit } in batch.changes {
+                match edit {
+                    Edit::Put(key, it) => {
+                        drop(entries.insert((shard, key), (Entry::of(&it), stamp)));
+                    }
+                    Edit::Remove(key) => drop(entries.remove(&(shard, key))),
+                    Edit::Sweep => entries.retain(|key, it| key.0 != shard || it.1 >= stamp),
+                }
+            }
+            update(checkpoints, batch.checkpoints);
+        });
+        Ok(())
+    }
+
+    async fn search(&self, query: IndexQuery, shards: Vec<ShardFilter>) -> io::Result<Hits> {
+        let mut all = Hits::default();
+        self.0.with(|stored| {
+            for ((shard, key), (entry, _)) in &stored.entries {
+                let place = || Place { rank: query.rank(BASE_SCORE, entry.at), id: hit_id(key) };
+                if shards.iter().any(|it| it.admits(*shard, slot_of(key)))
+                    && query.matches(entry)
+                    && query.admits(entry.at, place().id)
+                {
+                    all.total += 1;
+                    all.facets.extend(
+                        entry.facets().filter(|_| query.has_facets).map(|it| (it.clone(), 1)),
+                    );
+                    if query.after.is_none_or(|it| place() < it) {
+                        all.hits.push(hit(key, place())?);
+                    }
+                }
+            }
+            io::Result::Ok(())
+        })?;
+        all.merge(Hits::default(), query.limit);
+        Ok(all)
+    }
+}

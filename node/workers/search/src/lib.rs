@@ -1,0 +1,11 @@
+//! The part that runs search on a node.
+//!
+//! - `part`: chooses the engine by its `settings`, and has the routes and metrics for operators
+//! - `external`: Elasticsearch or `OpenSearch` as the engine, with its query language in `dsl`
+
+mod dsl;
+mod external;
+mod part;
+mod settings;
+
+pub use part::Search;

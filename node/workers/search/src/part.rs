@@ -1,0 +1,175 @@
+//! The part: starts the search view on its engine, and shows operators how far each node is.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fs, io};
+
+use cluster::transport::NodeId;
+use config::{Config, Section, SettingError};
+use entity::{Method, Problem, ProblemClass, data};
+use gateway::action::{Action, Nothing};
+use gateway::metrics::{add as register, as_float};
+use gateway::part::{Mount, OpenError, Part};
+use prometheus::proto::MetricFamily;
+use prometheus::{Gauge, IntCounter, Registry};
+use runtime::client::Client;
+use search_index::EmbeddedIndex;
+use search_view::SearchView;
+use search_view::port::Index;
+use search_view::status::{IndexState, IndexStatus};
+
+use crate::external::ExternalIndex;
+use crate::settings::{Engine, SECTION};
+
+/// The folder of the embedded index, within the data folder.
+const FOLDER: &str = "search";
+
+const SEARCH_OFF: ProblemClass = ProblemClass { status: 409, code: "search_off" };
+
+/// Search and suggestions.
+pub struct Search(Engine);
+
+struct Running {
+    client: Client,
+    engine: SearchEngine,
+    view: Option<Arc<SearchView>>,
+}
+
+/// The search index of the cluster.
+#[data]
+struct SearchStatus {
+    /// The engine of the node that says so.
+    engine: SearchEngine,
+    /// All nodes; none if search is off.
+    nodes: Vec<SearchNode>,
+}
+
+/// Where the search index is.
+#[data]
+#[derive(Copy)]
+enum SearchEngine {
+    /// There is none.
+    Off,
+    /// On each node.
+    Embedded,
+    /// In Elasticsearch or `OpenSearch`.
+    External,
+}
+
+/// The search index on one node.
+#[data]
+struct SearchNode {
+    /// The name of the node.
+    name: String,
+    /// Its status; none if it does not answer.
+    index: Option<IndexStatus>,
+}
+
+impl Part for Search {
+    const SECTIONS: &[Section] = &[SECTION];
+
+    fn read(config: &Config) -> Result<Self, SettingError> {
+        Engine::read(config).map(Self)
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let (client, folder) = (node.gateway.client.clone(), node.config.data.join(FOLDER));
+        let failed = |what: &str, error: io::Error| OpenError::Io(what.to_owned(), error);
+        // An index that follows no log would keep deleted texts for ever.
+        if !matches!(self.0, Engine::Embedded) && folder.exists() {
+            fs::remove_dir_all(&folder).map_err(|it| failed("removing the search index", it))?;
+        }
+        let (engine, index): (_, Option<Arc<dyn Index>>) = match self.0 {
+            Engine::Off => (SearchEngine::Off, None),
+            Engine::Embedded => {
+                (SearchEngine::Embedded, Some(Arc::new(EmbeddedIndex::new(folder))))
+            }
+            Engine::External(settings) => {
+                let index =
+                    ExternalIndex::new(*settings).map_err(|it| failed("[search] ca_file", it))?;
+                (SearchEngine::External, Some(Arc::new(index)))
+            }
+        };
+        let view = index.map(|it| SearchView::start(&client, it));
+        if let Some(view) = view.clone() {
+            node.gateway.metrics.add_source(move || metrics(&view.status()));
+        }
+        let running = Arc::new(Running { client, engine, view });
+
+        let (path, summary) =
+            ("/v1/operator/search", "Shows how far the search index of each node is.");
+        let show =
+            Action { name: "ReadSearchStatus", method: Method::Get, path, summary, problems: &[] };
+        node.action(&show, &running, |it, _, Nothing {}| async move {
+            let Some(view) = &it.view else { return Ok(it.status(BTreeMap::new())) };
+            Ok(it.status(view.statuses().await))
+        });
+        let path = "/v1/operator/search/rebuild";
+        let summary = "Has all nodes that are up index their rows again. Search answers meanwhile.";
+        let rebuild = Action {
+            name: "RebuildSearch",
+            method: Method::Post,
+            path,
+            summary,
+            problems: &[SEARCH_OFF],
+        };
+        node.action(&rebuild, &running, |it, _, Nothing {}| async move {
+            let view = it.view.as_ref().ok_or_else(off)?;
+            Ok(it.status(view.rebuild().await))
+        });
+        Ok(())
+    }
+}
+
+impl Running {
+    fn status(&self, mut nodes: BTreeMap<NodeId, Option<IndexStatus>>) -> SearchStatus {
+        let roster = self.client.router().roster();
+        let nodes = roster.nodes.iter().filter_map(|(node, it)| {
+            Some(SearchNode { name: it.name.clone(), index: nodes.remove(node)? })
+        });
+        SearchStatus { engine: self.engine, nodes: nodes.collect() }
+    }
+}
+
+fn off() -> Problem {
+    SEARCH_OFF.because("Search is off on this node; set `engine` in [search].")
+}
+
+fn metrics(status: &IndexStatus) -> Vec<MetricFamily> {
+    let registry = Registry::new();
+    let lag = Duration::from_millis(status.shards.iter().map(|it| it.lag_ms).max().unwrap_or(0));
+    let incomplete = status.shards.iter().filter(|it| it.state < IndexState::Current).count();
+    for (name, help, value) in [
+        (
+            "lag_seconds",
+            "Longest time since the search index of a shard had all of its log.",
+            lag.as_secs_f64(),
+        ),
+        (
+            "incomplete_shards",
+            "Shards whose search index is behind or being built.",
+            as_float(incomplete as u64),
+        ),
+    ] {
+        let gauge = Gauge::new(format!("roost_search_{name}"), help).expect("a sound name");
+        gauge.set(value);
+        register(&registry, gauge);
+    }
+    for (name, help, value) in [
+        ("changes", "Documents written to the search index, or removed.", status.changes),
+        ("failures", "Failed writes and queries of the search index.", status.failures),
+        ("queries", "Queries to the search index.", status.queries),
+        (
+            "cached_queries",
+            "Queries to the search index that the cache has answered.",
+            status.cached_queries,
+        ),
+    ] {
+        let counter =
+            IntCounter::new(format!("roost_search_{name}_total"), help).expect("a sound name");
+        counter.inc_by(value);
+        register(&registry, counter);
+    }
+    registry.gather()
+}
