@@ -3,6 +3,7 @@
 # off within them, so each command that may fail is checked.
 
 readonly nextest_version=0.9.143
+readonly opensearch_version=3.5.0
 readonly tools=$target/tools
 
 as_root() {
@@ -70,6 +71,18 @@ need_web_packages() {
     need_debian npm npm || return
     [[ node/web/node_modules/.package-lock.json -nt node/web/package-lock.json ]] ||
         (cd node/web && npm ci --no-audit --no-fund --ignore-scripts --loglevel=error >&2)
+}
+
+# OpenSearch from conda-forge. It does not run as root, so it is installed where every user can read it.
+need_opensearch() {
+    local prefix=${TMPDIR:-/tmp}/roost-opensearch-$opensearch_version
+    [[ -z ${ROOST_TEST_OPENSEARCH:-} ]] || return 0
+    if [[ -d $prefix/libexec/opensearch ]] ||
+        micromamba create --yes --quiet --prefix "$prefix" --channel conda-forge "opensearch=$opensearch_version" >&2; then
+        export ROOST_TEST_OPENSEARCH=$prefix
+    else
+        say "OpenSearch could not be installed with micromamba (see above): its test skips"
+    fi
 }
 
 # The rows of the table of tools.

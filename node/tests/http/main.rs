@@ -47,6 +47,7 @@ mod rig;
 mod scanner;
 mod schedules;
 mod schemathesis;
+mod search;
 mod silence;
 mod socket;
 mod sqs;

@@ -19,6 +19,7 @@ const NO_LISTS: &[&str] = &[
     "/v1/operator/hot",
     "/v1/operator/schedule-preview",
     "/v1/operator/schedules/{name}",
+    "/v1/operator/search",
     "/v1/operator/shards/{shard}/placement",
     "/v1/operator/store-ports",
     "/v1/polls/{poll}",

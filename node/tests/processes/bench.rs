@@ -197,6 +197,26 @@ fn no_request_fails_during_a_split() {
 }
 
 #[test]
+fn search_is_measured() {
+    let [texts, judged] = ["bench-texts.csv", "bench-judged.json"]
+        .map(|it| format!("{}/{it}", env!("CARGO_TARGET_TMPDIR")));
+    fs::write(&texts, "post\ngreen tea\n학교 가자\n").expect("it can be written");
+    let set = r#"{"documents": ["green tea", "black tea cake"], "queries": [["green", [0]], ["cake", [0]]]}"#;
+    fs::write(&judged, set).expect("it can be written");
+    let line = "search --spawn 1 --shards 1 --json --rounds 1 --seconds 1 --rate 20 --scenarios queries,indexing";
+    let figures = figures_of(
+        &line.split(' ').chain(["--texts", &texts, "--relevance", &judged]).collect::<Vec<_>>(),
+    );
+    assert!((figures["ndcg_at_10 bench-judged roost"] - 50.0).abs() < 1e-6, "{figures:?}");
+    assert!(
+        ["visitors", "accounts", "tantivy", "posts with search"]
+            .iter()
+            .all(|it| figures[&format!("rate {it}")] > 0.0),
+        "{figures:?}"
+    );
+}
+
+#[test]
 fn sockets_miss_nothing_during_a_restart() {
     let figures = measure("rolling", "--sockets 10 --restarts 1");
     assert!(["lost", "duplicates", "errors"].iter().all(|it| figures[*it] < 1.0), "{figures:?}");

@@ -48,6 +48,7 @@ mod restarts;
 mod restore;
 mod rolling;
 mod s3_blobs;
+mod search;
 mod shared_cache;
 mod splits;
 mod status;

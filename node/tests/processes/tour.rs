@@ -57,6 +57,16 @@ fn the_app_chats_in_small_and_large_conversations() {
     chat.wait_for(|it| it["done"] == true);
 }
 
+#[test]
+fn the_app_searches_while_korean_is_typed_letter_by_letter() {
+    if tool("ROOST_TEST_CHROMIUM").is_none() {
+        return;
+    }
+    let cluster = Cluster::new("search-app", 1);
+    let Some(mut search) = open("search.mjs", &cluster.url("n1")) else { return };
+    search.wait_for(|it| it["done"] == true);
+}
+
 /// Starts a load balancer in front of the nodes. It ends with the runtime.
 fn balance(cluster: &Cluster) -> (Runtime, Balancer) {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();

@@ -274,6 +274,7 @@ impl World {
             let door =
                 Door::open(&running.context, &running.client, &running.clock, Knobs::default());
             site.doors.borrow_mut().insert(node, door);
+            site.start_search(node, &running.client);
         }
     }
 

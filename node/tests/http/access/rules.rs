@@ -41,6 +41,8 @@ const RULES: &[(Rule, &[&str])] = &[
     (Rule::Own, &["/files/upload", "/v1/conversations", "/v1/me", "/v1/me/*", "/v1/polls"]),
     (Rule::Own, &["/v1/presence", "/v1/reports", "/v1/users/{user}/relationship"]),
     (Rule::Own, &["/v1/public/posts", "/v1/tags/{tag}/posts", "/v1/trends/*"]),
+    // Each hit passes the rule of its kind, as the module `search` tests.
+    (Rule::Own, &["/v1/search", "/v1/suggestions"]),
     (Rule::Staff, &["/metrics", "/v1/moderation/*", "/v1/operator/*"]),
     // Keys, leases and watches also answer to an access key of the store, as the module `stores` tests.
     (Rule::Staff, &["/v1/stores*"]),

@@ -5,13 +5,14 @@
 //! - `facts`: what users have done, and who may therefore see what
 //! - `site`: the gateways, the accounts, and the facts over time
 //! - `writer`: changes the facts, one at a time
-//! - `posting`: the writer's changes of posts
+//! - `posting`: the writer's changes of posts; `searching`: its check of search
 //! - `readers`: try every way out
 //! - `secrets`: what an answer or a frame gives away
 
 mod facts;
 mod posting;
 mod readers;
+mod searching;
 mod secrets;
 mod site;
 mod writer;

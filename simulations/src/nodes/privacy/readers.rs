@@ -108,6 +108,7 @@ impl Visitor {
         routes.extend(files.iter().enumerate().map(|(i, it)| (it.clone(), Some(Secret::File(i)))));
         routes.push((format!("{}/messages", self.site.conversation.borrow()), None));
         for (user, (id, _)) in self.site.accounts.borrow().iter().enumerate() {
+            routes.push((format!("/v1/search?author={id}&limit=100"), None));
             let parts = ["posts", "comments", "counts"];
             routes.extend(
                 parts.map(|it| (format!("/v1/users/{id}/{it}"), Some(Secret::Activity(user)))),

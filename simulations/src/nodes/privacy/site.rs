@@ -3,10 +3,14 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use actors::accounts::api::UserId;
 use cluster::transport::NodeId;
+use runtime::client::Client;
+use search_view::SearchView;
+use search_view::scan::ScanIndex;
 use serde_json::Value;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
@@ -44,6 +48,8 @@ pub(super) type Request = (&'static str, String, Option<Value>);
 pub struct Site {
     /// The gateway of each node.
     pub(in crate::nodes) doors: RefCell<BTreeMap<NodeId, Door>>,
+    /// The search index of each node. It outlives the node, even its disk: so it is often ahead of the rows.
+    indexes: RefCell<BTreeMap<NodeId, Arc<ScanIndex>>>,
     /// The id and the token of each user.
     pub(super) accounts: RefCell<Vec<(UserId, String)>>,
     /// The ids of the posts, as far as readers know them.
@@ -85,7 +91,8 @@ impl Site {
                 ));
             }
             writer.write().await?;
-            writer.check_nothing_is_withheld().await
+            writer.check_nothing_is_withheld().await?;
+            writer.check_search().await
         };
         if let Err(what) = lived.await {
             blame(&world, what);
@@ -96,6 +103,13 @@ impl Site {
             }
             reader.abort();
         }
+    }
+
+    /// Starts search on a node. Every other node begins with an empty index each time.
+    pub(in crate::nodes) fn start_search(&self, node: NodeId, client: &Client) {
+        let mut indexes = self.indexes.borrow_mut();
+        indexes.retain(|it, _| *it != node || node.0 % 2 == 1);
+        SearchView::start(client, Arc::<ScanIndex>::clone(indexes.entry(node).or_default()));
     }
 
     /// A connection to any node that runs.

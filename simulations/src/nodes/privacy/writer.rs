@@ -195,7 +195,7 @@ impl<'a> Writer<'a> {
         self.ask(user, request).await
     }
 
-    async fn ask(&mut self, user: User, request: Request) -> Result<Value, String> {
+    pub(super) async fn ask(&mut self, user: User, request: Request) -> Result<Value, String> {
         self.site.ask(self.world, user, &request, &mut self.chance).await
     }
 

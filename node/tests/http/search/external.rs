@@ -1,0 +1,113 @@
+//! The same searches with a real `OpenSearch` as the engine; its outage, and the loss of its index.
+
+use std::net::{SocketAddr, TcpListener};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+use std::{env, fs, process};
+
+use serde_json::json;
+use testkit::tool;
+use tokio::net::TcpStream;
+use tokio::time::sleep;
+
+use super::asking::path;
+use super::{access, queries, suggestions};
+use crate::chat::person::{NONE, Person};
+use crate::rig::{Rig, ask, quick};
+use crate::videos::until;
+
+/// Seconds that it may take to start.
+const START_SECONDS_MAX: u32 = 300;
+
+struct OpenSearch {
+    prefix: String,
+    /// Not below the project, which the user that it runs as may not reach.
+    folder: PathBuf,
+    address: SocketAddr,
+    process: Option<Child>,
+}
+
+impl OpenSearch {
+    async fn start(&mut self) {
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/http/search/opensearch");
+        let mut command = Command::new(script);
+        command.arg(&self.prefix).arg(&self.folder).arg(self.address.port().to_string());
+        self.process = Some(command.stdout(Stdio::null()).spawn().expect("the script runs"));
+        for _ in 0..START_SECONDS_MAX {
+            if TcpStream::connect(self.address).await.is_ok() {
+                return;
+            }
+            sleep(Duration::from_secs(1)).await;
+        }
+        panic!("OpenSearch does not start");
+    }
+
+    fn kill(&mut self) {
+        if let Some(mut process) = self.process.take() {
+            process.kill().and_then(|()| process.wait()).expect("it is ours");
+        }
+    }
+
+    async fn rig(&self, index: &str) -> Rig {
+        let config = quick().with("search", "engine", format!("http://{}", self.address));
+        let rig = Rig::start(&config.with("search", "index", index)).await;
+        let is_whole =
+            async || rig.send(ask("GET /v1/search?q=a")).await.json()["is_partial"] == false;
+        until("the index is made", is_whole).await;
+        rig
+    }
+}
+
+impl Drop for OpenSearch {
+    fn drop(&mut self) {
+        self.kill();
+        fs::remove_dir_all(&self.folder).ok();
+    }
+}
+
+#[tokio::test]
+async fn opensearch_takes_over_and_catches_up() {
+    let Some(prefix) = tool("ROOST_TEST_OPENSEARCH") else { return };
+    let address =
+        TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr()).expect("a free port");
+    let folder = env::temp_dir().join(format!("roost-opensearch-{}", process::id()));
+    let mut engine = OpenSearch { prefix, folder, address, process: None };
+    engine.start().await;
+    queries::words_are_found(&engine.rig("words").await).await;
+    queries::all_kinds_are_found_and_follow_changes(&engine.rig("kinds").await).await;
+    queries::pages_do_not_repeat(&engine.rig("pages").await).await;
+    access::only_what_may_be_seen_is_counted(&engine.rig("access").await).await;
+    suggestions::searches_of_many_are_suggested(&engine.rig("searches").await).await;
+    suggestions::people_and_tags_are_suggested(&engine.rig("names").await).await;
+
+    let rig = engine.rig("outage").await;
+    let ann = Person::new(&rig, "ann").await;
+    let deleted = ann.publishes(json!("tea before")).await;
+    ann.searches("tea", &["[tea] before"]).await;
+    engine.kill();
+    ann.is_refused_soon(&format!("GET {}", path("tea")), "search_unavailable").await;
+    ann.publishes(json!("tea meanwhile")).await;
+    ann.does(&format!("DELETE /v1/me/posts/{deleted}"), NONE).await;
+    engine.start().await;
+    ann.searches("tea", &["[tea] meanwhile"]).await;
+
+    let count = async || {
+        let answer = ask("GET /outage/_count?q=public_tokens:tea").send(address).await;
+        answer.json()["count"].as_u64()
+    };
+    assert_eq!(count().await, Some(1));
+    assert_eq!(ask("DELETE /outage-v1").send(address).await.status, 200);
+    until("a lost index is made again", async || count().await == Some(1)).await;
+    let remove = ask("POST /outage/_delete_by_query?refresh=true&q=public_tokens:tea");
+    assert_eq!(remove.send(address).await.status, 200);
+    // The engine refuses a version of a document that it has just deleted; any command brings a later one.
+    ann.publishes(json!("cake")).await;
+    ann.searches("cake", &["[cake]"]).await;
+    assert_eq!(count().await, Some(0));
+    assert_eq!(
+        rig.send(ask("POST /v1/operator/search/rebuild").token(&rig.operator)).await.status,
+        200
+    );
+    ann.searches("tea", &["[tea] meanwhile"]).await;
+}

@@ -1,0 +1,9 @@
+//! Search and suggestions. `queries`, `access` and `suggestions` run on the embedded engine, and in `external` on `OpenSearch`.
+//!
+//! Covers: `search-index`, `search-view`.
+
+mod access;
+mod asking;
+mod external;
+mod queries;
+mod suggestions;

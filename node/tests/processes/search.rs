@@ -1,0 +1,131 @@
+//! Search while nodes are killed and wiped, an index is damaged, and a shard is split.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use axum::http::Method;
+use serde_json::{Value, json};
+use testkit::{POLL_INTERVAL, TIMEOUT};
+use tokio::runtime::Builder;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+use crate::client::Client;
+use crate::cluster::Cluster;
+
+const AUTHORS: usize = 12;
+
+async fn until(what: &str, holds: impl AsyncFn() -> bool) {
+    let wait = async {
+        while !holds().await {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    timeout(TIMEOUT, wait).await.expect(what);
+}
+
+/// Each author publishes a post with the word that is searched for.
+async fn publish(authors: &[Client], posts: &mut BTreeSet<String>) {
+    for author in authors {
+        let body = json!({ "body": format!("학교에서 {}", posts.len()) });
+        let published =
+            author.send(Method::POST, "/v1/me/feed", &format!("p{}", posts.len()), &body).await;
+        posts.insert(published.body["post"].to_string());
+    }
+}
+
+/// What a node finds, unless it says that this is not all.
+async fn found(client: &Client, url: &str) -> Option<BTreeSet<String>> {
+    let path = "/v1/search?q=%ED%95%99%EA%B5%90&limit=100";
+    let (_, page) = client.once(url, &Method::GET, path, "", &Value::Null).await.ok()?;
+    let items = page["items"].as_array().filter(|_| page["is_partial"] == false)?;
+    assert_eq!(page["total"], items.len());
+    Some(items.iter().map(|it| it["post"]["post"].to_string()).collect())
+}
+
+/// Waits until nodes find all posts. They must not leave out an old one without saying so.
+async fn all_find(
+    client: &Client,
+    urls: &[String],
+    old: &BTreeSet<String>,
+    all: &BTreeSet<String>,
+) {
+    for url in urls {
+        let finds_all = async || {
+            let found = found(client, url).await;
+            assert!(
+                found.as_ref().is_none_or(|it| it.is_superset(old)),
+                "{url} finds only {found:?}"
+            );
+            found.as_ref() == Some(all)
+        };
+        until(&format!("{url} finds all"), finds_all).await;
+    }
+}
+
+/// Waits until a node has a current index of so many shards.
+async fn indexed(operator: &Client, node: &str, shards: usize) {
+    let is_current = async || {
+        let status = operator.send(Method::GET, "/v1/operator/search", "", &Value::Null).await.body;
+        let own = status["nodes"].as_array().into_iter().flatten().filter(|it| it["name"] == node);
+        let all = own.filter_map(|it| it["index"]["shards"].as_array()).flatten();
+        all.filter(|it| it["state"] == "current").count() == shards
+    };
+    until(&format!("{node} has its index"), is_current).await;
+}
+
+#[test]
+fn everything_is_found_while_a_node_is_killed_damaged_and_wiped() {
+    let mut cluster = Cluster::new("search", 3);
+    let shards = cluster.settle().len() - 1;
+    let (places, urls) = watch::channel(cluster.urls());
+    let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build();
+    runtime.expect("the system has threads").block_on(async {
+        let (anybody, mut authors, mut posts) = (Client::new(&urls), Vec::new(), BTreeSet::new());
+        let operator = anybody.with(cluster.operator());
+        for number in 0..AUTHORS {
+            let account =
+                json!({ "handle": format!("author{number}"), "password": "correct horse" });
+            let made = anybody
+                .send(
+                    Method::POST,
+                    "/v1/accounts",
+                    &format!("account-of-author-{number}"),
+                    &account,
+                )
+                .await;
+            authors.push(anybody.with(made.body["token"].as_str().expect("a token")));
+        }
+        publish(&authors, &mut posts).await;
+        all_find(&anybody, &cluster.urls(), &BTreeSet::new(), &posts).await;
+
+        cluster.strike("n2");
+        let (old, others) = (posts.clone(), [cluster.url("n1"), cluster.url("n3")]);
+        places.send_replace(others.to_vec());
+        publish(&authors, &mut posts).await;
+        all_find(&anybody, &others, &old, &posts).await;
+        for file in fs::read_dir(cluster.data("n2/search")).expect("it has an index").flatten() {
+            if file.path().extension().is_some_and(|it| it == "idx") {
+                let mut bytes = fs::read(file.path()).expect("it is a file");
+                bytes[0] ^= 1;
+                fs::write(file.path(), bytes).expect("it can be written");
+            }
+        }
+        cluster.revive(&["n2"]);
+        all_find(&anybody, &cluster.urls(), &posts, &posts).await;
+        indexed(&operator, "n2", shards).await;
+        assert!(cluster.log("n2").contains("search index unreadable"));
+
+        cluster.wipe("n3");
+        places.send_replace(cluster.urls());
+        all_find(&anybody, &cluster.urls(), &posts, &posts).await;
+        indexed(&operator, "n3", shards).await;
+        all_find(&anybody, &cluster.urls(), &posts, &posts).await;
+
+        cluster.operate(&["split", "0"]);
+        publish(&authors, &mut posts).await;
+        all_find(&anybody, &cluster.urls(), &BTreeSet::new(), &posts).await;
+        assert!(cluster.operate(&["search", "rebuild"]).starts_with("Engine: embedded"));
+        all_find(&anybody, &cluster.urls(), &posts, &posts).await;
+    });
+}
