@@ -29,6 +29,7 @@ use super::served::keys::Keys;
 use super::served::limits::Limits;
 use super::served::restart::Restart;
 use super::served::rolling::Rolling;
+use super::served::search::Search;
 use super::served::sockets::Sockets;
 use super::served::split::Split;
 use super::served::video::Video;
@@ -69,6 +70,7 @@ Examples:
   roost bench push
   roost bench restart --spawn 3 --data 1024
   roost bench rolling --spawn 3
+  roost bench search --spawn 3 --texts posts.csv
   roost bench sockets --spawn 3
   roost bench sockets --spawn 1 --count 10000 --tls
   roost bench split --spawn 3
@@ -145,6 +147,9 @@ enum What {
     /// Rolling restart under WebSocket connections: lost and repeated posts, and the time until all have resumed.
     #[command(after_help = OF_ROLLING)]
     Rolling(Rolling),
+    /// Search: ranking, the rate of queries beside tantivy and `OpenSearch`, suggestions, and the cost of indexing.
+    #[command(after_help = OF_SEARCH)]
+    Search(Search),
     /// Memory and CPU time of idle WebSocket connections.
     #[command(after_help = OF_SOCKETS)]
     Sockets(Sockets),
@@ -252,6 +257,12 @@ const OF_ROLLING: &str = "\
 Examples:
   roost bench rolling --spawn 3
   roost bench rolling --spawn 3 --sockets 10000 --rate 1 --restarts 1 --kill";
+
+const OF_SEARCH: &str = "\
+Examples:
+  roost bench search --spawn 3 --texts posts.csv
+  roost bench search --spawn 1 --texts posts.csv --posts 1000000 --rival http://127.0.0.1:9200
+  roost bench search --spawn 1 --relevance ko.json,en.json";
 
 const OF_SOCKETS: &str = "\
 Examples:
@@ -378,6 +389,7 @@ impl What {
             Self::Limits(limits) => limits.run(progress).boxed_local(),
             Self::Restart(restart) => restart.run(progress).boxed_local(),
             Self::Rolling(rolling) => rolling.run(progress).boxed_local(),
+            Self::Search(search) => search.run(progress).boxed_local(),
             Self::Sockets(sockets) => sockets.run(progress).boxed_local(),
             Self::Split(split) => split.run(progress).boxed_local(),
             Self::Video(video) => video.run(progress).boxed_local(),

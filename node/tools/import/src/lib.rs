@@ -28,7 +28,7 @@ mod plan;
 mod progress;
 mod settle;
 mod state;
-mod texts;
+pub mod texts;
 mod verify;
 
 pub use args::Import;

@@ -11,7 +11,11 @@ use super::ImportError;
 const COLUMN: &str = "post";
 
 /// Reads the texts of the first `posts_max` rows.
-pub(crate) fn read(path: &Path, form: Form, posts_max: usize) -> Result<Vec<String>, ImportError> {
+///
+/// # Errors
+///
+/// The file is no table with texts that can be posted.
+pub fn read(path: &Path, form: Form, posts_max: usize) -> Result<Vec<String>, ImportError> {
     let mut table = Table::open(path, &[COLUMN], form)?;
     let texts = column(path, &mut table, posts_max)?;
     if let ((encoding, true), Some(first)) =

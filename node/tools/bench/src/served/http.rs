@@ -1,9 +1,9 @@
-//! Writes over HTTP/1.1, one at a time.
+//! Requests over HTTP/1.1, one at a time.
 
 use std::error::Error;
 
 use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
-use axum::http::{Request, StatusCode};
+use axum::http::{Method, Request, StatusCode};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -44,18 +44,27 @@ impl Http {
         })
     }
 
+    /// Sends any request, with a token unless that is empty, and waits for the answer without a limit.
+    pub(super) async fn exchange(
+        &mut self,
+        method: Method,
+        path: &str,
+        token: &str,
+        body: String,
+    ) -> Result<(StatusCode, Bytes), String> {
+        self.send(self.request(method, path, token, body)).await
+    }
+
     async fn attempt(&mut self, write: &Write) -> Result<Outcome, String> {
-        let request = self.request(write);
-        let mut open = match self.open.take() {
-            Some(open) => open,
-            None => self.connect().await.map_err(|_refused| "no_connection".to_owned())?,
-        };
-        let broken = |_: hyper::Error| "connection_broken".to_owned();
-        open.ready().await.map_err(broken)?;
-        let answer = open.send_request(request).await.map_err(broken)?;
-        let status = answer.status();
-        let body = answer.into_body().collect().await.map_err(broken)?.to_bytes();
-        self.open = Some(open);
+        let (path, body) =
+            (format!("/v1/operator/probes/{}", write.probe), json!({ "value": &*write.value }));
+        let mut request = self.request(Method::PUT, &path, &self.token, body.to_string());
+        if !write.key.is_empty() {
+            request
+                .headers_mut()
+                .insert("idempotency-key", write.key.parse().expect("it is plain ASCII"));
+        }
+        let (status, body) = self.send(request).await?;
         let Ok(body) = serde_json::from_slice::<Value>(&body) else {
             return Ok(Outcome::Refused(format!("not_json_{status}")));
         };
@@ -66,15 +75,34 @@ impl Http {
         })
     }
 
-    fn request(&self, write: &Write) -> Request<Full<Bytes>> {
-        let mut request = Request::put(format!("/v1/operator/probes/{}", write.probe))
-            .header(HOST, &self.place)
-            .header(AUTHORIZATION, format!("Bearer {}", self.token))
-            .header(CONTENT_TYPE, "application/json");
-        if !write.key.is_empty() {
-            request = request.header("idempotency-key", &write.key);
+    async fn send(&mut self, request: Request<Full<Bytes>>) -> Result<(StatusCode, Bytes), String> {
+        let mut open = match self.open.take() {
+            Some(open) => open,
+            None => self.connect().await.map_err(|_refused| "no_connection".to_owned())?,
+        };
+        let broken = |_: hyper::Error| "connection_broken".to_owned();
+        open.ready().await.map_err(broken)?;
+        let answer = open.send_request(request).await.map_err(broken)?;
+        let status = answer.status();
+        let body = answer.into_body().collect().await.map_err(broken)?.to_bytes();
+        self.open = Some(open);
+        Ok((status, body))
+    }
+
+    fn request(
+        &self,
+        method: Method,
+        path: &str,
+        token: &str,
+        body: String,
+    ) -> Request<Full<Bytes>> {
+        let mut request = Request::builder().method(method).uri(path).header(HOST, &self.place);
+        if !token.is_empty() {
+            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
         }
-        let body = json!({ "value": &*write.value }).to_string();
+        if !body.is_empty() {
+            request = request.header(CONTENT_TYPE, "application/json");
+        }
         request.body(Full::new(body.into())).expect("paths and headers are plain ASCII")
     }
 

@@ -13,6 +13,7 @@
 //! - [`limits`]: how many requests pass a rate limit that all nodes share
 //! - [`restart`]: how long a node with much data takes to be back, and what clients notice
 //! - [`rolling`]: whether sockets miss anything while nodes restart, and how soon they resume
+//! - [`search`]: how well and how quickly it finds, and what indexing costs
 //! - [`sockets`]: what connections cost that say nothing
 //! - [`split`]: whether requests fail during a split, and how long they wait
 //! - [`video`]: how soon an uploaded video can be watched
@@ -46,6 +47,7 @@ pub mod keys;
 pub mod limits;
 pub mod restart;
 pub mod rolling;
+pub mod search;
 pub mod sockets;
 pub mod split;
 pub mod video;

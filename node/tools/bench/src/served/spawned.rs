@@ -103,6 +103,11 @@ impl Spawned {
         self.nodes.keys().cloned().collect()
     }
 
+    /// The data folder of its first node.
+    pub(super) fn data(&self) -> PathBuf {
+        self.folder.path().join(&self.names()[0])
+    }
+
     /// The file with its secret.
     pub(super) fn secret(&self) -> PathBuf {
         self.folder.path().join("secret")

@@ -1,0 +1,96 @@
+//! A temporary cluster with accounts that post and search.
+
+use std::time::Duration;
+
+use client::api::Api;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use super::load::{Request, all};
+use crate::progress::Progress;
+use crate::served::operator::Operator;
+use crate::served::spawned::Spawned;
+use crate::served::target::{ServedError, Target, register};
+
+/// Accounts that share the posts.
+const ACCOUNTS: usize = 200;
+
+/// Posts that are sent at once.
+pub(super) const POSTS_IN_FLIGHT: usize = 128;
+
+/// Poll interval for the index, and the most polls.
+const POLL: (Duration, u32) = (Duration::from_secs(1), 3_600);
+
+/// Pause between two searches for a new post.
+const DELAY_STEP: Duration = Duration::from_millis(20);
+
+pub(super) struct Site {
+    pub spawned: Spawned,
+    pub urls: Vec<String>,
+    operator: Operator,
+    tokens: Vec<String>,
+}
+
+impl Site {
+    pub(super) async fn start(target: &Target, progress: &Progress) -> Result<Self, ServedError> {
+        let (cluster, spawned) = target.spawn("it needs an empty index", progress).await?;
+        let (urls, mut tokens) = (spawned.urls(), Vec::new());
+        let api = Api::any(&urls)?;
+        for _ in 0..ACCOUNTS {
+            tokens.push(register(&api, &cluster).await?);
+        }
+        Ok(Self { operator: Operator::new(&urls[0], &cluster.token)?, spawned, urls, tokens })
+    }
+
+    /// The token of the account whose turn it is.
+    pub(super) fn token(&self, turn: usize) -> &str {
+        &self.tokens[turn % ACCOUNTS]
+    }
+
+    pub(super) fn post(&self, turn: usize, text: &str) -> Request {
+        let (path, body) = ("/v1/me/feed".to_owned(), json!({ "body": text }).to_string());
+        Request { path, token: self.token(turn).to_owned(), body }
+    }
+
+    /// Publishes texts, and yields the ids of their posts.
+    pub(super) async fn publish(&self, texts: &[String]) -> Result<Vec<Value>, ServedError> {
+        let posts: Vec<_> =
+            texts.iter().enumerate().map(|(turn, it)| self.post(turn, it)).collect();
+        let answers = all(&self.urls, POSTS_IN_FLIGHT, &posts).await?;
+        answers.iter().map(|it| Ok(serde_json::from_slice::<Value>(it)?["post"].take())).collect()
+    }
+
+    /// The longest time from the answer to a post until a search finds it, of some in turn.
+    pub(super) async fn longest_delay(&self, time: Duration) -> Result<Duration, ServedError> {
+        let (began, mut longest) = (Instant::now(), Duration::ZERO);
+        while began.elapsed() < time {
+            let word = format!("w{}", began.elapsed().as_micros());
+            self.publish(std::slice::from_ref(&word)).await?;
+            let (published, search) =
+                (Instant::now(), [Request::get("/v1/search?matching=all&", &word, "")]);
+            while published.elapsed() < time
+                && serde_json::from_slice::<Value>(&all(&self.urls, 1, &search).await?[0])?["total"]
+                    == 0
+            {
+                sleep(DELAY_STEP).await;
+            }
+            longest = longest.max(published.elapsed());
+        }
+        Ok(longest)
+    }
+
+    /// Waits until all nodes have indexed what there is.
+    pub(super) async fn settle(&self) -> Result<(), ServedError> {
+        let mut before = Vec::new();
+        for _ in 0..POLL.1 {
+            sleep(POLL.0).await;
+            let status: Value = self.operator.get("search").await?;
+            let nodes = status["nodes"].as_array().into_iter().flatten();
+            let changes: Vec<_> = nodes.map(|it| it["index"]["changes"].as_u64()).collect();
+            if std::mem::replace(&mut before, changes) == before {
+                return Ok(());
+            }
+        }
+        Err(ServedError::Other("indexing does not end".to_owned()))
+    }
+}
