@@ -20,13 +20,13 @@ fn document(user: UserId, account: Account, related: &Related) -> Option<Documen
     let handle = handle.to_string();
     // A Korean name is one word, whose first syllable is the family name.
     let given = name.strip_prefix(|it| ('가'..='힣').contains(&it));
-    let parts = handle.split('_').chain(name.split_whitespace()).chain(given);
+    let parts = handle.split('_').chain(name.split([' ', '-', '_', '.', '('])).chain(given);
     Some(Document {
         kind: "person",
         at: created_at,
         author: Some(user.0),
         text: format!("{name}\n{handle}\n{about}"),
-        names: parts.chain([&*handle, &*name]).map(str::to_owned).collect(),
+        names: [&*handle, &*name].into_iter().chain(parts).map(str::to_owned).collect(),
         ..Document::default()
     })
 }

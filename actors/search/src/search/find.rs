@@ -63,7 +63,7 @@ impl Operation for Search {
             rounds += 1;
             if checked.check(&found, self.limit, &mut scope, cx)? || rounds == ROUNDS_MAX {
                 let page = self.page(found, checked, (matching, &parsed.to_index(matching)));
-                self.remember(&page, cx);
+                self.remember(&parsed, &page, cx);
                 return Ok(page);
             }
         }
@@ -79,7 +79,7 @@ impl Search {
         let parse = if self.typing { ParsedQuery::of_unfinished } else { ParsedQuery::of };
         let parsed = parse(&self.q);
         let has_filter = self.author.is_some() || self.tag.is_some() || self.conversation.is_some();
-        if parsed.is_empty() && !has_filter {
+        if parsed.is_empty() && !has_filter || parsed.is_junk() {
             return Err(SearchError::QueryEmpty);
         }
         if self.cursor.as_ref().is_some_and(|it| it.fingerprint != self.fingerprint()) {
@@ -160,13 +160,15 @@ impl Search {
     }
 
     /// Adds a search to the caller's history. It counts for suggestions if it has found something public as it was typed.
-    fn remember(&self, page: &SearchPage, cx: &mut Operating<'_>) {
+    fn remember(&self, parsed: &ParsedQuery, page: &SearchPage, cx: &mut Operating<'_>) {
         let is_new = !self.typing && self.cursor.is_none() && self.conversation.is_none();
         let is_public = |it: &SearchResult| match &it.post {
             Some(post) => post.visibility == Visibility::Public,
             None => it.person.is_some() || it.tag.is_some(),
         };
-        let is_counted = page.matching == Matching::All && page.items.iter().any(is_public);
+        let is_counted = parsed.is_literal()
+            && page.matching == Matching::All
+            && page.items.iter().any(is_public);
         if let Some((user, searched)) =
             caller(cx).zip(Searched::of(&self.q, is_counted)).filter(|_| is_new)
         {

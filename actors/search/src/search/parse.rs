@@ -15,6 +15,9 @@ const FUZZY_KEYS_MIN: [usize; 2] = [4, 9];
 /// Most words in which typing errors are tolerated. Each costs a pass over the dictionary.
 const FUZZY_WORDS_MAX: usize = 8;
 
+/// Boost of a Korean word with the particle that was typed.
+const AS_TYPED_BOOST: u8 = 10;
+
 /// How the words of a query match. Phrases, tags and exclusions always match as they are written.
 #[data]
 #[derive(Copy)]
@@ -36,6 +39,8 @@ pub struct ParsedQuery {
     excluded: Vec<Matcher>,
     /// The whole query as a name.
     name: String,
+    /// Whether a part of it is only punctuation.
+    has_junk: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -61,6 +66,7 @@ impl ParsedQuery {
             rest = behind.trim_start();
             let (runs, is_prefix) = (runs(part), part.ends_with('*'));
             if runs.is_empty() {
+                query.has_junk = true;
                 continue;
             }
             let word = Word { typed: part.trim_end_matches('*').to_owned(), runs, is_prefix };
@@ -72,7 +78,7 @@ impl ParsedQuery {
                     query.excluded.extend(word.prefix().filter(|_| word.runs.len() == 1));
                 }
                 (None, false) if quoted.is_some() && !is_prefix => {
-                    query.exact.push(phrase(&word.runs))
+                    query.exact.push(phrase(&word.runs));
                 }
                 (None, false) => query.words.push(word),
             }
@@ -90,6 +96,16 @@ impl ParsedQuery {
     /// Whether it asks for nothing. It may exclude something.
     pub fn is_empty(&self) -> bool {
         self.words.is_empty() && self.exact.is_empty()
+    }
+
+    /// Whether all of it has to be in what it finds. Otherwise any text could be made a suggestion.
+    pub(super) fn is_literal(&self) -> bool {
+        self.excluded.is_empty() && !self.has_junk
+    }
+
+    /// Whether it is something, and nothing but punctuation.
+    pub(super) fn is_junk(&self) -> bool {
+        self.has_junk && self.is_empty() && self.excluded.is_empty()
     }
 
     /// The next looser way of matching that may find more.
@@ -132,13 +148,14 @@ impl ParsedQuery {
         let scored = self.words.iter().flat_map(|it| terms(&it.runs)).chain(quoted);
         let scored = scored.filter(|it| matching != Matching::All || !it.is_implied);
         let scored: BTreeSet<_> = scored.map(|it| it.text).collect();
-        let name = Keyword::Name(&self.name).to_string();
-        let boosted = [Matcher::Keywords(vec![name.clone()]), Matcher::Prefix(name)];
+        let inflected =
+            self.words.iter().filter(|it| matching == Matching::All && it.has_particle());
+        let as_typed = inflected.map(|it| (phrase(&it.runs), AS_TYPED_BOOST));
         IndexQuery {
             required,
             excluded: self.excluded.clone(),
             scored: Vec::from_iter(scored),
-            boosted: if self.is_empty() { Vec::new() } else { boosted.into() },
+            boosted: name_boosts(&self.name).into_iter().chain(as_typed).collect(),
             ..IndexQuery::default()
         }
     }
@@ -171,12 +188,27 @@ impl Word {
         to.push(Clause(any));
     }
 
+    fn has_particle(&self) -> bool {
+        self.runs.last().is_some_and(|it| without_particle(&it.word()).is_some())
+    }
+
     /// The words that its last run begins. In other scripts every part of a word matches anyway.
     fn prefix(&self) -> Option<Matcher> {
         let last = self.runs.last().filter(|_| self.is_prefix)?;
         let has_words = matches!(last.script, Script::Spaced | Script::Hangul);
         has_words.then(|| Matcher::Prefix(keystrokes(&last.word())))
     }
+}
+
+/// Boosts for those whose handle or tag is a name, and for others with such a name.
+pub(super) fn name_boosts(key: &str) -> Vec<(Matcher, u8)> {
+    let (main, any) = (Keyword::MainName(key), Keyword::Name(key));
+    let boosts = [
+        (Matcher::any([main]), 200),
+        (Matcher::any([any]), 20),
+        (Matcher::Prefix(any.to_string()), 20),
+    ];
+    if key.is_empty() { Vec::new() } else { boosts.into() }
 }
 
 /// A Korean word behind some other runs: without its particle, or as initial consonants.
@@ -264,6 +296,15 @@ mod tests {
             ("https://example.org/a?b=1", "see https://example.org/a?b=1", Some(All)),
             ("(((it's", "it’s", Some(All)),
             ("kind:post", "nothing", None),
+            ("k*", "nothing", None),
+            ("i*", "학교", None),
+            ("iphone 15", "iPhone15를", Some(All)),
+            ("c++", "vitamin C", None),
+            ("C#", "in c#.", Some(All)),
+            ("acme aesir", "Acme™ Æsir", Some(All)),
+            ("ぽけもん", "ポケモン", Some(All)),
+            ("🇰🇷", "in 🇰🇷", Some(All)),
+            ("🇰🇷", "in 🇯🇵", None),
             ("#tea", "some #Tea", Some(All)),
             ("#tea", "some tea", None),
             ("학교", "고등학교에서", Some(All)),

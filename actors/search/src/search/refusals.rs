@@ -10,7 +10,7 @@ refusals! {
         QueryEmpty => 422 "search_query_empty" "The query has no word to look for; give one, or an author, a tag or a conversation.",
         QuerySize { chars: u64 } => 422 "search_query_size" "The query has {chars} characters; use at most {QUERY_CHARS_MAX}.",
         Cursor => 422 "search_cursor" "The cursor is of another search; send the fields of the page before.",
-        Unavailable => 503 "search_unavailable" "No search index answers now; try again later.",
+        Unavailable => 503 "search_unavailable" "No search index answers. Try again later, unless the operator has turned search off.",
     }
 
     /// Why a text is not put on the blocklist.

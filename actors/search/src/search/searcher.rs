@@ -16,6 +16,9 @@ use crate::search::api::{
 /// A repeat of a search counts after so long.
 const COUNTED_AGAIN_AFTER: Duration = Duration::from_hours(24);
 
+/// Searches arrive up to so long after they were made. Those that may be from before a removal are not kept.
+const DELAY_MAX: Duration = Duration::from_secs(2);
+
 /// The release that has the entities of this service.
 const SINCE: Release = Release(3);
 
@@ -25,6 +28,8 @@ const SINCE: Release = Release(3);
 pub(super) struct Searcher {
     /// The latest first.
     history: Vec<Remembered>,
+    /// When the user last removed something from it.
+    forgotten_at: Time,
 }
 
 #[data]
@@ -52,8 +57,10 @@ impl Handle<NoteSearches> for Searcher {
                     cx.send(&QueryCounterId::of(&q), &CountSearch::of(cx.key().0, &q));
                 }
             }
-            self.history
-                .insert(0, Remembered { search: RecentSearch { q, at: cx.now() }, counted_at });
+            if cx.now().since(self.forgotten_at) > DELAY_MAX {
+                self.history
+                    .insert(0, Remembered { search: RecentSearch { q, at: cx.now() }, counted_at });
+            }
         }
         self.history.truncate(HISTORY_MAX);
         Ok(())
@@ -61,7 +68,8 @@ impl Handle<NoteSearches> for Searcher {
 }
 
 impl Handle<ForgetSearches> for Searcher {
-    fn handle(&mut self, forget: ForgetSearches, _: &mut Context<'_, Self>) -> Result<(), Never> {
+    fn handle(&mut self, forget: ForgetSearches, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        self.forgotten_at = cx.now();
         let only = forget.q.as_deref().map(normal_form);
         self.history.retain(|it| only.as_ref().is_some_and(|q| *q != it.search.q));
         Ok(())

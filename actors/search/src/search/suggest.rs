@@ -1,7 +1,6 @@
 //! Suggestions for what a user has begun to type: searches, people behind `@`, and hashtags behind `#`.
 
 use base::accounts::api::{AccountProfile, Accounts, Profile, UserId};
-use entity::search::Document;
 use entity::{Key, Operating, Operation, ProblemClass, Refusal, Stop, data};
 use social::posts::api::Tags;
 
@@ -10,17 +9,13 @@ use crate::search::api::{
     SearcherId,
 };
 use crate::search::hits::{hashtags, keys};
-use crate::search::index::{
-    Clause, Entry, FRESH_MAX_AGE_MS, Hit, IndexQuery, Keyword, Matcher, SearchSort,
-};
+use crate::search::index::{FRESH_MAX_AGE_MS, Hit, IndexQuery, Keyword, Matcher, SearchSort};
+use crate::search::parse::name_boosts;
 use crate::search::popularity::QUERY_KIND;
 use crate::search::request::SearchKind;
 use crate::search::scope::{Scope, caller, supported};
-use crate::search::text::hangul::in_other_layout;
+use crate::search::text::hangul::{in_other_layout, initials, is_consonant};
 use crate::search::text::name_key;
-
-/// With so many hits for a prefix it is taken to be typed right.
-const PLAUSIBLE_HITS_MIN: usize = 3;
 
 /// Shortest prefix in which a typing error is tolerated, in keystrokes.
 const FUZZY_KEYS_MIN: usize = 4;
@@ -30,6 +25,9 @@ const HITS_MAX: u32 = 30;
 
 /// For how long a node keeps the popular searches for a prefix, in milliseconds.
 const POPULAR_MAX_AGE_MS: u32 = 5_000;
+
+/// Boost of people whom the caller follows: below an exact handle, and above other names.
+const FOLLOWED_BOOST: u8 = 70;
 
 /// Suggests how a text may go on. Korean may be unfinished, initial consonants, or typed in the Latin layout.
 #[data]
@@ -66,9 +64,9 @@ pub enum SuggestionKind {
     History,
     /// Many have searched for it.
     Popular,
-    /// An account. Those whom the caller follows come first.
+    /// An account. The one with this very handle comes first, then those whom the caller follows.
     Person,
-    /// A hashtag, the one last used first.
+    /// A hashtag. This very one comes first, then the one last used.
     Tag,
 }
 
@@ -102,21 +100,25 @@ impl Operation for Suggest {
 }
 
 fn searches(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop> {
-    let own = caller(cx).map(|it| (SearcherId(it), ListSearches {}));
-    let (own, mut blocklist) =
-        supported(cx, |cx| cx.ask_both_recent(own, [(BlocklistId::ONLY, ReadBlocklist {})]))?;
     let query = IndexQuery {
         sort: SearchSort::Newest,
         max_age_ms: POPULAR_MAX_AGE_MS,
         ..of_kind(QUERY_KIND)
     };
-    let (hits, blocklist) = (complete(typed, &query, &Scope::default(), cx)?, blocklist.remove(0)?);
+    let hits = complete(typed, &query, &Scope::default(), cx)?;
+    let own = caller(cx).map(|it| (SearcherId(it), ListSearches {}));
+    let (own, mut blocklist) =
+        supported(cx, |cx| cx.ask_both_recent(own, [(BlocklistId::ONLY, ReadBlocklist {})]))?;
+    let blocklist = blocklist.remove(0)?;
 
-    let starts: Vec<_> = [prefix(typed)].into_iter().chain(other_layout(typed)).collect();
-    let own = own.into_iter().flatten().flat_map(|it| it.searches).map(|it| it.q).filter(|it| {
-        let entry = Entry::of(&Document { names: vec![it.clone()], ..Document::default() });
-        !is_punctuation(typed) && starts.iter().any(|it| it.matches(&entry))
-    });
+    let starts = [Some(name_key(typed)).filter(|_| !is_punctuation(typed)), other_layout(typed)];
+    let begins = |name: &str| {
+        let key = name_key(name);
+        starts.iter().flatten().any(|it| key.starts_with(it))
+    };
+    let has_initials = typed.contains(is_consonant);
+    let own = own.into_iter().flatten().flat_map(|it| it.searches).map(|it| it.q);
+    let own = own.filter(|it| begins(it) || has_initials && begins(&initials(it)));
     let popular = hits.iter().filter_map(|it| String::from_bytes(&it.row));
     let popular = popular.filter(|it| !blocklist.blocks(it)).take(SUGGESTIONS_MAX);
     let own = own.map(|it| plain(SuggestionKind::History, it));
@@ -127,7 +129,10 @@ fn tags(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop> {
     let asked = [(BlocklistId::ONLY, ReadBlocklist {})];
     let blocklist = supported(cx, |cx| cx.ask_many_recent(asked))?.remove(0)?;
     let query = IndexQuery { sort: SearchSort::Newest, ..of_kind(SearchKind::Tag.name()) };
-    let hits = complete(typed, &query, &Scope::default(), cx)?;
+    let mut exact = query.clone();
+    exact.required.push(Matcher::any([Keyword::MainName(&name_key(typed))]).into());
+    let scope = Scope::default();
+    let hits = [scope.ask(&exact, cx)?.hits, complete(typed, &query, &scope, cx)?].concat();
     let shown = hashtags(&keys::<Tags, _, _>(&hits), cx)?;
     let names = hits.iter().filter_map(|hit| shown.iter().find(|it| it.0 == hit.place.id));
     let names = names.map(|(_, (_, name))| name).filter(|it| !blocklist.blocks(it));
@@ -137,8 +142,8 @@ fn tags(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop> {
 fn people(typed: &str, cx: &mut Operating<'_>) -> Result<Vec<Suggestion>, Stop> {
     let scope = Scope::public(cx)?;
     let followed = Matcher::any(scope.followed.iter().map(|it| Keyword::Author(it.0)));
-    let exact = Matcher::any([Keyword::Name(&name_key(typed))]);
-    let query = IndexQuery { boosted: vec![followed, exact], ..of_kind(SearchKind::Person.name()) };
+    let boosted = [name_boosts(&name_key(typed)), vec![(followed, FOLLOWED_BOOST)]].concat();
+    let query = IndexQuery { boosted, ..of_kind(SearchKind::Person.name()) };
     let hits = complete(typed, &query, &scope, cx)?;
     let users = hits.iter().filter(|it| it.kind == <Accounts as entity::Kind>::TAG);
     let users = users.filter_map(|it| UserId::from_bytes(&it.entity)).take(SUGGESTIONS_MAX);
@@ -160,31 +165,30 @@ fn of_kind(kind: &str) -> IndexQuery {
     IndexQuery { required, limit: HITS_MAX, max_age_ms: FRESH_MAX_AGE_MS, ..IndexQuery::default() }
 }
 
-/// The names that begin as typed; behind them, if they are few, those that the user may have meant.
+/// The names that begin as typed; if there are none, those that the user may have meant.
 fn complete(
     typed: &str,
     of: &IndexQuery,
     scope: &Scope,
     cx: &mut Operating<'_>,
 ) -> Result<Vec<Hit>, Stop> {
-    let with = |any: Vec<Matcher>| {
-        let mut query = of.clone();
-        query.required.push(Clause(any));
-        query
-    };
     let key = name_key(typed);
     if key.is_empty() {
         return Ok(if is_punctuation(typed) { Vec::new() } else { scope.ask(of, cx)?.hits });
     }
-    let mut hits = scope.ask(&with(vec![prefix(typed)]), cx)?.hits;
-    let is_long = key.chars().count() >= FUZZY_KEYS_MIN;
-    let fuzzy = is_long.then(|| Matcher::FuzzyPrefix(Keyword::Name(&key).to_string()));
-    for meant in [other_layout(typed), fuzzy].into_iter().flatten() {
-        if hits.len() < PLAUSIBLE_HITS_MIN {
-            let mut more = scope.ask(&with(vec![meant]), cx)?.hits;
-            more.retain(|it| hits.iter().all(|other| other.place.id != it.place.id));
-            hits.append(&mut more);
-        }
+    let mut ask = |matcher: fn(String) -> Matcher, key: &str| {
+        let mut query = of.clone();
+        query.required.push(matcher(Keyword::Name(key).to_string()).into());
+        Ok::<_, Stop>(scope.ask(&query, cx)?.hits)
+    };
+    let mut hits = ask(Matcher::Prefix, &key)?;
+    if hits.is_empty()
+        && let Some(other) = other_layout(typed)
+    {
+        hits = ask(Matcher::Prefix, &other)?;
+    }
+    if hits.is_empty() && key.chars().count() >= FUZZY_KEYS_MIN {
+        hits = ask(Matcher::FuzzyPrefix, &key)?;
     }
     Ok(hits)
 }
@@ -194,12 +198,7 @@ fn is_punctuation(typed: &str) -> bool {
     !typed.trim().is_empty() && name_key(typed).is_empty()
 }
 
-fn prefix(typed: &str) -> Matcher {
-    Matcher::Prefix(Keyword::Name(&name_key(typed)).to_string())
-}
-
 /// One letter begins too many names in either layout.
-fn other_layout(typed: &str) -> Option<Matcher> {
-    let keys = in_other_layout(typed).filter(|it| it.chars().count() > 1)?;
-    Some(Matcher::Prefix(Keyword::Name(&keys).to_string()))
+fn other_layout(typed: &str) -> Option<String> {
+    in_other_layout(typed).filter(|it| it.chars().count() > 1)
 }

@@ -21,21 +21,26 @@ use tantivy::store::Compressor;
 use tantivy::{IndexReader, IndexSettings, IndexWriter, ReloadPolicy, TantivyError, Term};
 use tasks::Shared;
 use tokio::sync::Semaphore;
-use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
 use crate::collect::search;
 use crate::directory::UnsyncedDirectory;
 use crate::schema::Fields;
+use crate::threads::Threads;
 
 /// Raise it when documents or their analysis change: indexes of another version are built again.
 const FORMAT: u32 = 1;
 
 /// Memory of the one indexing thread.
-const WRITER_BYTES: usize = 32 << 20;
+const WRITER_BYTES: usize = 16 << 20;
 
 /// Each hit reads a block of stored keys.
 const STORE_BLOCK_BYTES: usize = 2_048;
+
+/// Segments are merged with those of about their size: at least so many, within a factor of four. By default all with fewer
+/// than 10,000 documents would be, and the same documents rewritten every few seconds.
+const MERGED_SEGMENTS_MIN: usize = 6;
+const SMALLEST_LEVEL_DOCUMENTS: u32 = 100;
 
 /// A segment is rewritten when this share of it is deleted.
 const DELETED_SHARE_MAX: f32 = 0.3;
@@ -56,6 +61,7 @@ struct Inner {
     verified_at: Shared<Instant>,
     /// One for each core.
     queries: Arc<Semaphore>,
+    threads: Threads,
 }
 
 impl EmbeddedIndex {
@@ -64,7 +70,15 @@ impl EmbeddedIndex {
         let (reader, writer) = Default::default();
         let queries = Arc::new(Semaphore::new(available_parallelism().map_or(1, NonZero::get)));
         let (fields, verified_at) = (Fields::new(), Shared::new(Instant::now()));
-        Self(Arc::new(Inner { folder, fields, reader, writer, verified_at, queries }))
+        Self(Arc::new(Inner {
+            folder,
+            fields,
+            reader,
+            writer,
+            verified_at,
+            queries,
+            threads: Threads::new(),
+        }))
     }
 
     /// Works on a thread that may block. An error or a panic closes the index.
@@ -73,7 +87,7 @@ impl EmbeddedIndex {
         work: impl FnOnce(&Inner) -> tantivy::Result<T> + Send + 'static,
     ) -> io::Result<T> {
         let inner = Arc::clone(&self.0);
-        let done = spawn_blocking(move || work(&inner)).await.map_err(io::Error::other);
+        let done = self.0.threads.spawn(move || work(&inner)).await.map_err(io::Error::other);
         let done = done.and_then(|it| it.map_err(io::Error::other));
         done.inspect_err(|_| self.0.reader.with(|it| *it = None))
     }
@@ -99,7 +113,7 @@ impl Index for EmbeddedIndex {
             self.0.verified_at.with(|it| *it = Instant::now());
             let inner = Arc::clone(&self.0);
             // Indexing goes on meanwhile, and may remove a file: only a wrong checksum counts.
-            spawn_blocking(move || {
+            self.0.threads.spawn(move || {
                 if searcher.index().validate_checksum().is_ok_and(|it| !it.is_empty()) {
                     inner.reader.with(|it| *it = None);
                 }
@@ -142,6 +156,9 @@ impl Inner {
         let options = IndexWriterOptions::builder().memory_budget_per_thread(WRITER_BYTES);
         let writer = index.writer_with_options(options.num_merge_threads(2).build())?;
         let mut policy = LogMergePolicy::default();
+        policy.set_min_num_segments(MERGED_SEGMENTS_MIN);
+        policy.set_min_layer_size(SMALLEST_LEVEL_DOCUMENTS);
+        policy.set_level_log_size(2.0);
         policy.set_del_docs_ratio_before_merge(DELETED_SHARE_MAX);
         writer.set_merge_policy(Box::new(policy));
         // Files of a commit that has failed would stand in the way of the next.

@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 
-use search::search::index::{BASE_SCORE, BOOST_SCORE, IndexQuery, Matcher, Statistics};
+use search::search::index::{BASE_SCORE, IndexQuery, Matcher, Statistics};
 use tantivy::query::{
     Bm25StatisticsProvider, BooleanQuery, ConstScoreQuery, EmptyQuery, FuzzyTermQuery,
     InvertedIndexRangeQuery, Occur, PhraseQuery, Query, TermQuery, TermSetQuery,
@@ -29,7 +29,7 @@ pub(crate) fn translate(query: &IndexQuery, fields: TextFields) -> Box<dyn Query
             IndexRecordOption::WithFreqs,
         ))
     });
-    let boosted = query.boosted.iter().map(|it| constant(matcher(it, fields), BOOST_SCORE));
+    let boosted = query.boosted.iter().map(|it| constant(matcher(&it.0, fields), it.1.into()));
     let optional = scored.chain(boosted).map(|it| (Occur::Should, it));
     let all = [(Occur::Must, constant(Box::new(filter), BASE_SCORE))].into_iter().chain(optional);
     Box::new(BooleanQuery::new(all.collect()))

@@ -10,7 +10,7 @@ use tantivy::schema::{
 use tantivy::{TantivyDocument, Term};
 
 /// The keyword of all entries with tokens. BM25 counts only them.
-pub(crate) const HAS_TEXT: &str = "has:text";
+pub(crate) const HAS_TEXT: &str = ":text";
 
 /// Names of the columns.
 pub(crate) const AT: &str = "at";

@@ -168,7 +168,7 @@ async fn an_index_with_a_flipped_bit_or_a_torn_file_is_whole_or_begins_empty() {
     for (bytes, path) in files.iter().cycle().take(8 * files.len()) {
         fs::remove_dir_all(&folder).unwrap();
         fs::create_dir(&folder).unwrap();
-        for (bytes, path) in files.iter() {
+        for (bytes, path) in &files {
             fs::write(path, bytes).unwrap();
         }
         let (mut damaged, at) = (bytes.clone(), chance.index(bytes.len()));

@@ -13,7 +13,7 @@ use entity::{Data, Release};
 use runtime::client::Client;
 use runtime::node::Node;
 use search::search::index::VIEW;
-use tasks::{NodeContext, Shared};
+use tasks::{Moment, NodeContext, Shared};
 
 use crate::aggregator::{self, PART_SERVICE};
 use crate::cache::QueryCache;
@@ -26,7 +26,7 @@ use crate::status::{IndexState, IndexStatus, IndexedShard};
 const STATUS_SERVICE: &str = "search.status";
 const REBUILD_SERVICE: &str = "search.rebuild";
 
-/// Interval in which a node learns how far the others have fed a shared engine.
+/// Interval in which a node checks a shared engine, and learns how far the others have fed it.
 const SHARED_STATUS_PERIOD: Duration = Duration::from_secs(1);
 
 /// Search on one node.
@@ -48,6 +48,16 @@ struct State {
     is_opening: bool,
     has_query_failed: bool,
     is_rebuild_ordered: bool,
+}
+
+impl State {
+    fn state_of(&self, progress: &Progress, now: Moment) -> IndexState {
+        if self.is_opening || self.has_query_failed {
+            IndexState::Building
+        } else {
+            progress.state(now)
+        }
+    }
 }
 
 impl SearchView {
@@ -72,14 +82,14 @@ impl SearchView {
     /// The status of this node.
     pub fn status(&self) -> IndexStatus {
         let (now, directory) = (self.context().now(), self.node().router().roster().directory());
-        let line = |(shard, progress): (&ShardId, &Progress)| {
+        let line = |shard: &ShardId, progress: &Progress, state| {
             let slots = directory.as_ref().map(|it| it.range(*shard)).unwrap_or_default();
             let percent = |slot: u16| {
                 100 * usize::from(slot.saturating_sub(slots.start)) / slots.len().max(1)
             };
             IndexedShard {
                 shard: *shard,
-                state: progress.state(now),
+                state,
                 lag_ms: u64::try_from((now - progress.caught_up_at).as_millis())
                     .unwrap_or(u64::MAX),
                 rebuilt_percent: progress
@@ -88,7 +98,11 @@ impl SearchView {
             }
         };
         self.state.with(|it| IndexStatus {
-            shards: it.progress.iter().map(line).collect(),
+            shards: it
+                .progress
+                .iter()
+                .map(|(shard, own)| line(shard, own, it.state_of(own, now)))
+                .collect(),
             ..it.status.clone()
         })
     }
@@ -115,8 +129,10 @@ impl SearchView {
     pub(crate) fn state_of(&self, shard: ShardId) -> Option<IndexState> {
         let now = self.context().now();
         let known = self.state.with(|it| {
-            let own = it.progress.get(&shard).map(|it| it.state(now));
-            own.or(it.elsewhere.get(&shard).copied()).filter(|_| !it.is_opening)
+            it.progress
+                .get(&shard)
+                .map(|own| it.state_of(own, now))
+                .or(it.elsewhere.get(&shard).copied())
         });
         known.or(self.index.is_shared().then_some(IndexState::Behind))
     }
@@ -129,11 +145,12 @@ impl SearchView {
                 tracing::warn!(error, "search indexing failed; retrying every second");
             }
             it.status.failures += u64::from(error.is_some());
-            (it.progress, it.status.error, it.is_opening) = (progress, error, false);
+            it.is_opening &= error.is_some();
+            (it.progress, it.status.error) = (progress, error);
         });
     }
 
-    /// Has the index count as incomplete until the next report.
+    /// Has the index count as incomplete until a round succeeds.
     pub(crate) fn pause_answers(&self) {
         self.state.with(|it| it.is_opening = true);
     }
@@ -141,7 +158,10 @@ impl SearchView {
     /// Whether the index is to be opened again, and whether it is to be rebuilt.
     pub(crate) fn take_orders(&self) -> (bool, bool) {
         let take = std::mem::take;
-        self.state.with(|it| (take(&mut it.has_query_failed), take(&mut it.is_rebuild_ordered)))
+        self.state.with(|it| {
+            it.is_opening |= it.has_query_failed;
+            (take(&mut it.has_query_failed), take(&mut it.is_rebuild_ordered))
+        })
     }
 
     pub(crate) fn count_changes(&self, count: usize) {
@@ -168,6 +188,9 @@ impl SearchView {
 
     async fn watch_others(self: Arc<Self>) {
         loop {
+            if let Err(error) = self.index.check().await {
+                self.query_failed(&error);
+            }
             let shards = self.statuses().await.into_values().flatten().flat_map(|it| it.shards);
             let elsewhere = shards.map(|it| (it.shard, it.state)).collect();
             self.state.with(|it| it.elsewhere = elsewhere);

@@ -76,7 +76,12 @@ async fn opensearch_takes_over_and_catches_up() {
     engine.start().await;
     queries::words_are_found(&engine.rig("words").await).await;
     queries::all_kinds_are_found_and_follow_changes(&engine.rig("kinds").await).await;
-    queries::pages_do_not_repeat(&engine.rig("pages").await).await;
+    // Its scores cannot be held still.
+    queries::pages_do_not_repeat(
+        &engine.rig("pages").await,
+        [None, Some("more tea"), Some("more tea")],
+    )
+    .await;
     access::only_what_may_be_seen_is_counted(&engine.rig("access").await).await;
     suggestions::searches_of_many_are_suggested(&engine.rig("searches").await).await;
     suggestions::people_and_tags_are_suggested(&engine.rig("names").await).await;
@@ -98,7 +103,12 @@ async fn opensearch_takes_over_and_catches_up() {
     };
     assert_eq!(count().await, Some(1));
     assert_eq!(ask("DELETE /outage-v1").send(address).await.status, 200);
-    until("a lost index is made again", async || count().await == Some(1)).await;
+    until("a lost index is made again", async || {
+        let page = ann.send(&format!("GET {}", path("tea")), NONE).await.json();
+        assert!(page["is_partial"] != false || page["total"] == 1, "{page}");
+        count().await == Some(1)
+    })
+    .await;
     let remove = ask("POST /outage/_delete_by_query?refresh=true&q=public_tokens:tea");
     assert_eq!(remove.send(address).await.status, 200);
     // The engine refuses a version of a document that it has just deleted; any command brings a later one.

@@ -43,6 +43,7 @@ pub(super) async fn words_are_found(rig: &Rig) {
         ("resturant", &["The dog runs to the [restaurant] at 12:30"], "similar"),
         ("resturant &matching=all", &[], "all"),
         ("cat giraffe", &["A [cat] and <b>a dog</b> https://example.org/a?b=1"], "any"),
+        ("k* &matching=all", &[], "all"),
         ("12:30", &["The dog runs to the restaurant at [12:30]"], "all"),
         (
             "https://example.org/a?b=1",
@@ -97,7 +98,7 @@ pub(super) async fn all_kinds_are_found_and_follow_changes(rig: &Rig) {
         json!(["comment", "file", "message", "person", "post", "tag"])
     );
     assert_eq!(column(&found["facets"]["authors"], "/count"), json!([3, 2]));
-    assert_eq!(found["facets"]["tags"], json!([{ "tag": "oolong", "count": 2 }]));
+    assert_eq!(found["facets"]["tags"], json!([{ "tag": "oolong", "count": 1 }]));
     let within =
         ann.searches(&format!("oolong &conversation={}", &chat[18..]), &["[Oolong]?"]).await;
     assert_eq!(within["items"][0]["message"]["seq"], 1);
@@ -122,7 +123,8 @@ pub(super) async fn all_kinds_are_found_and_follow_changes(rig: &Rig) {
     );
 }
 
-pub(super) async fn pages_do_not_repeat(rig: &Rig) {
+/// `meanwhile` is published between the pages of each order. With the word in it, it changes all scores.
+pub(super) async fn pages_do_not_repeat(rig: &Rig, meanwhile: [Option<&str>; 3]) {
     let ann = Person::new(rig, "ann").await;
     for number in 0..30 {
         let visibility = ["public", "public", "followers"][number % 3];
@@ -132,7 +134,7 @@ pub(super) async fn pages_do_not_repeat(rig: &Rig) {
         .await;
     }
     ann.finds(&path("tea"), "/total", json!(30)).await;
-    for sort in ["relevance", "newest", "oldest"] {
+    for (sort, meanwhile) in ["relevance", "newest", "oldest"].into_iter().zip(meanwhile) {
         let (mut seen, mut cursor) = (BTreeSet::new(), String::new());
         for _ in 0..5 {
             let page = ann.get(&path(&format!("tea -more &limit=6&sort={sort}{cursor}"))).await;
@@ -142,8 +144,9 @@ pub(super) async fn pages_do_not_repeat(rig: &Rig) {
                 "{sort}"
             );
             cursor = page["next"].as_str().map(|it| format!("&cursor={it}")).unwrap_or_default();
-            // It changes the weight of the word.
-            ann.publishes(json!("more tea")).await;
+            if let Some(text) = meanwhile {
+                ann.publishes(json!(text)).await;
+            }
             if !cursor.is_empty() {
                 ann.cannot(
                     &format!("GET {}", path(&format!("cake {cursor}"))),
@@ -169,7 +172,7 @@ async fn each_kind_is_found_as_it_is_now() {
 
 #[tokio::test]
 async fn pages_have_each_result_once() {
-    pages_do_not_repeat(&rig().await).await;
+    pages_do_not_repeat(&rig().await, [Some("more tea"); 3]).await;
 }
 
 #[tokio::test]
@@ -182,6 +185,7 @@ async fn bad_queries_are_refused_and_odd_ones_answered() {
         ("\u{200B} \"\" * -tea".to_owned(), "search_query_empty"),
         ("(".repeat(300), "search_query_empty"),
         ("(".repeat(1_000) + "a", "search_query_size"),
+        (format!("?! &author={}", ann.id), "search_query_empty"),
         ("a &kind=posts".to_owned(), "invalid_input"),
         ("a &cursor=AAAA".to_owned(), "invalid_input"),
         ("a &since=yesterday".to_owned(), "invalid_input"),

@@ -1,5 +1,7 @@
 //! Suggestions: popular searches, one's own, people and hashtags.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
@@ -28,10 +30,15 @@ pub(super) async fn searches_of_many_are_suggested(rig: &Rig) {
     let (ann, last) = (&users[0], &users[6]);
     ann.publishes(json!("안녕하세요 안경 안개 restaurant")).await;
     ann.finds(&path("안개 &typing=true"), "/total", json!(1)).await;
-    // The last two are searched by too few, or find nothing.
-    for (search, count) in
-        [("안경", 5), ("안녕하세요", 6), ("Restaurant", 5), ("안개", 4), ("안심", 6)]
-    {
+    // The last three are searched by too few, have a word that no post has, or find nothing.
+    for (search, count) in [
+        ("안경", 5),
+        ("안녕하세요", 6),
+        ("Restaurant", 5),
+        ("안개", 4),
+        ("안경 -spam", 5),
+        ("안심", 6),
+    ] {
         for user in users.iter().take(count).chain([ann]) {
             user.get(&path(search)).await;
         }
@@ -59,6 +66,10 @@ pub(super) async fn searches_of_many_are_suggested(rig: &Rig) {
     let export = last.get("/v1/me/export?cursor=searches").await;
     assert_eq!(export["items"][0]["searches"][0]["q"], "안 부");
     last.does(&format!("DELETE /v1/me/searches?q={}", encoded("안 부")), NONE).await;
+    // Nor does a search come back that was on its way to the history.
+    last.get(&path("안 부")).await;
+    last.does("DELETE /v1/me/searches", NONE).await;
+    sleep(Duration::from_millis(1_500)).await;
     let block = format!("/v1/operator/blocked-suggestions/{}", encoded("안녕"));
     assert!(rig.send(ask(&format!("PUT {block}")).token(&rig.operator)).await.status < 300);
     suggests(last, "안", &["안경"]).await;
@@ -98,6 +109,12 @@ pub(super) async fn people_and_tags_are_suggested(rig: &Rig) {
         suggests(&ben, typed, &[expected]).await;
     }
     suggests(&ben, "#te", &["#teapot", "#tea"]).await;
+    suggests(&ben, "#tea", &["#tea", "#teapot"]).await;
+
+    let name = json!({ "display_name": "Ann Ann", "is_locked": false });
+    ben.does("PUT /v1/me/profile", name).await;
+    suggests(&cho, "@ann", &["@ann", "@anna_lee", "@ben"]).await;
+    assert_eq!(cho.get(&path("ann")).await["items"][0]["person"]["handle"], "ann");
 }
 
 #[tokio::test]

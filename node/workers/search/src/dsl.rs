@@ -5,8 +5,8 @@ use std::io;
 use data_encoding::BASE64;
 use entity::Time;
 use search::search::index::{
-    BASE_SCORE, BOOST_SCORE, FACET_VALUES_MAX, FACETS, FRESHNESS_BOOST, FRESHNESS_HALF_LIFE, Hits,
-    IndexQuery, Matcher, Place, SearchSort,
+    BASE_SCORE, FACET_VALUES_MAX, FACETS, FRESHNESS_BOOST, FRESHNESS_HALF_LIFE, Hits, IndexQuery,
+    Matcher, Place, SearchSort,
 };
 use search_view::port::{ShardFilter, hit};
 use serde_json::{Map, Value, json};
@@ -107,7 +107,7 @@ fn scored(query: &IndexQuery, filter: Value) -> Value {
     let tokens =
         tokens.map(|it| if query.is_private { constant(it, PRIVATE_TOKEN_SCORE) } else { it });
     let boosted =
-        query.boosted.iter().map(|it| constant(matcher(it, query.is_private), BOOST_SCORE));
+        query.boosted.iter().map(|it| constant(matcher(&it.0, query.is_private), it.1.into()));
     let age = json!({ "origin": query.now.unwrap_or_default().0, "scale": FRESHNESS_HALF_LIFE.as_secs() * 1_000_000 });
     json!({ "function_score": {
         "query": { "bool": { "must": constant(filter, BASE_SCORE), "should": tokens.chain(boosted).collect::<Vec<_>>() } },
@@ -140,7 +140,7 @@ fn matcher(matcher: &Matcher, is_private: bool) -> Value {
 /// Patterns for each letter that is wrong, missing, one too many, or swapped with the next. The engine has no such query.
 fn fuzzy_prefixes(word: &str, field: &str) -> Vec<Value> {
     let letters: Vec<char> = word.chars().collect();
-    let first = letters.iter().position(|it| *it == ':').map_or(0, |it| it + 1);
+    let first = letters.iter().rposition(|it| *it == ':').map_or(0, |it| it + 1);
     let patterns = (first..letters.len()).take(FUZZY_LETTERS_MAX).flat_map(|at| {
         let (before, it) = (String::from_iter(&letters[..at]), letters[at]);
         let behind = |skipped| letters.iter().skip(at + skipped).collect::<String>();

@@ -15,6 +15,7 @@ use search_view::port::{Batch, Change, Checkpoints, Edit, Index, ShardFilter, sl
 use serde_json::{Value, json};
 use tasks::Shared;
 use tokio::task::spawn_blocking;
+use tokio::time::sleep;
 
 use crate::dsl;
 use crate::settings::External;
@@ -27,6 +28,9 @@ const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Timeout of writes. The sweep after a rebuild may remove millions of documents.
 const WRITE_TIMEOUT: Duration = Duration::from_mins(5);
+
+/// Pause before a lost index is made again. All nodes notice the loss meanwhile, and take no empty index for a whole one.
+const RECREATION_PAUSE: Duration = Duration::from_secs(3);
 
 /// Most characters of an engine's error that are passed on.
 const ERROR_CHARS_MAX: usize = 300;
@@ -124,6 +128,9 @@ impl Index for ExternalIndex {
     async fn open(&self) -> io::Result<Checkpoints> {
         let uuid = match self.read_uuid().await {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                if self.uuid.with(|it| it.is_some()) {
+                    sleep(RECREATION_PAUSE).await;
+                }
                 let (name, body) =
                     (format!("-{FORMAT}"), dsl::index(&self.settings.index).to_string());
                 let created = self.send(Method::PUT, &name, body, WRITE_TIMEOUT).await;

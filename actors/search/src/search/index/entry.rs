@@ -11,7 +11,7 @@ use crate::search::text::hangul::{initials, keystrokes, without_particle};
 use crate::search::text::{Run, Script, name_key, runs, tokens};
 
 /// What the keywords begin with that facets count.
-pub const FACETS: [&str; 3] = ["kind:", "author:", "tag:"];
+pub const FACETS: [&str; 3] = [":kind:", ":author:", ":tag:"];
 
 /// A document, analysed.
 #[derive(Clone, Debug)]
@@ -26,7 +26,7 @@ pub struct Entry {
     pub keywords: BTreeSet<String>,
 }
 
-/// A keyword other than a word. Words have no colon, so no text is mistaken for one.
+/// A keyword other than a word. It begins with a colon, which no word or prefix of one has.
 #[derive(Clone, Copy, Debug)]
 pub enum Keyword<'a> {
     /// [`Document::kind`]
@@ -39,6 +39,8 @@ pub enum Keyword<'a> {
     Readers(Readers),
     /// One of [`Document::names`], in keystrokes or initial consonants.
     Name(&'a str),
+    /// The first of [`Document::names`], in keystrokes.
+    MainName(&'a str),
     /// The initial consonants of a Korean word.
     Initials(&'a str),
 }
@@ -46,14 +48,15 @@ pub enum Keyword<'a> {
 impl fmt::Display for Keyword<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Kind(it) => write!(f, "kind:{it}"),
-            Self::Author(it) => write!(f, "author:{it}"),
-            Self::Tag(it) => write!(f, "tag:{it}"),
-            Self::Readers(Readers::Account(it)) => write!(f, "account:{it}"),
-            Self::Readers(Readers::FollowersOf(it)) => write!(f, "followers:{it}"),
-            Self::Readers(Readers::MembersOf(it)) => write!(f, "members:{it}"),
-            Self::Name(it) => write!(f, "name:{it}"),
-            Self::Initials(it) => write!(f, "initials:{it}"),
+            Self::Kind(it) => write!(f, ":kind:{it}"),
+            Self::Author(it) => write!(f, ":author:{it}"),
+            Self::Tag(it) => write!(f, ":tag:{it}"),
+            Self::Readers(Readers::Account(it)) => write!(f, ":account:{it}"),
+            Self::Readers(Readers::FollowersOf(it)) => write!(f, ":followers:{it}"),
+            Self::Readers(Readers::MembersOf(it)) => write!(f, ":members:{it}"),
+            Self::Name(it) => write!(f, ":name:{it}"),
+            Self::MainName(it) => write!(f, ":main:{it}"),
+            Self::Initials(it) => write!(f, ":initials:{it}"),
         }
     }
 }
@@ -70,6 +73,7 @@ impl Entry {
             .chain(author.map(Keyword::Author))
             .chain(tags.iter().map(|it| Keyword::Tag(it)))
             .chain(audience.iter().flatten().copied().map(Keyword::Readers))
+            .chain(keys.first().map(|it| Keyword::MainName(it)))
             .chain(keys.iter().map(|it| Keyword::Name(it)));
         let words = runs.iter().flat_map(word_keywords);
         Self {
@@ -80,9 +84,10 @@ impl Entry {
         }
     }
 
-    /// The keywords that facets count.
+    /// The keywords that facets count. A hashtag is no use of itself.
     pub fn facets(&self) -> impl Iterator<Item = &String> {
-        self.keywords.iter().filter(|it| FACETS.iter().any(|facet| it.starts_with(facet)))
+        let counted = if self.keywords.contains(":kind:tag") { &FACETS[..1] } else { &FACETS };
+        self.keywords.iter().filter(|it| counted.iter().any(|facet| it.starts_with(facet)))
     }
 }
 

@@ -11,7 +11,6 @@ mod scan;
 pub(super) use entry::word_keywords;
 pub use entry::{Entry, FACETS, Keyword, hit_id};
 pub use query::{
-    BASE_SCORE, BOOST_SCORE, Clause, FACET_VALUES_MAX, FRESH_MAX_AGE_MS, FRESHNESS_BOOST,
-    FRESHNESS_HALF_LIFE, Hit, Hits, IndexQueries, IndexQuery, Matcher, PhraseTerm, Place,
-    SearchSort, Statistics, VIEW,
+    BASE_SCORE, Clause, FACET_VALUES_MAX, FRESH_MAX_AGE_MS, FRESHNESS_BOOST, FRESHNESS_HALF_LIFE,
+    Hit, Hits, IndexQueries, IndexQuery, Matcher, PhraseTerm, Place, SearchSort, Statistics, VIEW,
 };

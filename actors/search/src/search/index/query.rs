@@ -17,9 +17,6 @@ pub const FRESH_MAX_AGE_MS: u32 = 250;
 /// Score of every match. BM25 is added to it.
 pub const BASE_SCORE: f32 = 0.1;
 
-/// Score of each of [`IndexQuery::boosted`]: more than a word or two get by BM25.
-pub const BOOST_SCORE: f32 = 20.0;
-
 /// The share by which the score of a new document is raised.
 pub const FRESHNESS_BOOST: f32 = 0.5;
 
@@ -86,8 +83,8 @@ pub struct IndexQuery {
     pub excluded: Vec<Matcher>,
     /// Tokens that add their BM25 to the score.
     pub scored: Vec<String>,
-    /// Each adds [`BOOST_SCORE`].
-    pub boosted: Vec<Matcher>,
+    /// Each adds its number to the score. A rare word adds about 10.
+    pub boosted: Vec<(Matcher, u8)>,
     /// The earliest date.
     pub since: Option<Time>,
     /// The first date that is too late.

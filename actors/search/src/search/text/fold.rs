@@ -20,6 +20,10 @@ pub(super) fn fold(text: &str, mut emit: impl FnMut(char, Range<usize>)) {
             emit(first.to_ascii_lowercase(), span);
             continue;
         }
+        if first == '™' {
+            emit(' ', span);
+            continue;
+        }
         // In Cyrillic the marks make other letters.
         let has_accents = !matches!(first, '\u{400}'..='\u{52F}') || matches!(first, 'ё' | 'Ё');
         let is_accent = |it: char| has_accents && matches!(it, '\u{300}'..='\u{36F}');
@@ -27,6 +31,8 @@ pub(super) fn fold(text: &str, mut emit: impl FnMut(char, Range<usize>)) {
         for it in parts.filter(|it| !is_accent(*it) && !is_optional(*it)).nfc() {
             match it {
                 'ß' => "ss".chars().for_each(|it| emit(it, span.clone())),
+                'æ' => "ae".chars().for_each(|it| emit(it, span.clone())),
+                'œ' => "oe".chars().for_each(|it| emit(it, span.clone())),
                 _ => emit(plain_letter(it), span.clone()),
             }
         }
@@ -47,9 +53,10 @@ fn is_optional(it: char) -> bool {
         || matches!(it, '\u{640}' | '\u{1F3FB}'..='\u{1F3FF}')
 }
 
-/// Letters that Unicode does not decompose.
+/// Letters that Unicode does not decompose, and katakana as hiragana.
 fn plain_letter(it: char) -> char {
     match it {
+        'ァ'..='ヶ' => char::from_u32(it as u32 - ('ァ' as u32 - 'ぁ' as u32)).unwrap_or(it),
         'ς' => 'σ',
         'ø' => 'o',
         'ł' => 'l',
@@ -68,7 +75,7 @@ mod tests {
         let cases = [
             ("Café STRAßE Łódź İı", "cafe strasse lodz ii"),
             ("cafe\u{301}", "cafe"),
-            ("ＳＮＳ ｶﾞｲﾄﾞ", "sns ガイド"),
+            ("ＳＮＳ ｶﾞｲﾄﾞ", "sns がいど"),
             ("학\u{200B}교 so\u{AD}ft", "학교 soft"),
             ("\u{1112}\u{1161}\u{11A8}\u{1100}\u{116D}", "학교"),
             ("ㅋㅋㅠㅠ", "ㅋㅋㅠㅠ"),

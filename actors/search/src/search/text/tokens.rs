@@ -49,6 +49,8 @@ fn script(it: char) -> Option<Script> {
         _ if it.is_ascii() => it.is_ascii_alphanumeric().then_some(Script::Spaced),
         _ if is_syllable(it) || is_letter(it) => Some(Script::Hangul),
         '\u{2600}'..='\u{27BF}' | '\u{2B50}' | '\u{1F300}'..='\u{1FAFF}' => Some(Script::Emoji),
+        // A flag is two of these.
+        '\u{1F1E6}'..='\u{1F1FF}' => Some(Script::Unspaced),
         _ if !it.is_alphanumeric() && !is_combining_mark(it) => None,
         // Thai, Lao, Tibetan, Myanmar; Khmer; kana and Han.
         '\u{E00}'..='\u{109F}'
@@ -65,12 +67,10 @@ pub(in crate::search) fn runs(text: &str) -> Vec<Run> {
     let (mut runs, mut before) = (Vec::<Run>::new(), None);
     fold(text, |it, span| {
         let now = script(it);
-        match (now, runs.last_mut()) {
-            (None, _) => {}
-            (Some(script), Some(run)) if now == before && script != Script::Emoji => {
-                run.chars.push((it, span));
-            }
+        match (now, runs.last_mut().filter(|_| before.is_some())) {
+            (_, Some(run)) if run.takes(it, now) => return run.chars.push((it, span)),
             (Some(script), _) => runs.push(Run { script, chars: vec![(it, span)] }),
+            (None, _) => {}
         }
         before = now;
     });
@@ -102,11 +102,28 @@ pub(in crate::search) fn tokens(runs: &[Run]) -> Vec<Token> {
 
 /// A name as it is typed, without spaces and punctuation.
 pub(in crate::search) fn name_key(name: &str) -> String {
-    let chars = runs(name).into_iter().flat_map(|it| it.chars);
-    keystrokes(&chars.map(|it| it.0).take(WORD_CHARS_MAX).collect::<String>())
+    let (mut letters, mut count) = (String::with_capacity(name.len()), 0);
+    fold(name, |it, _| {
+        if count < WORD_CHARS_MAX && script(it).is_some() {
+            letters.push(it);
+            count += 1;
+        }
+    });
+    keystrokes(&letters)
 }
 
 impl Run {
+    /// Whether the next character belongs to it. Letters and digits are words of their own; C++, C# and F# are words.
+    fn takes(&self, next: char, script: Option<Script>) -> bool {
+        let last = self.chars[self.chars.len() - 1].0;
+        match script {
+            None => matches!(next, '+' | '#') && ["c", "c+", "f"].contains(&&*self.word()),
+            Some(Script::Emoji) => false,
+            Some(Script::Spaced) if last.is_ascii_digit() != next.is_ascii_digit() => false,
+            Some(script) => script == self.script && !matches!(last, '+' | '#'),
+        }
+    }
+
     pub(in crate::search) fn word(&self) -> String {
         self.chars.iter().map(|it| it.0).take(WORD_CHARS_MAX).collect()
     }
@@ -126,7 +143,7 @@ mod tests {
         let cases = [
             ("Running dogs, 12:30", "run dog 12 30"),
             ("iPhone을 학교에", "iphon 을 학 학교 교 교에 에"),
-            ("東京へ。行く", "東 東京 京 京へ へ 行 行く く"),
+            ("東京ヘ。行く", "東 東京 京 京へ へ 行 行く く"),
             ("ไม่", "ไ ไม ม ม่ ่"),
             ("हिन्दी भाषा", "हिन्दी भाषा"),
             ("🎉🎉!", "🎉 🎉"),

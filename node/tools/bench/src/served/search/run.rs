@@ -19,6 +19,9 @@ use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
 use crate::served::target::{ServedError, Target};
 
+/// Accounts that share the posts and the searches.
+const ACCOUNTS: usize = 200;
+
 /// Different queries. They repeat too seldom for the cache.
 const QUERIES: usize = 20_000;
 
@@ -85,7 +88,8 @@ impl Search {
         for file in &self.relevance {
             let (set, name) =
                 (JudgedSet::read(file)?, file.file_stem().unwrap_or_default().display());
-            let ours = set.on_site(&Site::start(&self.target, progress).await?).await?;
+            // People are documents too, and would change the statistics of a small set.
+            let ours = set.on_site(&Site::start(&self.target, 1, progress).await?).await?;
             figures.push(figure(&format!("{name} roost"), "ndcg_at_10", 100.0 * ours, "%"));
             if let Some(url) = &self.rival {
                 figures.push(figure(
@@ -102,7 +106,7 @@ impl Search {
         if self.scenarios.iter().any(|it| *it != Scenario::Indexing) {
             let posts: Vec<_> =
                 (0..self.posts.unwrap_or(texts.len())).map(|it| texts.post(it)).collect();
-            let site = Site::start(&self.target, progress).await?;
+            let site = Site::start(&self.target, ACCOUNTS, progress).await?;
             for (step, some) in posts.chunks(POSTS_PER_STEP).enumerate() {
                 progress.begin(format!("publishing: {} of {}", step * POSTS_PER_STEP, posts.len()));
                 site.publish(some).await?;
@@ -238,7 +242,8 @@ impl Search {
         ];
         for (case, engine) in (0..self.rounds).flat_map(|_| engines) {
             let site =
-                Site::start(&self.target.with_variable("ROOST_SEARCH", engine), progress).await?;
+                Site::start(&self.target.with_variable("ROOST_SEARCH", engine), ACCOUNTS, progress)
+                    .await?;
             progress.begin(case);
             let posts: Vec<_> = (0..texts.len()).map(|it| site.post(it, &texts.post(it))).collect();
             let count =

@@ -12,9 +12,6 @@ use crate::served::operator::Operator;
 use crate::served::spawned::Spawned;
 use crate::served::target::{ServedError, Target, register};
 
-/// Accounts that share the posts.
-const ACCOUNTS: usize = 200;
-
 /// Posts that are sent at once.
 pub(super) const POSTS_IN_FLIGHT: usize = 128;
 
@@ -32,11 +29,15 @@ pub(super) struct Site {
 }
 
 impl Site {
-    pub(super) async fn start(target: &Target, progress: &Progress) -> Result<Self, ServedError> {
+    pub(super) async fn start(
+        target: &Target,
+        accounts: usize,
+        progress: &Progress,
+    ) -> Result<Self, ServedError> {
         let (cluster, spawned) = target.spawn("it needs an empty index", progress).await?;
         let (urls, mut tokens) = (spawned.urls(), Vec::new());
         let api = Api::any(&urls)?;
-        for _ in 0..ACCOUNTS {
+        for _ in 0..accounts {
             tokens.push(register(&api, &cluster).await?);
         }
         Ok(Self { operator: Operator::new(&urls[0], &cluster.token)?, spawned, urls, tokens })
@@ -44,7 +45,7 @@ impl Site {
 
     /// The token of the account whose turn it is.
     pub(super) fn token(&self, turn: usize) -> &str {
-        &self.tokens[turn % ACCOUNTS]
+        &self.tokens[turn % self.tokens.len()]
     }
 
     pub(super) fn post(&self, turn: usize, text: &str) -> Request {
