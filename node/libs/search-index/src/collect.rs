@@ -6,14 +6,16 @@ use std::io;
 use std::sync::Arc;
 
 use entity::Time;
-use search::search::index::{self, FACET_VALUES_MAX, Hits, IndexQuery, Place, SearchSort};
+use search::search::index::{
+    self, BASE_SCORE, FACET_VALUES_MAX, Hits, IndexQuery, Place, SearchSort,
+};
 use search_view::port::{ShardFilter, hit};
 use tantivy::columnar::{ColumnValues, StrColumn};
-use tantivy::query::{EnableScoring, Weight};
+use tantivy::query::{EnableScoring, Query, Weight};
 use tantivy::schema::Value;
-use tantivy::{DocAddress, DocId, Score, Searcher, SegmentReader, TantivyDocument};
+use tantivy::{DocAddress, DocId, Score, Searcher, SegmentReader, TERMINATED, TantivyDocument};
 
-use crate::query::{FixedStatistics, statistics, translate};
+use crate::query::{FixedStatistics, filter, statistics, summands};
 use crate::schema::{AT, FACETS, Fields, ID, SLOT, storage_key};
 
 pub(crate) fn search(
@@ -27,13 +29,11 @@ pub(crate) fn search(
     let statistics =
         query.statistics.clone().map_or_else(|| statistics(searcher, fields.public, scored), Ok)?;
     let provider = FixedStatistics(&statistics, scored);
-    let scoring = if is_scored {
-        EnableScoring::enabled_from_statistics_provider(&provider, searcher)
-    } else {
-        EnableScoring::disabled_from_searcher(searcher)
-    };
     let text = if query.is_private { fields.private } else { fields.public };
-    let weight = translate(query, text).weight(scoring)?;
+    let filter = filter(query, text).weight(EnableScoring::disabled_from_searcher(searcher))?;
+    let scoring = EnableScoring::enabled_from_statistics_provider(&provider, searcher);
+    let summands = if is_scored { summands(query, text) } else { Vec::new() };
+    let summands = summands.iter().map(|it| it.weight(scoring)).collect::<tantivy::Result<_>>()?;
 
     let mut slots_ends =
         vec![0; shards.iter().map(|it| it.shard.0 as usize + 1).max().unwrap_or(0)];
@@ -41,9 +41,9 @@ pub(crate) fn search(
         slots_ends[it.shard.0 as usize] = it.slots_end.unwrap_or(u16::MAX).into();
     }
     let mut collector =
-        Collector { query, slots_ends, first: BinaryHeap::new(), all: Hits::default() };
+        Collector { query, summands, slots_ends, first: BinaryHeap::new(), all: Hits::default() };
     for (number, segment) in (0..).zip(searcher.segment_readers()) {
-        collector.collect(&*weight, number, segment)?;
+        collector.collect(&*filter, number, segment)?;
     }
     let Collector { first, mut all, .. } = collector;
     for Reverse((place, address)) in first {
@@ -57,6 +57,7 @@ pub(crate) fn search(
 
 struct Collector<'a> {
     query: &'a IndexQuery,
+    summands: Vec<Box<dyn Weight>>,
     /// By shard; 0 for one that is not asked for.
     slots_ends: Vec<u64>,
     /// The last one on top.
@@ -69,34 +70,40 @@ struct Collector<'a> {
 struct Columns {
     at: Arc<dyn ColumnValues>,
     id: Arc<dyn ColumnValues>,
-    slot: Arc<dyn ColumnValues>,
+    /// None if all of the segment is asked for.
+    slot: Option<Arc<dyn ColumnValues>>,
     facets: Option<(StrColumn, Vec<u32>)>,
 }
 
 impl Collector<'_> {
     fn collect(
         &mut self,
-        weight: &dyn Weight,
+        filter: &dyn Weight,
         number: u32,
         segment: &SegmentReader,
     ) -> tantivy::Result<()> {
-        let mut scorer = weight.scorer(segment, 1.0)?;
+        let mut matches = filter.scorer(segment, 1.0)?;
         // Most segments are small, and have no match.
-        if scorer.doc() == tantivy::TERMINATED {
+        if matches.doc() == TERMINATED {
             return Ok(());
         }
-        let column = |name| segment.fast_fields().u64(name).map(|it| it.first_or_default_col(0));
-        let facets = if self.query.has_facets { segment.fast_fields().str(FACETS)? } else { None };
-        let facets = facets.map(|it| (it.clone(), vec![0; it.num_terms()]));
-        let mut columns = Columns { at: column(AT)?, id: column(ID)?, slot: column(SLOT)?, facets };
-        let is_scored = self.query.sort == SearchSort::Relevance;
-        let mut doc = scorer.doc();
-        while doc != tantivy::TERMINATED {
-            if !segment.is_deleted(doc) {
-                let score = if is_scored { scorer.score() } else { 0.0 };
-                self.take(DocAddress::new(number, doc), score, &mut columns);
+        let mut columns = self.columns(segment)?;
+        let summands = self.summands.iter().map(|it| it.scorer(segment, 1.0));
+        let mut summands = summands.collect::<tantivy::Result<Vec<_>>>()?;
+        summands.retain(|it| it.doc() != TERMINATED);
+        let mut doc = matches.doc();
+        while doc != TERMINATED {
+            if !segment.is_deleted(doc) && self.count(doc, &mut columns) {
+                let mut score = BASE_SCORE;
+                for it in &mut summands {
+                    let at = it.doc();
+                    if at == doc || at < doc && it.seek(doc) == doc {
+                        score += it.score();
+                    }
+                }
+                self.rank(DocAddress::new(number, doc), score, &columns);
             }
-            doc = scorer.advance();
+            doc = matches.advance();
         }
         if let Some((column, counts)) = columns.facets {
             self.all.facets.extend(most_frequent(&column, &counts)?);
@@ -104,13 +111,30 @@ impl Collector<'_> {
         Ok(())
     }
 
-    fn take(&mut self, address: DocAddress, score: Score, columns: &mut Columns) {
-        let (query, doc): (_, DocId) = (self.query, address.doc_id);
-        let slot = columns.slot.get_val(doc);
-        let end = usize::try_from(slot >> 16).ok().and_then(|it| self.slots_ends.get(it));
-        let (at, id) = (Time(columns.at.get_val(doc)), columns.id.get_val(doc));
-        if end.is_none_or(|it| slot & 0xFFFF >= *it) || !query.admits(at, id) {
-            return;
+    fn columns(&self, segment: &SegmentReader) -> tantivy::Result<Columns> {
+        let column = |name| segment.fast_fields().u64(name).map(|it| it.first_or_default_col(0));
+        let facets = if self.query.has_facets { segment.fast_fields().str(FACETS)? } else { None };
+        let facets = facets.map(|it| (it.clone(), vec![0; it.num_terms()]));
+        let slot = Some(column(SLOT)?).filter(|it| {
+            !(it.min_value() >> 16..=it.max_value() >> 16)
+                .all(|shard| self.slots_end(shard) == u64::from(u16::MAX))
+        });
+        Ok(Columns { at: column(AT)?, id: column(ID)?, slot, facets })
+    }
+
+    fn slots_end(&self, shard: u64) -> u64 {
+        usize::try_from(shard).ok().and_then(|it| self.slots_ends.get(it)).copied().unwrap_or(0)
+    }
+
+    /// Counts a match, unless it is outside of the shards or dates, or dropped. It reads only the columns that this takes.
+    fn count(&mut self, doc: DocId, columns: &mut Columns) -> bool {
+        let (query, slot) = (self.query, columns.slot.as_ref().map(|it| it.get_val(doc)));
+        let is_narrowed =
+            query.since.is_some() || query.until.is_some() || !query.dropped.is_empty();
+        if slot.is_some_and(|it| it & 0xFFFF >= self.slots_end(it >> 16))
+            || is_narrowed && !query.admits(Time(columns.at.get_val(doc)), columns.id.get_val(doc))
+        {
+            return false;
         }
         self.all.total += 1;
         if let Some((column, counts)) = &mut columns.facets {
@@ -118,10 +142,22 @@ impl Collector<'_> {
                 counts[usize::try_from(ordinal).expect("each has a count")] += 1;
             }
         }
-        let place = Place { rank: query.rank(score, at), id };
+        true
+    }
+
+    /// Keeps a match if it is among the first.
+    fn rank(&mut self, address: DocAddress, score: Score, columns: &Columns) {
+        let (query, doc) = (self.query, address.doc_id);
         let is_full = self.first.len() >= query.limit as usize;
-        let is_behind = is_full && self.first.peek().is_none_or(|it| place < it.0.0);
-        if !is_behind && query.after.is_none_or(|it| place < it) {
+        let last = self.first.peek().map(|it| it.0.0).filter(|_| is_full);
+        if last.is_some_and(|it| query.rank_max(score) < it.rank) {
+            return;
+        }
+        let place = Place {
+            rank: query.rank(score, Time(columns.at.get_val(doc))),
+            id: columns.id.get_val(doc),
+        };
+        if last.is_none_or(|it| place > it) && query.after.is_none_or(|it| place < it) {
             if is_full {
                 self.first.pop();
             }

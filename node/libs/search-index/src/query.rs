@@ -2,7 +2,7 @@
 
 use std::ops::Bound;
 
-use search::search::index::{BASE_SCORE, IndexQuery, Matcher, Statistics};
+use search::search::index::{IndexQuery, Matcher, Statistics};
 use tantivy::query::{
     Bm25StatisticsProvider, BooleanQuery, ConstScoreQuery, EmptyQuery, FuzzyTermQuery,
     InvertedIndexRangeQuery, Occur, PhraseQuery, Query, TermQuery, TermSetQuery,
@@ -12,27 +12,29 @@ use tantivy::{Searcher, Term};
 
 use crate::schema::{HAS_TEXT, TextFields};
 
-/// The query, on one pair of fields.
-pub(crate) fn translate(query: &IndexQuery, fields: TextFields) -> Box<dyn Query> {
+/// Which entries match, by one pair of fields.
+pub(crate) fn filter(query: &IndexQuery, fields: TextFields) -> BooleanQuery {
     let any = |all: &[Matcher]| match all {
         [one] => matcher(one, fields),
         _ => Box::new(BooleanQuery::union(all.iter().map(|it| matcher(it, fields)).collect())),
     };
     let required = query.required.iter().map(|it| (Occur::Must, any(&it.0)));
     let excluded = query.excluded.iter().map(|it| (Occur::MustNot, matcher(it, fields)));
-    let filter = BooleanQuery::new(required.chain(excluded).collect());
-    let constant =
-        |query, score| -> Box<dyn Query> { Box::new(ConstScoreQuery::new(query, score)) };
+    BooleanQuery::new(required.chain(excluded).collect())
+}
+
+/// What adds to the score of a match. They stay apart: their union would score every entry that has one of them.
+pub(crate) fn summands(query: &IndexQuery, fields: TextFields) -> Vec<Box<dyn Query>> {
     let scored = query.scored.iter().map(|it| -> Box<dyn Query> {
         Box::new(TermQuery::new(
             Term::from_field_text(fields.tokens, it),
             IndexRecordOption::WithFreqs,
         ))
     });
-    let boosted = query.boosted.iter().map(|it| constant(matcher(&it.0, fields), it.1.into()));
-    let optional = scored.chain(boosted).map(|it| (Occur::Should, it));
-    let all = [(Occur::Must, constant(Box::new(filter), BASE_SCORE))].into_iter().chain(optional);
-    Box::new(BooleanQuery::new(all.collect()))
+    let boosted = query.boosted.iter().map(|it| -> Box<dyn Query> {
+        Box::new(ConstScoreQuery::new(matcher(&it.0, fields), it.1.into()))
+    });
+    scored.chain(boosted).collect()
 }
 
 pub(crate) fn matcher(matcher: &Matcher, fields: TextFields) -> Box<dyn Query> {

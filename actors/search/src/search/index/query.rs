@@ -182,6 +182,13 @@ impl IndexQuery {
             && !self.dropped.contains(&id)
     }
 
+    /// The highest rank that an entry with a score has at any date.
+    pub fn rank_max(&self, score: f32) -> u64 {
+        let best =
+            u64::from((score * (1.0 + FRESHNESS_BOOST)).to_bits() >> 8) << 40 | ((1 << 40) - 1);
+        if self.sort == SearchSort::Relevance { best } else { u64::MAX }
+    }
+
     /// The rank of an entry with a score and a date.
     #[expect(clippy::cast_precision_loss, reason = "ages need no more precision than scores")]
     pub fn rank(&self, score: f32, at: Time) -> u64 {
