@@ -65,11 +65,11 @@ impl Handle<NoteStanding> for AccountList {
 
 impl Handle<NoteApplication> for AccountList {
     fn handle(&mut self, note: NoteApplication, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let (NoteApplication { user, reason }, standing) = (note, Standing::Pending);
-        // It may come before the events of the account.
-        if cx.get::<Listed>(&key(None, user)).is_none_or(|it| it.standing == standing) {
-            put(&ListedAccount { user, standing, reason: Some(reason) }, cx);
-        }
+        let NoteApplication { user, reason } = note;
+        // It may come before the two events of a pending account, or between them, when that is listed as active.
+        let standing =
+            cx.get::<Listed>(&key(None, user)).map_or(Standing::Pending, |it| it.standing);
+        put(&ListedAccount { user, standing, reason: Some(reason) }, cx);
         Ok(())
     }
 }
@@ -100,7 +100,11 @@ impl Answer<PageAccounts> for AccountList {
         let mut rows = cx.scan_back::<Listed>(&before, asked.limit.items() + 1);
         rows.retain(|((section, _), _)| *section == before.0);
         let (rows, next) = page(rows, asked.limit.items());
-        let accounts = rows.into_iter().map(|it| it.1).collect();
+        let shown = |(_, it): (_, ListedAccount)| ListedAccount {
+            reason: it.reason.filter(|_| it.standing == Standing::Pending),
+            ..it
+        };
+        let accounts = rows.into_iter().map(shown).collect();
         Ok(ListedAccounts { accounts, next: next.map(|it| it.1) })
     }
 }

@@ -289,7 +289,7 @@ pub struct NoteStanding {
     pub standing: Standing,
 }
 
-/// Keeps what an applicant wrote for the moderators, as long as the account is pending.
+/// Keeps what an applicant wrote for the moderators. It is shown as long as the account is pending.
 #[data]
 pub struct NoteApplication {
     /// The account.
