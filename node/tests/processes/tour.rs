@@ -67,6 +67,16 @@ fn the_app_searches_while_korean_is_typed_letter_by_letter() {
     search.wait_for(|it| it["done"] == true);
 }
 
+#[test]
+fn the_app_uploads_restores_and_shares_files_of_the_drive() {
+    if tool("ROOST_TEST_CHROMIUM").is_none() {
+        return;
+    }
+    let cluster = Cluster::new("drive-app", 1);
+    let Some(mut drive) = open("drive.mjs", &cluster.url("n1")) else { return };
+    drive.wait_for(|it| it["done"] == true);
+}
+
 /// Starts a load balancer in front of the nodes. It ends with the runtime.
 fn balance(cluster: &Cluster) -> (Runtime, Balancer) {
     let runtime = Builder::new_multi_thread().worker_threads(2).enable_all().build();

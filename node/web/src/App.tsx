@@ -59,6 +59,13 @@ const Chat = later(async () => (await import('./chat/Chat')).Chat, <Ghosts />);
 
 const SearchPage = later(async () => (await import('./search/Page')).SearchPage, <Ghosts />);
 
+const drive = () => import('./drive/pages');
+const Drive = later(async () => (await drive()).Drive, <Ghosts />);
+const DriveLink = later(async () => (await drive()).LinkPage, <Ghosts />);
+const Shared = later(async () => (await drive()).Shared, <Ghosts />);
+const Trash = later(async () => (await drive()).Trash, <Ghosts />);
+const WebDav = later(async () => (await drive()).WebDav, <Ghosts />);
+
 const moderation = () => import('./moderation/pages');
 const About = later(async () => (await moderation()).About, <Ghosts />);
 const Join = later(async () => (await moderation()).Join, <Ghosts />);
@@ -77,6 +84,7 @@ const FOR_ALL: Routes<ComponentChildren> = {
   '/reset-password': () => <ResetPassword />,
   '/settings': () => <Settings />,
   '/reset-code': () => <ResetCode />,
+  '/drive/link': () => <DriveLink />,
 };
 const FOR_ACCOUNTS: Routes<ComponentChildren> = {
   '/': () => <Home />,
@@ -94,6 +102,10 @@ const FOR_ACCOUNTS: Routes<ComponentChildren> = {
     SEQ.test(seq!) ? <Chat pane="messages" id={id!} sought={Number(seq)} /> : null,
   '/chat/:id/threads/:seq': ({ id, seq }) =>
     SEQ.test(seq!) ? <Chat pane="messages" id={id!} thread={Number(seq)} /> : null,
+  '/drive': () => <Drive key={location.search} />,
+  '/drive/shared': () => <Shared />,
+  '/drive/trash': () => <Trash />,
+  '/drive/webdav': () => <WebDav />,
   '/people': () => <People />,
   '/people/requests': () => <Requests />,
   '/lists': () => <Lists />,

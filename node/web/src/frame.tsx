@@ -12,7 +12,7 @@ import { siteName } from './siteName';
 import { me } from './state';
 import { texts } from './texts';
 
-/** The site's name. On phones it also leads to search and the settings, for which the bottom bar has no room. */
+/** The site's name. On phones it also leads to search, the drive and the settings, for which the bottom bar has no room. */
 export const Top = () => (
   <header class="top">
     <a class="name" href="/">
@@ -23,6 +23,11 @@ export const Top = () => (
     <a class="plain narrow-only" href="/search" aria-label={texts.value.search}>
       <Icon name="search" />
     </a>
+    {me.value && (
+      <a class="plain narrow-only" href="/drive" aria-label={texts.value.drive}>
+        <Icon name="drive" />
+      </a>
+    )}
     {me.value && (
       <a class="plain narrow-only" href="/settings" aria-label={texts.value.settings}>
         <Icon name="settings" />
@@ -57,6 +62,7 @@ export const Rail = () => {
         ['/notifications', 'bell', said.notifications],
         ['/chat', 'chat', said.chat],
         ['/people', 'people', said.people],
+        ['/drive', 'drive', said.drive, 'wide-only'],
         ['/links', 'link', said.links, 'wide-only'],
         [`/u/${account.handle}`, 'user', said.profile],
         ['/settings', 'settings', said.settings, 'wide-only'],

@@ -17,10 +17,16 @@ const suffix = Date.now().toString(36).slice(-6);
 /** A handle that no earlier run has taken. */
 export const handleFor = (name) => `${name}_${suffix}`;
 
-/** A device on which a user has joined or logged in. */
-export async function device(way, handle, viewport) {
+/** A device without an account. */
+export async function visitor(viewport) {
   const page = await browser.newPage({ locale: 'en-GB', viewport, reducedMotion: 'reduce' });
   page.on('pageerror', (error) => errors.push(error.message));
+  return page;
+}
+
+/** A device on which a user has joined or logged in. */
+export async function device(way, handle, viewport) {
+  const page = await visitor(viewport);
   await enter(page, base, way, handle, 'correct horse');
   return page;
 }

@@ -1,6 +1,7 @@
 // One result of a search, by its kind.
 import type { ComponentChildren } from 'preact';
 import { conversations } from '../chat/conversations';
+import { kindOf, pageAddress } from '../drive/rules';
 import { Face } from '../parts/Face';
 import { Icon } from '../parts/Icon';
 import { Name } from '../parts/Name';
@@ -14,10 +15,11 @@ import { ago, texts as common, size } from '../texts';
 import { contained } from '../userText';
 import { behind, type Result, type Snippet } from './rules';
 
-export const keyOf = ({ kind, post, person, tag, file, message, conversation }: Result) =>
-  `${kind} ${post?.post ?? person?.user ?? tag ?? file?.file ?? `${conversation} ${message?.seq}`}`;
+export const keyOf = ({ kind, post, person, tag, file, drive, message, conversation }: Result) =>
+  `${kind} ${post?.post ?? person?.user ?? tag ?? file?.file ?? drive?.entry ?? `${conversation} ${message?.seq}`}`;
 
-export const Hit = ({ result: { snippet, post, person, tag, file, message, conversation } }: { result: Result }) => {
+export const Hit = ({ result }: { result: Result }) => {
+  const { snippet, post, person, tag, file, drive, message, conversation } = result;
   if (post) {
     return (
       <Row href={addressOf(post)} emblem={<Face user={post.author} handle={post.handle} />}>
@@ -62,6 +64,17 @@ export const Hit = ({ result: { snippet, post, person, tag, file, message, conve
         <Marked snippet={snippet} />
         <small class="hint">
           {size(file.bytes)} · {ago(file.created_at)}
+        </small>
+      </Row>
+    );
+  }
+  if (drive) {
+    return (
+      <Row href={pageAddress({ path: drive.path })} emblem={<Icon name={kindOf(drive)} />}>
+        <Marked snippet={snippet} />
+        <small class="hint">
+          {drive.file && `${size(drive.file.size)} · `}
+          <bdi>{drive.path}</bdi>
         </small>
       </Row>
     );

@@ -17,10 +17,11 @@ export const TABS = {
   tags: ['tag'],
   videos: ['video'],
   files: ['file'],
+  drive: ['drive'],
   messages: ['message'],
 } satisfies Record<string, Result['kind'][]>;
 export type Tab = keyof typeof TABS;
-export const PRIVATE_TABS: readonly Tab[] = ['files', 'messages'];
+export const PRIVATE_TABS: readonly Tab[] = ['files', 'drive', 'messages'];
 export const SORTS = ['relevance', 'newest', 'oldest'] as const;
 
 /** A search, as the address has it. `isTyping`: it was not submitted, so its last word is a prefix. */

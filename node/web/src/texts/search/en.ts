@@ -10,6 +10,7 @@ export const en = {
     tags: 'Tags',
     videos: 'Videos',
     files: 'Files',
+    drive: 'Drive',
     messages: 'Messages',
   },
   sorts: { relevance: 'Best match', newest: 'Newest first', oldest: 'Oldest first' },
