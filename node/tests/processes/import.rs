@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use serde_json::Value;
+use testkit::feeds::{Expected, Imported, real_data, tokens};
 use testkit::{POLL_INTERVAL, POLLS_MAX, has_turn, runs_at_night};
 use tokio::process::{Child, Command};
 use tokio::runtime::Builder;
@@ -18,7 +19,6 @@ use tokio::time::{sleep, timeout};
 use crate::balancer::Balancer;
 use crate::client::Client;
 use crate::cluster::Cluster;
-use crate::oracle::{Expected, Imported, real_data, tokens};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 

@@ -4,7 +4,9 @@
 //! - `sample`: the part of the nightly tests that runs by day
 //! - `polling`: waiting for a condition
 //! - `jpeg`: JPEG files in layouts that no encoder at hand writes
+//! - [`feeds`]: what feeds hold after an import, computed again
 
+pub mod feeds;
 mod jpeg;
 mod polling;
 mod sample;

@@ -3,33 +3,40 @@
 //! As `roost import --help` and `import::draw` have it: each edge is two follows, the person of number 7 is
 //! `p0007`, and the text in row n (from 0) is published by person number x mod people, in the order of
 //! numbers, where x is the number at place n of the `SplitMix64` sequence that begins with the seed.
+#![expect(clippy::missing_panics_doc, reason = "a test fails by a panic")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use testkit::{skip, variable};
+use crate::{skip, variable};
 
 /// What was imported.
-pub(crate) struct Imported {
+#[derive(Debug)]
+pub struct Imported {
     /// The edges.
-    pub(crate) follows: PathBuf,
+    pub follows: PathBuf,
     /// The texts.
-    pub(crate) posts: PathBuf,
-    pub(crate) seed: u64,
-    pub(crate) people_max: usize,
-    pub(crate) posts_max: usize,
+    pub posts: PathBuf,
+    /// Of the choice of authors.
+    pub seed: u64,
+    /// Most people.
+    pub people_max: usize,
+    /// Most posts.
+    pub posts_max: usize,
 }
 
 /// What should be there.
-pub(crate) struct Expected {
+#[derive(Debug)]
+pub struct Expected {
     /// Whom each handle follows.
-    pub(crate) follows: BTreeMap<String, BTreeSet<String>>,
+    pub follows: BTreeMap<String, BTreeSet<String>>,
     /// Each author's posts, oldest first.
     posts: BTreeMap<String, Vec<String>>,
 }
 
 impl Expected {
-    pub(crate) fn of(imported: &Imported) -> Self {
+    /// Reads the files.
+    pub fn of(imported: &Imported) -> Self {
         let edges = std::fs::read_to_string(&imported.follows).expect("the edges are there");
         let edge = |line: &str| {
             let (one, other) = line.split_once(' ').expect("two numbers");
@@ -56,14 +63,14 @@ impl Expected {
     }
 
     /// The posts that a reader should see, by author, oldest first.
-    pub(crate) fn feed<'a>(&'a self, reader: &'a str) -> BTreeMap<&'a str, &'a [String]> {
+    pub fn feed<'a>(&'a self, reader: &'a str) -> BTreeMap<&'a str, &'a [String]> {
         let authors = self.follows[reader].iter().map(String::as_str).chain([reader]);
         authors.filter_map(|it| Some((it, self.posts.get(it)?.as_slice()))).collect()
     }
 }
 
 /// `SplitMix64` as its authors wrote it, with a state that moves on.
-pub(crate) fn next(state: &mut u64) -> u64 {
+pub fn next(state: &mut u64) -> u64 {
     *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let mut z = *state;
     z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -84,7 +91,7 @@ fn column(path: &Path) -> Vec<String> {
 }
 
 /// The tokens that the state file of an import has, in the order of the people.
-pub(crate) fn tokens(state: &Path) -> Vec<String> {
+pub fn tokens(state: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(state).expect("the state is there");
     let lines = text.lines().map(|it| serde_json::from_str(it).expect("it is JSON"));
     let accounts = lines.filter_map(|it: serde_json::Value| {
@@ -95,8 +102,8 @@ pub(crate) fn tokens(state: &Path) -> Vec<String> {
 }
 
 /// The files with follows and posts of real people. Skips the test where they are missing.
-pub(crate) fn real_data() -> Option<[PathBuf; 2]> {
-    let beside = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/data");
+pub fn real_data() -> Option<[PathBuf; 2]> {
+    let beside = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/data");
     let folder = variable("ROOST_TEST_DATA").map_or_else(beside, PathBuf::from);
     let files = ["follows.txt", "posts-ko.csv"].map(|it| folder.join(it));
     if !files.iter().all(|it| it.exists()) {
