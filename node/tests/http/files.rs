@@ -1,6 +1,8 @@
 //! Uploaded files over HTTP: pictures in their sizes, other files, posts and profiles that show them.
 //!
-//! Covers: `images`, `media`, `pictures`, `storage`, `uploads`.
+//! Covers: `clamd`, `images`, `media`, `pictures`, `storage`, `uploads`.
+
+mod scanner;
 
 use std::io::Cursor;
 

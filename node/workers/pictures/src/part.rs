@@ -1,17 +1,18 @@
 //! The part, with its settings: the section `[media]` of the configuration.
 
 use blobs::FileStorage;
+use clamd::Clamd;
 use config::{Config, Section, SettingError};
 use gateway::part::{Mount, OpenError, Part};
 use serde::Deserialize;
 use sizes::Formats;
 
-use crate::clamd::Clamd;
 use crate::worker::worker;
 
 const SECTION: Section = Section::table("media");
 
-/// The worker of uploaded files. It needs the [`ObjectClient`](blobs::ObjectClient), and provides [`Formats`].
+/// The worker of uploaded files. It needs the [`ObjectClient`](blobs::ObjectClient), and provides [`Formats`] and the
+/// [`Clamd`], if there is one.
 #[derive(Debug, Default, Eq, PartialEq)]
 pub struct Pictures {
     /// Whether clients that accept AVIF get it.
@@ -37,6 +38,7 @@ impl Part for Pictures {
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        self.clamd.iter().for_each(|it| node.provide(it.clone()));
         node.workers.push(worker(FileStorage::new(node.need()), self.clamd, node.find()));
         let avif = node.find().filter(|_| self.avif);
         if self.avif && avif.is_none() {

@@ -8,6 +8,7 @@ use base::jobs::api::{Backoff, QueueSettings};
 use blobs::ByteStream;
 use blobs::file_storage::{FileName, FileStorage, is_quota};
 use bytes::{Bytes, BytesMut};
+use clamd::{Clamd, Verdict};
 use entity::Problem;
 use files::media::api::{
     FileState, FileView, LibraryId, MediaJob, NoteProcessed, Outcome, ReadFile, Stored, Task,
@@ -24,7 +25,6 @@ use tokio::sync::Semaphore;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-use crate::clamd::{Clamd, Verdict};
 use crate::videos::{START_BYTES, is_video};
 
 /// Files that a node works on at once: most of the time it waits for the scanner and the storage.

@@ -1,6 +1,4 @@
 //! Uploaded files and a real virus scanner: clamd, with the signature of the EICAR test file only.
-//!
-//! Covers: `pictures`.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
@@ -12,6 +10,8 @@ use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 use tokio::time::sleep;
 
+use crate::chat::person::{NONE, Person};
+use crate::drive::put;
 use crate::files::{processed, upload};
 use crate::rig::{Rig, ask, folder, quick};
 
@@ -52,6 +52,23 @@ async fn packed(folder: &Path, bytes: &[u8], depth: u32) -> Vec<u8> {
     bytes
 }
 
+async fn drive_hands_out_what_is_clean(rig: &Rig, virus: &str) {
+    let (ben, large) = (Person::new(rig, "ben").await, "7".repeat(2 << 20));
+    let cases =
+        [("/clean", "hello", 200, 200), ("/large", &large, 200, 403), ("/virus", virus, 403, 403)];
+    for (path, text, of_owner, of_visitor) in cases {
+        let file = put(rig, &ben, &format!("path={path}"), text).await.json();
+        let link = ben.does("POST /v1/drive/links", json!({ "path": path })).await;
+        let ranges =
+            json!({ "ranges": [{ "content": file["file"]["content"], "from": 0, "to": 5 }] });
+        assert_eq!(ben.send("POST /v1/drive/ranges", ranges).await.status, of_owner, "{path}");
+        assert_eq!(ben.send(&format!("GET /dav{path}"), NONE).await.status, of_owner, "{path}");
+        let visit =
+            format!("GET /v1/drive/content?share={}", link["share"].as_str().expect("a key"));
+        assert_eq!(rig.send(ask(&visit)).await.status, of_visitor, "{path}");
+    }
+}
+
 #[tokio::test]
 async fn files_with_a_virus_are_not_shown() {
     let Some(program) = tool("ROOST_TEST_CLAMD") else { return };
@@ -87,8 +104,14 @@ async fn files_with_a_virus_are_not_shown() {
         assert!(file["reason"].as_str().unwrap_or_default().starts_with(reason), "{file}");
     }
 
+    drive_hands_out_what_is_clean(&rig, &virus.concat()).await;
+
     // What cannot be scanned waits, and is scanned later.
     clamd.kill().await.expect("it runs");
+    let unscanned =
+        rig.send(ask("PUT /v1/drive/content?path=/new").token(&ann.token).bytes("new")).await;
+    let refused = rig.send(ask("GET /v1/drive/content?path=/new").token(&ann.token)).await;
+    assert_eq!((unscanned.status, &*refused.code()), (201, "drive_scan_failed"));
     let waiting = upload(&rig, &ann, "later.txt", b"later").await;
     sleep(Duration::from_millis(500)).await;
     let line = format!("GET /v1/me/files/{}", waiting.field("file"));
