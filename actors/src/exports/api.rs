@@ -3,6 +3,7 @@
 use base::accounts::api::{UserId, UserProfile};
 use base::page::PageLimit;
 use chat::chat::api::{ChatMessage, ConversationId};
+use drive::drive::api::DriveEntry;
 use entity::{Time, data};
 use files::media::api::FileView;
 use links::links::api::LinkView;
@@ -52,6 +53,8 @@ pub enum ExportItem {
     NotificationSettings(SetPreferences),
     /// What the user has searched for lately.
     Searches(RecentSearches),
+    /// A file or folder of the drive. The bytes of a file are at `/v1/drive/content?path=PATH`.
+    DriveEntry(DriveEntry),
 }
 
 /// A message that the user has written.

@@ -3,6 +3,7 @@
 use base::accounts::api::{ReadProfile, UserId};
 use base::page::PageLimit;
 use chat::chat::api::{ChatInboxId, PageWritten, find_messages};
+use drive::drive::api::{DriveId, EntryId, PageEntries};
 use entity::{Id, Operating, Stop, data};
 use files::media::api::{FileId, LibraryId, ListFiles};
 use links::links::api::{LinkOwnerId, ListLinks, ReadLink};
@@ -58,6 +59,8 @@ pub enum Section {
     Notifications,
     /// Recent searches.
     Searches,
+    /// Files and folders of the drive.
+    Drive,
 }
 
 /// Some items of a section.
@@ -69,7 +72,7 @@ pub(super) struct Part {
 
 impl Section {
     /// Every section.
-    pub(super) const ALL: [Self; 17] = [
+    pub(super) const ALL: [Self; 18] = [
         Self::Profile,
         Self::Posts,
         Self::Comments,
@@ -87,6 +90,7 @@ impl Section {
         Self::Messages,
         Self::Notifications,
         Self::Searches,
+        Self::Drive,
     ];
 
     /// What it is called in cursors.
@@ -109,6 +113,7 @@ impl Section {
             Self::Messages => "messages",
             Self::Notifications => "notifications",
             Self::Searches => "searches",
+            Self::Drive => "drive",
         }
     }
 
@@ -173,6 +178,7 @@ impl Section {
                 Part { items: vec![ExportItem::NotificationSettings(settings)], next: None }
             }
             Self::Searches => searches(owner, cx)?,
+            Self::Drive => entries(owner, PageEntries { after: after.map(EntryId), limit }, cx)?,
         })
     }
 }
@@ -181,6 +187,13 @@ fn searches(owner: UserId, cx: &mut Operating<'_>) -> Result<Part, Stop> {
     let recent = cx.if_supported(|cx| cx.ask(&SearcherId(owner), &ListSearches {}))?;
     let recent = recent.into_iter().flatten().filter(|it| !it.searches.is_empty());
     Ok(Part { items: recent.map(ExportItem::Searches).collect(), next: None })
+}
+
+fn entries(owner: UserId, list: PageEntries, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+    let page = cx.if_supported(|cx| Ok(cx.ask(&DriveId(owner), &list)??))?;
+    let (entries, next) = page.map(|it| (it.entries, it.next)).unwrap_or_default();
+    let items = entries.into_iter().map(ExportItem::DriveEntry).collect();
+    Ok(Part { items, next: next.map(|it| it.0) })
 }
 
 fn texts(page: PostsPage, item: fn(PostView) -> ExportItem) -> Part {

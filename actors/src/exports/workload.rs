@@ -120,6 +120,7 @@ fn export(owner: UserId, view: &mut View<'_>) -> Result<BTreeMap<Thing, u64>, St
                 ExportItem::NotificationSettings(_) | ExportItem::Searches(_) => continue,
                 other @ (ExportItem::Profile(_)
                 | ExportItem::Comment(_)
+                | ExportItem::DriveEntry(_)
                 | ExportItem::Block(_)
                 | ExportItem::Mute(_)
                 | ExportItem::Follower(_)

@@ -20,6 +20,7 @@
 //! | `names`          | names of types                                                                              |
 //! | `layout`         | data layouts, for golden files; only with the feature `simulated`                           |
 //! | [`operation`]    | operations: requests from outside over many entities, run again until all answers are there |
+//! | `step`           | what an operation needs from the edge, and what it gets                                     |
 //! | [`gather`]       | mergeable commands, such as counted visits                                                  |
 //! | [`reply`]        | replies other than JSON: redirects and files                                                |
 //! | [`route`]        | HTTP routes: method, path, schema                                                           |
@@ -56,6 +57,7 @@ pub mod route;
 pub mod search;
 pub mod service;
 pub mod setting;
+mod step;
 pub mod time;
 pub mod transaction;
 

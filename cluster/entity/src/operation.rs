@@ -7,11 +7,10 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
-
 use crate::gather::{Gather, Gathered};
 use crate::kind::{Form, Kind};
 use crate::registry::Outcome;
+pub use crate::step::{Done, Request, Step};
 use crate::{
     Address, Caller, Command, Data, Id, Key, Problem, ProblemClass, Query, Refusal, Release,
 };
@@ -51,76 +50,6 @@ impl<R: Refusal> From<R> for Stop {
     fn from(refusal: R) -> Self {
         Self::Refused(refusal.problem())
     }
-}
-
-/// A request to one entity, encoded.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Request {
-    /// To whom.
-    pub to: Address,
-    /// Tag of the command or query.
-    pub tag: u16,
-    /// The encoded command or query.
-    pub body: Bytes,
-}
-
-/// What an operation needs next.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Step {
-    /// Answers to queries, in this order.
-    Ask(Vec<Request>),
-    /// Answers to queries, each at most a second old.
-    AskRecent(Vec<Request>),
-    /// Answers to queries, as far as there are some soon.
-    AskReachable(Vec<Request>),
-    /// The answer of a view of the node, such as the search index: its name, and the encoded question.
-    AskView(&'static str, Bytes),
-    /// The outcome of a command.
-    Call(Request),
-    /// A salted hash of a password.
-    HashPassword(String),
-    /// Whether a password has a hash. Takes as long when there is none.
-    VerifyPassword {
-        /// What the caller gave.
-        password: String,
-        /// What is stored.
-        hash: Option<String>,
-    },
-    /// 32 bytes that cannot be guessed.
-    Secret,
-    /// An id that a repeat of the request gets again.
-    Request,
-    /// The signature of a text.
-    Sign(String),
-    /// Some time to pass.
-    Pause(Duration),
-}
-
-/// What became of a [`Step`].
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub enum Done {
-    /// Of [`Step::Ask`] and [`Step::AskRecent`].
-    Answers(Vec<Outcome>),
-    /// Of [`Step::AskReachable`].
-    Reached(Vec<Option<Outcome>>),
-    /// Of [`Step::AskView`]; none if the view has not answered.
-    Viewed(Option<Bytes>),
-    /// Of [`Step::Call`].
-    Outcome(Outcome),
-    /// Of [`Step::HashPassword`].
-    Hash(String),
-    /// Of [`Step::VerifyPassword`].
-    Verified(bool),
-    /// Of [`Step::Secret`].
-    Secret([u8; 32]),
-    /// Of [`Step::Request`].
-    Request(Id),
-    /// Of [`Step::Sign`].
-    Signature(String),
-    /// Of [`Step::Pause`].
-    Paused,
-    /// Of any step, during an upgrade: a node of the previous release does not know its query or command.
-    Unsupported,
 }
 
 /// What a broken driver of operations is told when it panics.
@@ -267,11 +196,32 @@ impl<'a> Operating<'a> {
         first: impl IntoIterator<Item = (<A::Kind as Kind>::Key, A)>,
         second: impl IntoIterator<Item = (<B::Kind as Kind>::Key, B)>,
     ) -> Result<(Answers<A>, Answers<B>), Stop> {
-        let mut asked = requests(first);
+        self.both::<A, B>(requests(first), requests(second), Step::AskRecent)
+    }
+
+    /// Asks two kinds of questions in one step.
+    ///
+    /// # Errors
+    ///
+    /// As [`Operating::ask_both_recent`], and it panics likewise.
+    pub fn ask_both<A: Query, B: Query>(
+        &mut self,
+        first: impl IntoIterator<Item = (<A::Kind as Kind>::Key, A)>,
+        second: impl IntoIterator<Item = (<B::Kind as Kind>::Key, B)>,
+    ) -> Result<(Answers<A>, Answers<B>), Stop> {
+        self.both::<A, B>(requests(first), requests(second), Step::Ask)
+    }
+
+    fn both<A: Query, B: Query>(
+        &mut self,
+        mut asked: Vec<Request>,
+        mut second: Vec<Request>,
+        step: fn(Vec<Request>) -> Step,
+    ) -> Result<(Answers<A>, Answers<B>), Stop> {
         let middle = asked.len();
-        asked.append(&mut requests(second));
+        asked.append(&mut second);
         check_count(&asked);
-        let (first, second) = self.answers(asked, Step::AskRecent)?.split_at(middle);
+        let (first, second) = self.answers(asked, step)?.split_at(middle);
         Ok((decode_all(first), decode_all(second)))
     }
 

@@ -68,6 +68,10 @@ named! {
         VotesRepeated,
         /// A copy of an object does not count as a reference to its bytes.
         ReferenceUncounted,
+        /// A file of a drive is overwritten by a device that has not seen its current revision.
+        LastWriterWins,
+        /// A block of a drive is collected although a commit has begun to use it.
+        UsedBlockSwept,
         /// A request goes on with an upload that a later one has taken over.
         UploadUnfenced,
         /// An uploaded file is added without the job that processes it.

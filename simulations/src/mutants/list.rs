@@ -138,6 +138,8 @@ pub const GAMES: &[Game] = &[
     executors(Mutant::LetterDropped, 100, &["letters"]),
     executors(Mutant::VotesRepeated, 100, &["polls"]).of("polls"),
     executors(Mutant::ReferenceUncounted, 100, &["answers", "objects"]).of("objects"),
+    executors(Mutant::LastWriterWins, 100, &["drive"]).of("drive"),
+    executors(Mutant::UsedBlockSwept, 100, &["answers", "drive"]).of("drive"),
     executors(Mutant::UploadUnfenced, 100, &["objects"]).of("objects"),
     executors(Mutant::FileForgotten, 100, &["media"]).of("media"),
     executors(Mutant::DeletedStaysUnread, 100, &["chat"]).of("chat"),

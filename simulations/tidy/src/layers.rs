@@ -12,7 +12,7 @@ const RUNTIME: &str = "cluster config entity probe runtime tasks";
 
 /// Folders of crates, and which of our crates those are built with: names, or folders. `a/*` stands for the crates
 /// directly in `a`. The first row that fits counts. A new edge is a decision; what tests use is free.
-const LAYERS: [(&str, &[&str]); 35] = [
+const LAYERS: [(&str, &[&str]); 37] = [
     ("cluster/entity", &["entity-derive"]),
     ("cluster", &["entity probe"]),
     ("cluster/wal", &["probe"]),
@@ -38,13 +38,18 @@ const LAYERS: [(&str, &[&str]); 35] = [
     ("node/operator", &[RUNTIME, "base boot client fdb files gateway pool social web"]),
     ("node/workers/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool"]),
     // Protocols do not use each other, but for the cache and for responses with the bytes of a file.
+    ("node/protocols/drive", &[RUNTIME, "drive files gateway node/libs/* uploads"]),
     ("node/protocols/streaming", &[RUNTIME, "files gateway moderation node/libs/* proxy uploads"]),
     ("node/protocols/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool proxy resp"]),
     // FFmpeg stays in this process.
     ("node/media-worker", &["transcode"]),
+    ("node/tools/sync", &["base boot drive entity"]),
     (
         "node/tools/*",
-        &[RUNTIME, "boot client cluster/* engine-fjall import node/libs/* node/workers/*"],
+        &[
+            RUNTIME,
+            "boot client cluster/* drive-sync engine-fjall import node/libs/* node/workers/*",
+        ],
     ),
     // Only the server and the simulations are built with all services.
     (
@@ -72,11 +77,13 @@ const PURE: [&str; 5] =
     ["actors", "actors/*", "actors/keys/*", "cluster/entity", "simulations/workload"];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
-const PURE_DEPENDENCIES: [&str; 18] = [
+const PURE_DEPENDENCIES: [&str; 20] = [
+    "blake3",
     "bytes",
     "crc32c",
     "data-encoding",
     "emojis",
+    "fastcdc",
     "frostem",
     "hmac",
     "ipnet",

@@ -75,6 +75,15 @@ impl Password {
         }
     }
 
+    /// Whether this is the password that [`Password::hash`] has made a hash of.
+    ///
+    /// # Errors
+    ///
+    /// [`Stop::Suspended`]
+    pub fn matches(&self, hash: &PasswordHash, cx: &mut Operating<'_>) -> Result<bool, Stop> {
+        cx.verify_password(&self.normalized(), Some(&hash.0))
+    }
+
     /// Finds out what a hash belongs to. Takes as long when there is none.
     pub(crate) fn verify(
         &self,

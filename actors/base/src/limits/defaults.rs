@@ -33,6 +33,10 @@ pub fn defaults() -> Vec<SetLimit> {
             ..rule("passwords", 30, 300, &[Part::Account])
         },
         SetLimit {
+            routes: routes(&["POST /v1/drive/unlock"]),
+            ..rule("link_passwords", 30, 300, &[Part::Address])
+        },
+        SetLimit {
             routes: routes(&["POST /v1/reset-links"]),
             ..rule("reset_links", 30, 3_600, &[Part::Address])
         },

@@ -22,6 +22,9 @@ pub use crate::objects::content::{
     KnownBlobs, ListGarbage, RemovedBlobs,
 };
 pub use crate::objects::expiry::{Expire, ExpireVersions, PassedVersion};
+pub use crate::objects::holds::{
+    BlobsHeld, HeldBlob, HoldBlobs, NewPack, PackedBlock, ReleaseBlobs,
+};
 pub use crate::objects::kinds::{BlobKind, BlobKinds, ReadKinds};
 pub use crate::objects::object::{
     Blob, BlobForm, Checksum, ChecksumKind, Condition, Content, ContentHash, CopyObject,
@@ -95,6 +98,9 @@ contract! {
             27: ExpireVersions -> (),
             28: SetLength -> () | PartError,
             29: MergeParts -> () | PartError,
+            30: HoldBlobs -> () | StoreError,
+            #[frees_space]
+            31: ReleaseBlobs -> (),
         }
         queries {
             1: ListBuckets -> BucketList,

@@ -25,7 +25,7 @@ pub enum BlobKind {
     Object,
     /// Uploaded pictures.
     Picture,
-    /// Uploaded videos and other files.
+    /// Uploaded videos and other files, and the drive.
     File,
 }
 

@@ -6,6 +6,7 @@
 //! - `buckets`, `options`, `writing`, `conditions`, `versions`, `listing`, `version_lists`, `uploads`, `parts`: what it
 //!   handles, by subject
 //! - `content`: references to stored bytes, and the collection of those that nothing refers to
+//! - `holds`: references of other services
 //! - `kinds`: what blobs are for
 //! - `expiry`: deletion by age, as lifecycle rules say
 //! - [`BlobStore`]: blob store that all nodes use; `space`: how much of it is taken
@@ -27,6 +28,7 @@ mod conditions;
 pub mod content;
 pub mod create_key;
 mod expiry;
+mod holds;
 pub mod kinds;
 mod listing;
 mod object;

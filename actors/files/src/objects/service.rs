@@ -5,8 +5,8 @@ use entity::route::Of;
 use entity::{Method, Route, Service};
 
 use crate::objects::api::{
-    CloseStorage, CreateBucket, DeleteAllKeys, DeleteBucket, DeleteKey, ListBuckets, ListKeys,
-    ReadSpace, ReadStore, ReadUsage, StorageId,
+    BlobsHeld, CloseStorage, CreateBucket, DeleteAllKeys, DeleteBucket, DeleteKey, ListBuckets,
+    ListKeys, ReadSpace, ReadStore, ReadUsage, StorageId,
 };
 use crate::objects::create_key::CreateAccessKey;
 use crate::objects::{BlobStore, QuotaMib, ReadRecord, Storage, UploadMinutes};
@@ -19,6 +19,7 @@ pub fn service() -> Service {
         .entity::<BlobStore>()
         .entity::<ReadRecord>()
         .entity::<Storage>()
+        .publishes::<BlobsHeld>()
         .setting::<QuotaMib>()
         .setting::<UploadMinutes>()
         .on(|it: &AccountClosed| vec![(StorageId(it.user), CloseStorage { is_last: false })])

@@ -95,13 +95,13 @@ impl Search {
     }
 
     fn scope(&self, cx: &mut Operating<'_>) -> Result<Scope, Stop> {
-        let is_only = |of: [SearchKind; 2]| {
+        let is_only = |of: &[SearchKind]| {
             self.kind.as_ref().is_some_and(|kinds| kinds.0.iter().all(|it| of.contains(it)))
         };
         match self.conversation {
             Some(conversation) => Scope::conversation(conversation, cx),
-            None if is_only([SearchKind::Person, SearchKind::Tag]) => Scope::public(cx),
-            None if is_only([SearchKind::File, SearchKind::Message]) => {
+            None if is_only(&[SearchKind::Person, SearchKind::Tag]) => Scope::public(cx),
+            None if is_only(&[SearchKind::File, SearchKind::Message, SearchKind::Drive]) => {
                 cx.account()?;
                 Ok(Scope { is_private_only: true, ..Scope::whole(cx)? })
             }

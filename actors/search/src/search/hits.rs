@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{Accounts, ReadProfile, UserId};
 use chat::chat::api::{ConversationId, Conversations, Seq, visible_messages};
+use drive::drive::api::{DriveId, Drives, EntryId, FindEntry};
 use entity::{Key, Kind, Operating, Stop};
 use files::media::api::{FileId, Libraries, LibraryId, ReadFile};
 use social::blocks::api::hidden;
@@ -29,7 +30,7 @@ pub(super) fn load(hits: &[Hit], cx: &mut Operating<'_>) -> Result<BTreeMap<u64,
     let mut all = posts(&keys::<Authors, _, _>(hits), cx)?;
     all.extend(people(&keys::<Accounts, _, _>(hits), cx)?);
     all.extend(hashtags(&keys::<Tags, _, _>(hits), cx)?);
-    all.extend(files(&keys::<Libraries, _, _>(hits), cx)?);
+    all.extend(files(&keys::<Libraries, _, _>(hits), &keys::<Drives, _, _>(hits), cx)?);
     all.extend(messages(&keys::<Conversations, _, _>(hits), cx)?);
     Ok(all.into_iter().collect())
 }
@@ -46,8 +47,8 @@ pub(super) fn keys<K: Kind, E: Key, R: Key>(hits: &[Hit]) -> Keys<E, R> {
 }
 
 fn result(kind: SearchKind) -> SearchResult {
-    let (snippet, post, person, tag, file, message, conversation) = Default::default();
-    SearchResult { kind, snippet, post, person, tag, file, message, conversation }
+    let (snippet, post, person, tag, file, drive, message, conversation) = Default::default();
+    SearchResult { kind, snippet, post, person, tag, file, drive, message, conversation }
 }
 
 fn lines<'a>(texts: impl IntoIterator<Item = Option<&'a String>>) -> String {
@@ -105,18 +106,29 @@ pub(super) fn hashtags(keys: &Keys<TagName, ()>, cx: &mut Operating<'_>) -> Resu
     Ok(loaded.collect())
 }
 
-fn files(keys: &Keys<UserId, FileId>, cx: &mut Operating<'_>) -> Results {
-    let own: Vec<_> = keys.keys().filter(|it| cx.account() == Ok(it.0.0)).collect();
-    let found =
-        cx.ask_many(own.into_iter().map(|&(owner, file)| (LibraryId(owner), ReadFile { file })))?;
-    let loaded = found.into_iter().flatten().map(|it| {
+/// Uploaded files and entries of the drive: both are for their owner alone.
+fn files(
+    files: &Keys<UserId, FileId>,
+    entries: &Keys<DriveId, EntryId>,
+    cx: &mut Operating<'_>,
+) -> Results {
+    let own: Vec<_> = files.keys().filter(|it| cx.account() == Ok(it.0.0)).collect();
+    let (found, in_drive) = cx.ask_both(
+        own.into_iter().map(|&(owner, file)| (LibraryId(owner), ReadFile { file })),
+        entries.keys().map(|&(drive, entry)| (drive, FindEntry { entry })),
+    )?;
+    let uploaded = found.into_iter().flatten().map(|it| {
         let text = lines([Some(&it.name), it.description.as_ref()]);
         (
-            keys[&(it.owner, it.file)],
+            files[&(it.owner, it.file)],
             (SearchResult { file: Some(it), ..result(SearchKind::File) }, text),
         )
     });
-    Ok(loaded.collect())
+    let in_drive = entries.values().zip(in_drive).filter_map(|(id, it)| {
+        let (text, drive) = (it.as_ref().ok()?.name.clone(), it.ok());
+        Some((*id, (SearchResult { drive, ..result(SearchKind::Drive) }, text)))
+    });
+    Ok(uploaded.chain(in_drive).collect())
 }
 
 fn messages(keys: &Keys<ConversationId, Seq>, cx: &mut Operating<'_>) -> Results {

@@ -7,6 +7,7 @@ use base::accounts::api::{AccountProfile, UserId, UserProfile};
 use base::page::PageLimit;
 use base::text::text;
 use chat::chat::api::{ConversationId, MessageView};
+use drive::drive::api::DriveEntry;
 use entity::{Time, data};
 use files::media::api::FileView;
 use social::posts::api::{PostCard, TagName};
@@ -86,6 +87,8 @@ pub struct SearchResult {
     pub tag: Option<TagName>,
     /// A file of the caller.
     pub file: Option<FileView>,
+    /// A file or folder of the caller's drive.
+    pub drive: Option<DriveEntry>,
     /// A chat message.
     pub message: Option<MessageView>,
     /// The conversation of the message.
@@ -148,10 +151,12 @@ pub enum SearchKind {
     File,
     /// A message in a conversation of the caller.
     Message,
+    /// A file or folder of the caller's drive, by its name.
+    Drive,
 }
 
 impl SearchKind {
-    pub(super) const ALL: [Self; 7] = [
+    pub(super) const ALL: [Self; 8] = [
         Self::Post,
         Self::Comment,
         Self::Video,
@@ -159,6 +164,7 @@ impl SearchKind {
         Self::Tag,
         Self::File,
         Self::Message,
+        Self::Drive,
     ];
 
     /// Its name in documents and requests.
@@ -171,6 +177,7 @@ impl SearchKind {
             Self::Tag => "tag",
             Self::File => "file",
             Self::Message => "message",
+            Self::Drive => "drive",
         }
     }
 
@@ -183,7 +190,7 @@ impl SearchKind {
 #[data]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend(
-    "pattern" = "^(post|comment|video|person|tag|file|message)(,(post|comment|video|person|tag|file|message))*$",
+    "pattern" = "^(post|comment|video|person|tag|file|message|drive)(,(post|comment|video|person|tag|file|message|drive))*$",
     "examples" = ["post,comment,video"],
 ))]
 pub struct SearchKinds(pub(super) Vec<SearchKind>);

@@ -24,23 +24,23 @@ impl ObjectClient {
                 let wanted = read.map(|it| it.slice(place(range.start)..place(range.end)));
                 stream::once(std::future::ready(wanted)).boxed()
             }
-            Content::Blob(blob) => {
-                self.note_read(owner, blob.id);
-                reader::read(self.store.clone(), owner.0.0, blob, range)
-            }
+            Content::Blob(blob) => self.read_blob(owner, blob, range),
             Content::Parts(upload) => self.read_parts(owner, upload, range),
         }
     }
 
+    /// Reads a range of a blob. It begins with the first poll.
+    pub fn read_blob(&self, owner: StorageId, blob: Blob, range: Range<u64>) -> ByteStream {
+        self.note_read(owner, blob.id);
+        reader::read(self.store.clone(), owner.0.0, blob, range)
+    }
+
     /// Reads a range of content that is in several blobs.
     fn read_parts(&self, owner: StorageId, upload: UploadId, range: Range<u64>) -> ByteStream {
-        let (client, store) = (self.clone(), self.store.clone());
+        let client = self.clone();
         let opening = async move {
             let slices = slices(client.parts(owner, upload).await?, &range);
-            let read = move |it: Slice| {
-                client.note_read(owner, it.blob.id);
-                io::Result::Ok(reader::read(store.clone(), owner.0.0, it.blob, it.range))
-            };
+            let read = move |it: Slice| io::Result::Ok(client.read_blob(owner, it.blob, it.range));
             io::Result::Ok(stream::iter(slices.into_iter().map(read)).try_flatten())
         };
         stream::once(opening).try_flatten().boxed()

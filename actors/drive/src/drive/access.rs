@@ -1,0 +1,124 @@
+//! Access rule of the drive. Every way to its files passes both halves: [`open_drive`] knows of accounts and blocks, and
+//! `Scope` of members and links, in the transaction that reads or writes.
+
+use base::accounts::api::{Profile, UserId};
+use entity::{Caller, Offset, Operating, Stop, data};
+use social::blocks::api::check_blocked;
+
+use crate::drive::api::{DriveEntry, DriveError, DriveId, DrivePath, ShareKey};
+use crate::drive::links::admit;
+use crate::drive::sharing::Members;
+use crate::drive::state::{Cx, ROOT};
+use crate::drive::tree::{Node, locate};
+
+/// What a caller may do. Each role has the rights of those before it.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub enum Role {
+    /// Has a link: lists and downloads what is there now.
+    Visitor,
+    /// Also sees revisions and changes.
+    Viewer,
+    /// Also writes, moves and deletes, within the quota of the owner.
+    Editor,
+    /// Also shares, and has the trash.
+    Owner,
+}
+
+/// The drive that a request is about: that of a share, or else the caller's own.
+///
+/// # Errors
+///
+/// The owner is suspended or deleted, or there is a block between them and the caller; or the caller has no account.
+pub fn open_drive(share: Option<ShareKey>, cx: &mut Operating<'_>) -> Result<DriveId, Stop> {
+    let Some(ShareKey { owner, .. }) = share else { return Ok(DriveId(UserId(cx.account()?))) };
+    if cx.ask_many_recent([(owner, Profile {})])?.remove(0).is_err() {
+        return Err(DriveError::ShareUnknown.into());
+    }
+    match check_blocked(owner, cx) {
+        Err(Stop::Refused(_)) => Err(DriveError::ShareUnknown.into()),
+        checked => checked.map(|()| DriveId(owner)),
+    }
+}
+
+/// The part of a drive that a caller may use.
+#[derive(Clone, Debug)]
+pub(super) struct Scope {
+    pub(super) root: Node,
+    /// Where `root` is in the drive.
+    pub(super) base: DrivePath,
+    pub(super) role: Role,
+    /// The last change before the caller got access.
+    pub(super) since: Offset,
+    /// The caller's account; that of the owner if it has none.
+    pub(super) user: UserId,
+}
+
+impl Scope {
+    /// Opens a share, or the whole drive, for a caller who needs a role.
+    pub(super) fn open(
+        share: Option<ShareKey>,
+        needs: Role,
+        cx: &Cx<'_>,
+    ) -> Result<Self, DriveError> {
+        let (owner, account) = (cx.key().0, account(cx));
+        let is_owner = account == Some(owner) || *cx.caller() == Caller::Operator;
+        let (role, since) = match share {
+            Some(key) if key.owner != owner => return Err(DriveError::ShareUnknown),
+            Some(key) if key.link.is_some() => (admit(key, cx)?, Offset(0)),
+            _ if is_owner => (Role::Owner, Offset(0)),
+            _ => {
+                let member = share
+                    .zip(account)
+                    .and_then(|(key, user)| cx.get::<Members>(&(key.entry, user.0)));
+                member.map(|it| (it.role, it.since)).ok_or(DriveError::ShareUnknown)?
+            }
+        };
+        let (root, base) = match share {
+            None => (Node::root(), DrivePath::default()),
+            Some(ShareKey { entry, .. }) => {
+                let found = Node::get(entry, cx).zip(locate(entry, ROOT, cx));
+                found.map(|(node, at)| (node, at.path)).ok_or(DriveError::ShareUnknown)?
+            }
+        };
+        let scope = Self { root, base, role, since, user: account.unwrap_or(owner) };
+        (role >= needs).then_some(scope).ok_or(DriveError::Role)
+    }
+
+    pub(super) fn find(&self, path: &DrivePath, cx: &Cx<'_>) -> Result<Node, DriveError> {
+        self.root.find(path, cx).ok_or(DriveError::Unknown)
+    }
+
+    /// The entry at a path, which is not the root.
+    pub(super) fn find_below(&self, path: &DrivePath, cx: &Cx<'_>) -> Result<Node, DriveError> {
+        if path.is_root() { Err(DriveError::Root) } else { self.find(path, cx) }
+    }
+
+    /// A path from the root of the drive on.
+    pub(super) fn absolute(&self, path: &DrivePath) -> Result<DrivePath, DriveError> {
+        self.base.concat(path).or(Err(DriveError::PathSize))
+    }
+
+    /// Shows an entry of this scope, with the names of its path as they are stored.
+    pub(super) fn show(&self, node: &Node, cx: &Cx<'_>) -> DriveEntry {
+        self.show_at(node, locate(node.id, self.root.id, cx).expect("it was found here").path)
+    }
+
+    pub(super) fn show_at(&self, node: &Node, path: DrivePath) -> DriveEntry {
+        DriveEntry {
+            entry: node.id,
+            path,
+            name: node.entry.name.clone(),
+            file: node.entry.file,
+            created_at: node.id.0.time(),
+            is_shared: node.entry.is_shared && self.role == Role::Owner,
+        }
+    }
+}
+
+fn account(cx: &Cx<'_>) -> Option<UserId> {
+    match *cx.caller() {
+        Caller::Account(account) => Some(UserId(account)),
+        Caller::Anyone | Caller::Operator | Caller::Entity(_) | Caller::Itself => None,
+    }
+}

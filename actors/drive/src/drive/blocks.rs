@@ -1,0 +1,345 @@
+//! Blocks and lists: where their bytes are, who refers to them, and the collection of unused ones.
+//!
+//! The storage of the account holds each blob first, and tells the drive by an event. So the daily check knows every blob
+//! that the drive names, and the drive knows every blob that it has to release.
+
+use base::waiting::poll;
+use entity::transaction::Order;
+use entity::{Answer, Handle, Never, Operating, Stop, Table, Time, data};
+use files::objects::api::{
+    Blob, BlobId, ContentHash, HeldBlob, HoldBlobs, NewPack, ReleaseBlobs, StorageId, StoreError,
+};
+
+use crate::drive::api::{
+    BLOCK_BYTES_MIN, BlockHash, DriveError, DriveId, FILE_BYTES_MAX, HASHES_MAX, LIST_HASHES_MAX,
+    LISTED_MAX, UNUSED_KEPT,
+};
+use crate::drive::state::{Cx, Drive};
+
+/// Most levels of lists. Five are enough for the largest file.
+const HEIGHT_MAX: u8 = 12;
+
+/// Bytes that one command of a removal writes before it leaves the rest to the next. With them it stays below the limit of rows.
+pub(super) const STEP_BYTES: usize = 60_000;
+
+/// Blocks and lists by their hash.
+pub(super) enum Blocks {}
+
+impl Table for Blocks {
+    const NAME: &'static str = "blocks";
+    const TAG: u8 = 4;
+    type Key = BlockHash;
+    type Row = Block;
+}
+
+/// A block or a list.
+#[data]
+pub(super) struct Block {
+    pub(super) size: u64,
+    pub(super) body: Body,
+    /// Revisions and lists that name it.
+    references: u64,
+    /// Until when it is kept while there are none.
+    until: Time,
+    pub(super) verdict: Option<ScanVerdict>,
+}
+
+#[data]
+pub(super) enum Body {
+    Bytes { blob: Blob, offset: u64 },
+    List { height: u8, children: Vec<(BlockHash, u64)> },
+}
+
+/// Blocks without references, by the time at which they go.
+pub(super) enum Unused {}
+
+impl Table for Unused {
+    const NAME: &'static str = "unused";
+    const TAG: u8 = 5;
+    type Key = (Time, BlockHash);
+    type Row = ();
+}
+
+/// How many blocks each blob has left. The drive has one reference to it in the storage.
+pub(super) enum Packs {}
+
+impl Table for Packs {
+    const NAME: &'static str = "packs";
+    const TAG: u8 = 6;
+    type Key = BlobId;
+    type Row = u64;
+}
+
+/// Takes over the blobs that the storage holds for the drive.
+#[data]
+pub struct NoteBlocks {
+    /// With at most 900 blocks.
+    pub blobs: Vec<HeldBlob>,
+}
+
+/// Adds lists of blocks or of other lists. The hash of a list is BLAKE3 of its hashes, in the mode that derives keys,
+/// with the context `roost drive list`.
+#[data]
+pub struct AddDriveLists {
+    /// The lower ones first; at most 900 hashes in all.
+    pub lists: Vec<Vec<BlockHash>>,
+}
+
+/// Asks which blocks and lists have to be sent before a commit can name them.
+#[data]
+pub struct FindMissingBlocks {
+    /// At most 900.
+    pub hashes: Vec<BlockHash>,
+}
+
+/// Blocks and lists that have to be sent.
+#[data]
+pub struct CheckedBlocks {
+    /// In the order of the question.
+    pub missing: Vec<BlockHash>,
+}
+
+/// What a virus scanner has found.
+#[data]
+#[derive(Copy)]
+pub enum ScanVerdict {
+    /// Nothing.
+    Clean,
+    /// A virus.
+    Infected,
+    /// It does not take content of this size.
+    TooLarge,
+}
+
+/// Notes what a virus scanner has found.
+#[data]
+#[derive(Copy)]
+pub struct NoteScanned {
+    /// In which content.
+    pub content: BlockHash,
+    /// What.
+    pub verdict: ScanVerdict,
+}
+
+/// Removes the unused blocks that are due, and releases blobs that have none left.
+#[data]
+pub struct SweepBlocks {}
+
+/// Gives up the uploads that are not committed yet, so that they take no quota.
+#[data]
+pub struct DiscardUnused {}
+
+/// Hands blobs that were written to the storage of a drive, and waits until the drive has their blocks. The inner error
+/// says that the storage has not taken them.
+///
+/// # Errors
+///
+/// [`Stop`], also when the drive takes too long.
+pub fn hold_blocks(
+    drive: DriveId,
+    packs: &[NewPack],
+    cx: &mut Operating<'_>,
+) -> Result<Result<(), StoreError>, Stop> {
+    if let Err(refusal) = cx.call(&StorageId(drive.0), &HoldBlobs { packs: packs.to_vec() })? {
+        cx.call(&drive, &DiscardUnused {})??;
+        return Ok(Err(refusal));
+    }
+    let hashes = packs.iter().flat_map(|it| &it.blocks).map(|it| BlockHash(it.hash)).collect();
+    let question = FindMissingBlocks { hashes };
+    let arrived = poll(cx, |cx| Ok(cx.ask(&drive, &question)??.missing.is_empty().then_some(())))?;
+    Ok(Ok(arrived.ok_or(DriveError::BlocksLate)?))
+}
+
+impl Handle<NoteBlocks> for Drive {
+    fn handle(&mut self, note: NoteBlocks, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let mut needless = Vec::new();
+        cx.prefetch::<Blocks>(
+            note.blobs.iter().flat_map(|it| &it.blocks).map(|it| BlockHash(it.hash)),
+        );
+        for HeldBlob { blob, blocks } in note.blobs {
+            let had = cx.get::<Packs>(&blob.id);
+            let (mut offset, mut count) = (0_u64, had.unwrap_or(0));
+            for block in blocks {
+                let (size, body) = (block.size.into(), Body::Bytes { blob, offset });
+                count += u64::from(self.add(BlockHash(block.hash), size, body, cx));
+                offset += size;
+            }
+            if count > 0 {
+                cx.put::<Packs>(&blob.id, &count);
+            }
+            if count == 0 || had.is_some() {
+                needless.push(blob.id);
+            }
+        }
+        release_blobs(needless, cx);
+        Ok(())
+    }
+}
+
+impl Handle<AddDriveLists> for Drive {
+    fn handle(&mut self, add: AddDriveLists, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+        check_batch(add.lists.iter().map(Vec::len).sum(), HASHES_MAX)?;
+        cx.prefetch::<Blocks>(add.lists.iter().flatten().copied());
+        for hashes in add.lists {
+            let (mut children, mut height, mut size) = (Vec::new(), 1, 0);
+            for hash in &hashes {
+                let child = cx.get::<Blocks>(hash).ok_or(DriveError::BlocksMissing)?;
+                if let Body::List { height: below, .. } = child.body {
+                    height = height.max(below + 1);
+                }
+                size += child.size;
+                children.push((*hash, child.size));
+            }
+            let is_fine = (1..=LIST_HASHES_MAX).contains(&hashes.len())
+                && children.iter().rev().skip(1).all(|it| it.1 >= BLOCK_BYTES_MIN as u64);
+            if !is_fine || height > HEIGHT_MAX || size > FILE_BYTES_MAX {
+                return Err(DriveError::List);
+            }
+
+            if self.add(BlockHash::of_list(&hashes), size, Body::List { height, children }, cx) {
+                hashes.iter().try_for_each(|it| refer(*it, cx).map(|_size| ()))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Drive {
+    /// Keeps a block for an upload, and says whether it is new.
+    fn add(&mut self, hash: BlockHash, size: u64, body: Body, cx: &mut Cx<'_>) -> bool {
+        let until = cx.now() + UNUSED_KEPT;
+        let found = cx.get::<Blocks>(&hash);
+        match &found {
+            None => {
+                self.keep(hash, &Block { size, body, references: 0, until, verdict: None }, cx);
+            }
+            Some(block) if block.references == 0 => {
+                cx.remove::<Unused>(&(block.until, hash));
+                self.keep(hash, &Block { until, ..block.clone() }, cx);
+            }
+            Some(_) => {}
+        }
+        found.is_none()
+    }
+
+    fn keep(&mut self, hash: BlockHash, block: &Block, cx: &mut Cx<'_>) {
+        cx.put::<Blocks>(&hash, block);
+        cx.put::<Unused>(&(block.until, hash), &());
+        if self.sweeps_at.is_none_or(|it| block.until < it) {
+            self.sweeps_at = Some(block.until);
+            cx.wake_at(block.until, &SweepBlocks {});
+        }
+    }
+
+    /// Refers to content no longer.
+    pub(super) fn release(&mut self, hash: BlockHash, cx: &mut Cx<'_>) {
+        let Some(mut block) = cx.get::<Blocks>(&hash) else { return };
+        block.references -= 1;
+        if block.references == 0 {
+            self.keep(hash, &Block { until: cx.now(), ..block }, cx);
+        } else {
+            cx.put::<Blocks>(&hash, &block);
+        }
+    }
+}
+
+/// Refers to content once more, and yields its size.
+pub(super) fn refer(hash: BlockHash, cx: &mut Cx<'_>) -> Result<u64, DriveError> {
+    if hash == BlockHash::empty() {
+        return Ok(0);
+    }
+    let mut block = cx.get::<Blocks>(&hash).ok_or(DriveError::BlocksMissing)?;
+    if block.references == 0 && !probe::mutant!(UsedBlockSwept) {
+        cx.remove::<Unused>(&(block.until, hash));
+    }
+    block.references += 1;
+    cx.put::<Blocks>(&hash, &block);
+    Ok(block.size)
+}
+
+impl Handle<SweepBlocks> for Drive {
+    fn handle(&mut self, _: SweepBlocks, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let due = cx.now().max(self.discarded_until);
+        // A wake-up that an earlier one has overtaken.
+        let Some(from) = self.sweeps_at.filter(|it| *it <= due) else { return Ok(()) };
+        let mut emptied = Vec::new();
+        for (until, hash) in unused(from, LISTED_MAX / 4, cx) {
+            if until > due || cx.effects_bytes() > STEP_BYTES {
+                break;
+            }
+            let block = cx.get::<Blocks>(&hash).expect("an unused block is there");
+            cx.remove::<Unused>(&(until, hash));
+            cx.remove::<Blocks>(&hash);
+            match block.body {
+                Body::List { children, .. } => {
+                    for (child, _) in children {
+                        self.release(child, cx);
+                    }
+                }
+                Body::Bytes { blob, .. } => {
+                    if let Some(count @ 2..) = cx.get::<Packs>(&blob.id) {
+                        cx.put::<Packs>(&blob.id, &(count - 1));
+                    } else {
+                        cx.remove::<Packs>(&blob.id);
+                        emptied.push(blob.id);
+                    }
+                }
+            }
+        }
+
+        self.sweeps_at = unused(from.min(cx.now()), 1, cx).pop().map(|it| it.0);
+        if let Some(next) = self.sweeps_at {
+            cx.wake_at(if next <= due { cx.now() } else { next }, &SweepBlocks {});
+        }
+        release_blobs(emptied, cx);
+        Ok(())
+    }
+}
+
+impl Handle<DiscardUnused> for Drive {
+    fn handle(&mut self, _: DiscardUnused, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if self.sweeps_at.is_some() {
+            self.discarded_until = cx.now() + UNUSED_KEPT;
+            self.handle(SweepBlocks {}, cx)?;
+        }
+        Ok(())
+    }
+}
+
+impl Handle<NoteScanned> for Drive {
+    fn handle(&mut self, note: NoteScanned, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if let Some(block) = cx.get::<Blocks>(&note.content) {
+            cx.put::<Blocks>(&note.content, &Block { verdict: Some(note.verdict), ..block });
+        }
+        Ok(())
+    }
+}
+
+impl Answer<FindMissingBlocks> for Drive {
+    fn answer(&self, find: FindMissingBlocks, cx: &Cx<'_>) -> Result<CheckedBlocks, DriveError> {
+        check_batch(find.hashes.len(), HASHES_MAX)?;
+        // One that could go before the commit is sent again.
+        let soon = self.discarded_until.max(cx.now() + UNUSED_KEPT / 2);
+        let stays = |it: Block| it.references > 0 || it.until > soon;
+        let (mut missing, empty) = (find.hashes, BlockHash::empty());
+        cx.prefetch::<Blocks>(missing.iter().copied());
+        missing.retain(|it| *it != empty && !cx.get::<Blocks>(it).is_some_and(stays));
+        Ok(CheckedBlocks { missing })
+    }
+}
+
+fn unused(from: Time, limit: usize, cx: &Cx<'_>) -> Vec<(Time, BlockHash)> {
+    let [least, most] = [0, u8::MAX].map(|it| BlockHash(ContentHash([it; 32])));
+    let rows = cx.scan_range::<Unused>((&(from, least), &(Time::MAX, most)), Order::Up, limit);
+    rows.into_iter().map(|it| it.0).collect()
+}
+
+fn release_blobs(blobs: Vec<BlobId>, cx: &mut Cx<'_>) {
+    if !blobs.is_empty() {
+        cx.send(&StorageId(cx.key().0), &ReleaseBlobs { blobs });
+    }
+}
+
+pub(super) fn check_batch(count: usize, most: usize) -> Result<(), DriveError> {
+    if count > most { Err(DriveError::Batch { most: most as u64 }) } else { Ok(()) }
+}

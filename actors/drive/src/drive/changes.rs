@@ -1,0 +1,204 @@
+//! Change log of a drive, and its live channel.
+//!
+//! The log names places, and a query says what is there now. So a device can apply a page twice, and a folder that moves
+//! is one item, however much is below it.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use base::text::text;
+use entity::channel::{Audience, View};
+use entity::{Answer, Channel, Offset, Operating, Stop, Stream, Time, data};
+
+use crate::drive::access::Scope;
+use crate::drive::api::{
+    CHANGES_MAX, DriveEntry, DriveError, DrivePath, Drives, EntryId, LISTED_MAX, Role, ShareKey,
+    fold,
+};
+use crate::drive::listing::{PAGE_PATH_BYTES, page_size};
+use crate::drive::state::{Cx, Drive};
+use crate::drive::tree::{Location, child, locate};
+
+/// The places that have changed lately.
+#[derive(Debug)]
+pub enum ChangeLog {}
+
+impl Stream for ChangeLog {
+    const NAME: &'static str = "changes";
+    const TAG: u8 = 13;
+    const ITEMS_MAX: u64 = CHANGES_MAX;
+    type Item = Touch;
+}
+
+/// A name in a folder has changed.
+#[data]
+pub struct Touch {
+    /// The folder; all zeros for the root.
+    pub folder: EntryId,
+    /// The name, at most 255 characters.
+    pub name: String,
+    /// Whether a folder has come or gone with all that is below it.
+    pub is_tree: bool,
+    /// When.
+    pub at: Time,
+}
+
+/// A place in the changes of a drive.
+#[data]
+#[derive(Copy, Default)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend("pattern" = "^[0-9]{1,18}\\.[0-9]{1,18}$", "examples" = ["7.1767225600000000"]))]
+pub struct ChangeCursor {
+    offset: Offset,
+    /// The time of that change. A cluster that was restored from a backup uses offsets again, but not times.
+    at: Time,
+}
+
+/// The text is no cursor.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct NoChangeCursor;
+
+/// Asks what has changed below a folder.
+#[data]
+pub struct ListDriveChanges {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// The folder; the root when not given.
+    #[serde(default)]
+    pub path: DrivePath,
+    /// The `changes` of a listing, or the `next` of the changes before.
+    pub cursor: ChangeCursor,
+    /// Most changes wanted: 1 to 1,000, all of these when not given.
+    #[schemars(range(min = 1, max = LISTED_MAX))]
+    pub limit: Option<u16>,
+}
+
+/// Some changes.
+#[data]
+pub struct DriveChanges {
+    /// At most as many as wanted.
+    pub changes: Vec<DriveChange>,
+    /// Where to go on (`cursor`), now or later.
+    pub next: ChangeCursor,
+    /// Whether more have happened already.
+    pub has_more: bool,
+}
+
+/// A path that has changed.
+#[data]
+pub struct DriveChange {
+    /// The path.
+    pub path: DrivePath,
+    /// What is there now; none if it is gone with all that was below it.
+    pub entry: Option<DriveEntry>,
+    /// Whether it is a folder whose contents are not among the changes: list them.
+    pub is_tree: bool,
+}
+
+impl ChangeCursor {
+    /// Behind all changes.
+    pub(super) fn latest(cx: &Cx<'_>) -> Self {
+        let last = cx.read::<ChangeLog>(cx.last::<ChangeLog>(), 1).pop();
+        last.map_or_else(Self::default, |(offset, it)| Self { offset, at: it.at })
+    }
+
+    /// Whether the log has every change behind it.
+    fn is_kept(self, cx: &Cx<'_>) -> bool {
+        match cx.read::<ChangeLog>(self.offset, 1).pop() {
+            Some((Offset(1), _)) | None if self == Self::default() => true,
+            found => found.is_some_and(|(offset, it)| Self { offset, at: it.at } == self),
+        }
+    }
+}
+
+impl Answer<ListDriveChanges> for Drive {
+    fn answer(&self, list: ListDriveChanges, cx: &Cx<'_>) -> Result<DriveChanges, DriveError> {
+        let (scope, limit) = (Scope::open(list.share, Role::Viewer, cx)?, page_size(list.limit)?);
+        let folder = scope.find(&list.path, cx)?;
+        let Location { path, placed } =
+            locate(folder.id, scope.root.id, cx).expect("it was found here");
+        if !folder.is_folder() {
+            return Err(DriveError::NotFolder);
+        }
+        if list.cursor.offset < scope.since || !list.cursor.is_kept(cx) {
+            return Err(DriveError::CursorExpired);
+        }
+        if placed > list.cursor.offset {
+            let change = DriveChange { entry: Some(scope.show(&folder, cx)), path, is_tree: true };
+            let next = ChangeCursor::latest(cx);
+            return Ok(DriveChanges { changes: vec![change], next, has_more: false });
+        }
+
+        let (mut changes, mut next, mut bytes) = (Vec::<DriveChange>::new(), list.cursor, 0);
+        let (mut folders, mut seen) = (BTreeMap::new(), BTreeMap::new());
+        for (offset, touch) in cx.read::<ChangeLog>(Offset(next.offset.0 + 1), limit) {
+            if bytes > PAGE_PATH_BYTES {
+                break;
+            }
+            next = ChangeCursor { offset, at: touch.at };
+            let place =
+                folders.entry(touch.folder).or_insert_with(|| locate(touch.folder, folder.id, cx));
+            // A later change has the whole folder. Before that it may have been private.
+            let Some(place) = place.as_ref().filter(|it| it.placed < offset) else { continue };
+            let at = *seen.entry((touch.folder, fold(&touch.name))).or_insert(changes.len());
+            if at == changes.len() {
+                let node = child(touch.folder, &touch.name, cx);
+                let name = node.as_ref().map_or(&touch.name, |it| &it.entry.name);
+                let path =
+                    place.path.names().chain([&**name]).fold(path.clone(), |to, it| to.child(it));
+                bytes += path.as_str().len();
+                let entry = node.map(|it| scope.show_at(&it, path.clone()));
+                changes.push(DriveChange { path, entry, is_tree: false });
+            }
+            let is_folder = changes[at].entry.as_ref().is_some_and(|it| it.file.is_none());
+            changes[at].is_tree |= touch.is_tree && is_folder;
+        }
+        Ok(DriveChanges { changes, next, has_more: next.offset < cx.last::<ChangeLog>() })
+    }
+}
+
+/// The channel `drive:USER`.
+#[derive(Debug)]
+pub(super) enum DriveChannel {}
+
+impl Channel for DriveChannel {
+    const NAME: &'static str = "drive";
+    const KEY: &'static str = "user";
+    const ABOUT: &'static str = "The names that change in the drive of a user.";
+    const AUDIENCE: Audience = Audience::Owner;
+    const VIEW: View = View::Shared;
+    type Kind = Drives;
+    type Stream = ChangeLog;
+    type Shown = Touch;
+
+    fn show(items: &[Touch], _: &mut Operating<'_>) -> Result<Vec<Touch>, Stop> {
+        Ok(items.to_vec())
+    }
+}
+
+impl FromStr for ChangeCursor {
+    type Err = NoChangeCursor;
+
+    fn from_str(text: &str) -> Result<Self, NoChangeCursor> {
+        let (offset, at) = text.split_once('.').ok_or(NoChangeCursor)?;
+        let numbers = offset.parse().ok().zip(at.parse().ok());
+        numbers.map(|(offset, at)| Self { offset, at: Time(at) }).ok_or(NoChangeCursor)
+    }
+}
+
+impl fmt::Display for ChangeCursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.offset, self.at.micros())
+    }
+}
+
+impl fmt::Display for NoChangeCursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "expected the `changes` of a listing, or the `next` of the changes before")
+    }
+}
+
+impl std::error::Error for NoChangeCursor {}
+
+text!(ChangeCursor);

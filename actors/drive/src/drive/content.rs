@@ -1,0 +1,153 @@
+//! Content format: blocks that are cut by content, and a tree of lists above them whose root names the file.
+//!
+//! Clients compute the same hashes, and stored drives depend on them: sizes and rules here never change.
+
+use std::fmt;
+use std::str::FromStr;
+
+use base::text::{read_hex, text, write_hex};
+use entity::{Key, data};
+use fastcdc::v2020::FastCDC;
+use files::objects::api::ContentHash;
+
+/// Shortest block that is not the last of its file, in bytes.
+pub const BLOCK_BYTES_MIN: usize = 256 << 10;
+
+/// Size of a block that the chunker aims at, in bytes: 1 GiB becomes some 800 blocks.
+const BLOCK_BYTES: usize = 1 << 20;
+
+/// Longest block, in bytes.
+pub const BLOCK_BYTES_MAX: usize = 4 << 20;
+
+/// A list ends behind one in so many hashes, so that a changed block changes few lists.
+const LIST_HASHES: u8 = 64;
+
+/// Most hashes of a list.
+pub const LIST_HASHES_MAX: usize = 256;
+
+/// Keeps the hashes of lists apart from those of bytes.
+const LIST_CONTEXT: &str = "roost drive list";
+
+/// Names content by BLAKE3, in 64 hexadecimal digits: a block, or a list of blocks or lists.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+#[serde(try_from = "String", into = "String")]
+#[schemars(inline, extend(
+    "pattern" = "^[0-9a-f]{64}$",
+    "examples" = ["af1349b9f5f9a1a6a0404dea36dcc9499bcb25c9adc112b7cc9a93cae41f3262"],
+))]
+pub struct BlockHash(pub ContentHash);
+
+/// The text is no hash.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub struct NoBlockHash;
+
+impl BlockHash {
+    /// The hash of a block.
+    pub fn of(bytes: &[u8]) -> Self {
+        Self(ContentHash(*blake3::hash(bytes).as_bytes()))
+    }
+
+    /// The hash of a list.
+    pub fn of_list(hashes: &[Self]) -> Self {
+        let bytes: Vec<u8> = hashes.iter().flat_map(|it| it.0.0).collect();
+        Self(ContentHash(blake3::derive_key(LIST_CONTEXT, &bytes)))
+    }
+
+    /// The content of an empty file. Every drive has it.
+    pub fn empty() -> Self {
+        Self::of(&[])
+    }
+}
+
+/// The length of the first block. `bytes` are the rest of a file, or at least [`BLOCK_BYTES_MAX`] of it.
+pub fn block_length(bytes: &[u8]) -> usize {
+    let mut blocks = FastCDC::new(bytes, BLOCK_BYTES_MIN, BLOCK_BYTES, BLOCK_BYTES_MAX);
+    blocks.next().map_or(0, |it| it.length)
+}
+
+/// The content hash of a file with these blocks, and the lists that lead to it, the lower ones first.
+pub fn content_of(blocks: &[BlockHash]) -> (BlockHash, Vec<Vec<BlockHash>>) {
+    let (mut level, mut lists) = (blocks.to_vec(), Vec::new());
+    while level.len() > 1 {
+        let (mut above, mut from) = (Vec::new(), 0);
+        for to in 1..=level.len() {
+            let is_cut = to - from > 1 && level[to - 1].0.0[0].is_multiple_of(LIST_HASHES);
+            if is_cut || to - from == LIST_HASHES_MAX || to == level.len() {
+                above.push(BlockHash::of_list(&level[from..to]));
+                lists.push(level[from..to].to_vec());
+                from = to;
+            }
+        }
+        level = above;
+    }
+    (level.pop().unwrap_or_else(BlockHash::empty), lists)
+}
+
+impl Key for BlockHash {
+    fn encode(&self, to: &mut Vec<u8>) {
+        self.0.encode(to);
+    }
+
+    fn decode(from: &mut &[u8]) -> Option<Self> {
+        ContentHash::decode(from).map(Self)
+    }
+}
+
+impl FromStr for BlockHash {
+    type Err = NoBlockHash;
+
+    fn from_str(text: &str) -> Result<Self, NoBlockHash> {
+        read_hex(text).map(|it| Self(ContentHash(it))).ok_or(NoBlockHash)
+    }
+}
+
+impl fmt::Display for BlockHash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write_hex(&self.0.0, f)
+    }
+}
+
+impl fmt::Display for NoBlockHash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "expected a hash: 64 hexadecimal digits in lower case")
+    }
+}
+
+impl std::error::Error for NoBlockHash {}
+
+text!(BlockHash);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cut_points_and_hashes_never_change() {
+        let mut bytes = vec![0; 6 << 20];
+        blake3::Hasher::new().finalize_xof().fill(&mut bytes);
+        let (mut rest, mut lengths, mut blocks) = (&bytes[..], Vec::new(), Vec::new());
+        while !rest.is_empty() {
+            let (block, behind) = rest.split_at(block_length(rest));
+            lengths.push(block.len());
+            blocks.push(BlockHash::of(block));
+            rest = behind;
+        }
+        let found = format!("{lengths:?} {}", content_of(&blocks).0);
+        assert_eq!(
+            found,
+            "[1660009, 795372, 1161044, 1398683, 1276348] e428b9dad28e53c31fadfacb2f04d5763f1670c4b391449c09aeebfef7029fe6"
+        );
+    }
+
+    #[test]
+    fn a_new_block_of_100_gib_changes_few_lists() {
+        let mut blocks: Vec<_> =
+            (0..82_000_u32).map(|it| BlockHash::of(&it.to_be_bytes())).collect();
+        let before = content_of(&blocks).1;
+        blocks.insert(40_000, BlockHash::of(b"new"));
+        let changed = content_of(&blocks).1.into_iter().filter(|it| !before.contains(it)).count();
+        assert!((3..=6).contains(&changed), "{changed} of {}", before.len());
+        assert_eq!(content_of(&blocks[..1]), (blocks[0], Vec::new()));
+    }
+}

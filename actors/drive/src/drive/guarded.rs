@@ -1,0 +1,297 @@
+//! Changes as `WebDAV` makes them: with conditions and lock tokens, into folders that exist, and with dead properties.
+
+use entity::{Answer, Handle, Id, Table, Time, data};
+
+use crate::drive::access::Scope;
+use crate::drive::api::{
+    BlockHash, DriveEntry, DriveError, DrivePath, EntryId, Lock, PROPERTIES_BYTES_MAX, RevisionId,
+    Role, ShareKey,
+};
+use crate::drive::blocks::check_batch;
+use crate::drive::locks::Reach;
+use crate::drive::state::{Cx, Drive, Entry};
+use crate::drive::tree::{Node, locate};
+
+/// Most entries whose properties fit into one answer.
+pub const DESCRIBED_MAX: usize = 150;
+
+/// The properties of the entries that have any.
+pub(super) enum Properties {}
+
+impl Table for Properties {
+    const NAME: &'static str = "properties";
+    const TAG: u8 = 12;
+    type Key = EntryId;
+    type Row = EntryProperties;
+}
+
+/// The properties of an entry.
+#[data]
+pub struct EntryProperties {
+    /// The entry.
+    pub entry: EntryId,
+    /// At most 4,096 bytes together.
+    pub properties: Vec<Property>,
+}
+
+/// What a client notes with an entry.
+#[data]
+pub struct Property {
+    /// The XML namespace of its name.
+    pub namespace: String,
+    /// Its name.
+    pub name: String,
+    /// Its whole element; none to remove it.
+    pub xml: Option<String>,
+}
+
+/// Asks what a request has to know before it changes a path.
+#[data]
+pub struct Inspect {
+    /// A shared folder or link, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// The path.
+    pub path: DrivePath,
+}
+
+/// What is at a path.
+#[data]
+pub struct Inspected {
+    /// What the caller may do.
+    pub role: Role,
+    /// The file or folder, if there is one.
+    pub entry: Option<DriveEntry>,
+    /// All locks of the drive or share, at most 150.
+    pub locks: Vec<Lock>,
+}
+
+/// Asks for properties.
+#[data]
+pub struct ReadProperties {
+    /// A shared folder or link, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// Whose; at most 150.
+    pub entries: Vec<EntryId>,
+}
+
+/// Properties.
+#[data]
+pub struct FoundProperties {
+    /// Of the entries that have any.
+    pub found: Vec<EntryProperties>,
+}
+
+/// Changes a path, if it is as expected.
+#[data]
+pub struct ChangeGuarded {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// The path.
+    pub path: DrivePath,
+    /// What the conditions of the request have seen.
+    pub expected: Vec<Expected>,
+    /// The tokens of locks that the client holds.
+    pub tokens: Vec<Id>,
+    /// The change.
+    pub change: Change,
+}
+
+/// What has to be at a path.
+#[data]
+pub struct Expected {
+    /// The path.
+    pub path: DrivePath,
+    /// The entry; none for nothing.
+    pub entry: Option<EntryId>,
+    /// Its revision, if it is a file.
+    pub revision: Option<RevisionId>,
+}
+
+/// A change of a path.
+#[data]
+pub enum Change {
+    /// Writes a file.
+    Put {
+        /// Its content.
+        content: BlockHash,
+        /// When that was changed; now when not given.
+        modified_at: Option<Time>,
+    },
+    /// Creates a folder.
+    MakeFolder,
+    /// Moves the entry into the trash.
+    Delete,
+    /// Moves the entry. A file that replaces a file becomes its next revision; what else is replaced goes into the trash.
+    Move(DrivePath),
+    /// Copies a file, or a folder without its contents. It replaces as a move does.
+    Copy(DrivePath),
+    /// Sets and removes properties, in this order.
+    Describe(Vec<Property>),
+}
+
+/// What a change has done.
+#[data]
+#[derive(Copy)]
+pub struct Changed {
+    /// Whether its destination was free.
+    pub is_new: bool,
+    /// The revision there now, if it is a file.
+    pub revision: Option<RevisionId>,
+}
+
+impl Expected {
+    /// What was seen at a path.
+    pub fn of(path: &DrivePath, seen: Option<&DriveEntry>) -> Self {
+        let revision = seen.and_then(|it| it.file).map(|it| it.revision);
+        Self { path: path.clone(), entry: seen.map(|it| it.entry), revision }
+    }
+}
+
+impl Handle<ChangeGuarded> for Drive {
+    fn handle(&mut self, it: ChangeGuarded, cx: &mut Cx<'_>) -> Result<Changed, DriveError> {
+        let ChangeGuarded { share, path, expected, tokens, change } = it;
+        let scope = Scope::open(share, Role::Editor, cx)?;
+        for it in expected {
+            let found =
+                scope.root.find(&it.path, cx).map(|node| scope.show_at(&node, it.path.clone()));
+            if Expected::of(&it.path, found.as_ref()) != it {
+                return Err(DriveError::Changed);
+            }
+        }
+        let target =
+            if let Change::Move(to) | Change::Copy(to) = &change { to } else { &path }.clone();
+        let is_new = scope.root.find(&target, cx).is_none();
+        let reach = if is_new { Reach::Name } else { Reach::Content };
+        self.check_locks(&scope, &target, reach, &tokens, cx)?;
+
+        match change {
+            Change::Put { content, modified_at } => {
+                self.store(&scope, place(&scope, &path, cx)?, content, modified_at, cx)?;
+            }
+            Change::MakeFolder if !is_new => return Err(DriveError::Exists),
+            Change::MakeFolder => {
+                let (folder, name) = place(&scope, &path, cx)?;
+                Node::create(folder, name, Entry::default(), cx)?;
+            }
+            Change::Delete => self.delete(&scope, &path, &tokens, cx)?,
+            Change::Move(to) => self.replace(&scope, (&path, &to), &tokens, cx)?,
+            Change::Copy(to) => self.copy(&scope, (&path, &to), &tokens, cx)?,
+            Change::Describe(changes) => {
+                let node = scope.find_below(&path, cx)?;
+                let mut all = properties(&node, cx);
+                for change in changes {
+                    all.retain(|it| (&it.namespace, &it.name) != (&change.namespace, &change.name));
+                    all.extend(change.xml.is_some().then_some(change));
+                }
+                describe(node, all, cx)?;
+            }
+        }
+        let revision =
+            scope.root.find(&target, cx).and_then(|it| it.entry.file).map(|it| it.revision);
+        Ok(Changed { is_new, revision })
+    }
+}
+
+impl Drive {
+    fn replace(
+        &mut self,
+        scope: &Scope,
+        (from, to): (&DrivePath, &DrivePath),
+        tokens: &[Id],
+        cx: &mut Cx<'_>,
+    ) -> Result<(), DriveError> {
+        let source = scope.find_below(from, cx)?;
+        place(scope, to, cx)?;
+        match scope.root.find(to, cx).filter(|it| it.id != source.id) {
+            // Editors save by writing another file and moving it over the old one, which keeps its revisions and links.
+            Some(target) if !target.is_folder() && !source.is_folder() => {
+                self.copy(scope, (from, to), tokens, cx)?;
+                return self.delete(scope, from, tokens, cx);
+            }
+            Some(_) if from.within(to).or(to.within(from)).is_some() => {
+                return Err(DriveError::IntoItself);
+            }
+            Some(_) => self.delete(scope, to, tokens, cx)?,
+            None => {}
+        }
+        self.relocate(scope, (from, to), tokens, cx).map(|_node| ())
+    }
+
+    fn copy(
+        &mut self,
+        scope: &Scope,
+        (from, to): (&DrivePath, &DrivePath),
+        tokens: &[Id],
+        cx: &mut Cx<'_>,
+    ) -> Result<(), DriveError> {
+        let (source, (folder, name)) = (scope.find(from, cx)?, place(scope, to, cx)?);
+        if from.within(to).or(to.within(from)).is_some() {
+            return Err(DriveError::IntoItself);
+        }
+        if scope.root.find(to, cx).is_some_and(|it| it.is_folder() || source.is_folder()) {
+            self.delete(scope, to, tokens, cx)?;
+        }
+        let copy = match source.entry.file {
+            Some(file) => {
+                self.store(scope, (folder, name), file.content, Some(file.modified_at), cx)?
+            }
+            None => Node::create(folder, name, Entry::default(), cx)?,
+        };
+        describe(copy, properties(&source, cx), cx)
+    }
+}
+
+/// The folder of a path, which has to exist, and its last name.
+pub(super) fn place<'a>(
+    scope: &Scope,
+    path: &'a DrivePath,
+    cx: &Cx<'_>,
+) -> Result<(EntryId, &'a str), DriveError> {
+    let (above, name) = path.split().ok_or(DriveError::Root)?;
+    let folder =
+        scope.root.find(&above, cx).filter(Node::is_folder).ok_or(DriveError::NotFolder)?;
+    Ok((folder.id, name))
+}
+
+fn properties(node: &Node, cx: &Cx<'_>) -> Vec<Property> {
+    let found = node.entry.has_properties.then(|| cx.get::<Properties>(&node.id)).flatten();
+    found.map(|it| it.properties).unwrap_or_default()
+}
+
+fn describe(mut node: Node, properties: Vec<Property>, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+    let bytes =
+        |it: &Property| it.namespace.len() + it.name.len() + it.xml.as_ref().map_or(0, String::len);
+    if properties.iter().map(bytes).sum::<usize>() > PROPERTIES_BYTES_MAX {
+        return Err(DriveError::Full);
+    }
+    if node.entry.has_properties || !properties.is_empty() {
+        node.entry.has_properties = true;
+        cx.put::<Properties>(&node.id, &EntryProperties { entry: node.id, properties });
+        node.save(cx);
+    }
+    Ok(())
+}
+
+impl Answer<Inspect> for Drive {
+    fn answer(&self, inspect: Inspect, cx: &Cx<'_>) -> Result<Inspected, DriveError> {
+        let scope = Scope::open(inspect.share, Role::Visitor, cx)?;
+        let locks = self.locks(cx).into_iter().filter(|_| scope.role >= Role::Viewer);
+        Ok(Inspected {
+            role: scope.role,
+            entry: scope.root.find(&inspect.path, cx).map(|it| scope.show(&it, cx)),
+            locks: locks.filter_map(|it| it.seen_from(&scope)).collect(),
+        })
+    }
+}
+
+impl Answer<ReadProperties> for Drive {
+    fn answer(&self, read: ReadProperties, cx: &Cx<'_>) -> Result<FoundProperties, DriveError> {
+        check_batch(read.entries.len(), DESCRIBED_MAX)?;
+        let root = Scope::open(read.share, Role::Visitor, cx)?.root.id;
+        cx.prefetch::<Properties>(read.entries.iter().copied());
+        let found = read.entries.iter().filter_map(|it| cx.get::<Properties>(it));
+        Ok(FoundProperties {
+            found: found.filter(|it| locate(it.entry, root, cx).is_some()).collect(),
+        })
+    }
+}

@@ -1,0 +1,210 @@
+//! Links: a secret that lets anyone read a file or folder, perhaps with a password and until some time.
+
+use base::accounts::api::{Password, PasswordError, PasswordHash, UserId};
+use entity::{
+    Answer, Handle, Id, Never, Operating, Operation, ProblemClass, Refusal, Stop, Table, Time, data,
+};
+
+use crate::drive::access::Scope;
+use crate::drive::api::{
+    DriveError, DriveId, DrivePath, EntryId, LINKS_MAX, Role, ShareKey, open_drive,
+};
+use crate::drive::sharing::mark_shared;
+use crate::drive::state::{Cx, Drive};
+use crate::drive::tree::rows_of;
+
+/// The links of each entry, by their secret.
+pub(super) enum Links {}
+
+impl Table for Links {
+    const NAME: &'static str = "links";
+    const TAG: u8 = 10;
+    type Key = (EntryId, Id);
+    type Row = LinkSecrets;
+}
+
+/// What guards a link.
+#[data(secret)]
+pub struct LinkSecrets {
+    /// The hash of its password, if it has one.
+    pub password: Option<PasswordHash>,
+    /// What the password yields.
+    pub proof: Id,
+    /// When it stops working, if ever.
+    pub expires_at: Option<Time>,
+}
+
+/// Creates a link by which anyone reads a file, or a folder with all that is in it.
+#[data]
+pub(super) struct CreateDriveLink {
+    /// The file or folder.
+    path: DrivePath,
+    /// What visitors have to know as well.
+    password: Option<Password>,
+    /// When it stops working; never when not given.
+    expires_at: Option<Time>,
+}
+
+/// Adds a link.
+#[data(secret)]
+pub struct AddLink {
+    /// The file or folder.
+    pub path: DrivePath,
+    /// Its secret.
+    pub link: Id,
+    /// What guards it.
+    pub secrets: LinkSecrets,
+}
+
+/// A link.
+#[data]
+pub struct DriveLink {
+    /// What visitors send with each request.
+    pub share: ShareKey,
+    /// Whether they have to unlock it first.
+    pub has_password: bool,
+    /// When it stops working, if ever.
+    pub expires_at: Option<Time>,
+}
+
+/// Asks for the links to a file or folder of one's own.
+#[data]
+pub struct ListDriveLinks {
+    /// The file or folder.
+    pub path: DrivePath,
+}
+
+/// The links to a file or folder.
+#[data]
+pub struct DriveLinks {
+    /// At most 100.
+    pub links: Vec<DriveLink>,
+}
+
+/// Deletes a link of one's own: it stops working at once. A repeat changes nothing.
+#[data]
+#[derive(Copy)]
+pub struct DeleteDriveLink {
+    /// Which one.
+    pub share: ShareKey,
+}
+
+/// Exchanges the password of a link for a `share` that works without it.
+#[data]
+pub(super) struct UnlockDriveLink {
+    /// The link.
+    share: ShareKey,
+    /// Its password.
+    password: Password,
+}
+
+/// Asks what guards a link that has not expired.
+#[data]
+#[derive(Copy)]
+pub struct ReadLinkSecrets {
+    /// The link.
+    pub share: ShareKey,
+}
+
+impl Operation for CreateDriveLink {
+    type Reply = DriveLink;
+
+    fn problems() -> Vec<ProblemClass> {
+        [DriveError::PROBLEMS, PasswordError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<DriveLink, Stop> {
+        let own = DriveId(UserId(cx.account()?));
+        self.password.as_ref().map(Password::check).transpose()?;
+        let password = self.password.as_ref().map(|it| it.hash(cx)).transpose()?;
+        let secret = cx.secret()?;
+        let [link, proof] = [0, 1].map(|at| Id(u128::from_be_bytes(secret.as_chunks().0[at])));
+        let secrets = LinkSecrets { password, proof, expires_at: self.expires_at };
+        Ok(cx.call(&own, &AddLink { path: self.path.clone(), link, secrets })??)
+    }
+}
+
+impl Operation for UnlockDriveLink {
+    type Reply = DriveLink;
+
+    fn problems() -> Vec<ProblemClass> {
+        DriveError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<DriveLink, Stop> {
+        let drive = open_drive(Some(self.share), cx)?;
+        let secrets = cx.ask(&drive, &ReadLinkSecrets { share: self.share })??;
+        if let Some(hash) = &secrets.password
+            && !self.password.matches(hash, cx)?
+        {
+            return Err(DriveError::LinkPassword.into());
+        }
+        Ok(secrets.show(ShareKey { proof: Some(secrets.proof), ..self.share }))
+    }
+}
+
+impl Handle<AddLink> for Drive {
+    fn handle(&mut self, add: AddLink, cx: &mut Cx<'_>) -> Result<DriveLink, DriveError> {
+        let entry = Scope::open(None, Role::Owner, cx)?.find_below(&add.path, cx)?.id;
+        if add.secrets.expires_at.is_some_and(|it| it <= cx.now()) {
+            return Err(DriveError::Expiry);
+        }
+        if rows_of::<Links>(entry, LINKS_MAX, cx).len() == LINKS_MAX {
+            return Err(DriveError::LinksFull);
+        }
+
+        cx.put::<Links>(&(entry, add.link), &add.secrets);
+        mark_shared(entry, cx);
+        Ok(add.secrets.show(ShareKey { link: Some(add.link), ..ShareKey::of(cx.key().0, entry) }))
+    }
+}
+
+impl Handle<DeleteDriveLink> for Drive {
+    fn handle(
+        &mut self,
+        DeleteDriveLink { share }: DeleteDriveLink,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), Never> {
+        if let Some(link) = share.link {
+            cx.remove::<Links>(&(share.entry, link));
+            mark_shared(share.entry, cx);
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ListDriveLinks> for Drive {
+    fn answer(&self, list: ListDriveLinks, cx: &Cx<'_>) -> Result<DriveLinks, DriveError> {
+        let entry = Scope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
+        let key = |link| ShareKey { link: Some(link), ..ShareKey::of(cx.key().0, entry) };
+        let links = rows_of::<Links>(entry, LINKS_MAX, cx).into_iter();
+        Ok(DriveLinks { links: links.map(|(link, it)| it.show(key(link))).collect() })
+    }
+}
+
+impl Answer<ReadLinkSecrets> for Drive {
+    fn answer(&self, read: ReadLinkSecrets, cx: &Cx<'_>) -> Result<LinkSecrets, DriveError> {
+        find(read.share, cx)
+    }
+}
+
+impl LinkSecrets {
+    fn show(&self, share: ShareKey) -> DriveLink {
+        DriveLink { share, has_password: self.password.is_some(), expires_at: self.expires_at }
+    }
+}
+
+/// The role that a link gives now.
+pub(super) fn admit(key: ShareKey, cx: &Cx<'_>) -> Result<Role, DriveError> {
+    let link = find(key, cx)?;
+    let is_open = link.password.is_none() || key.proof == Some(link.proof);
+    is_open.then_some(Role::Visitor).ok_or(DriveError::LinkPassword)
+}
+
+fn find(key: ShareKey, cx: &Cx<'_>) -> Result<LinkSecrets, DriveError> {
+    let link = key
+        .link
+        .and_then(|it| cx.get::<Links>(&(key.entry, it)))
+        .ok_or(DriveError::ShareUnknown)?;
+    link.expires_at.is_none_or(|it| cx.now() < it).then_some(link).ok_or(DriveError::LinkExpired)
+}

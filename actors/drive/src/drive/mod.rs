@@ -1,0 +1,40 @@
+//! The drive of an account: a tree of folders and files whose content lies in blocks.
+//!
+//! - [`api`]: contract, with `path`, `content`, `share_key` and all `refusals`
+//! - `state`: the entity and its tables; `tree`: walks and edits of the tree
+//! - `access`: who may read and write; `sharing` and `links`: how they get there
+//! - `blocks`: references to blocks, and the collection of unused ones; `ranges`: where bytes are
+//! - `listing`, `changes`: queries of the tree and of its change log, with the live channel
+//! - `writing`, `revisions`, `trash`: commands
+//! - `guarded`, `locks`: conditional changes, properties and locks, for `WebDAV`
+//! - `closing`: removal of everything when the account is deleted
+//! - [`reconcile`]: what a device has to do to agree with the drive
+//! - [`service`]: service definition
+//! - `workload`: simulation of devices that edit offline
+
+mod access;
+pub mod api;
+mod blocks;
+mod changes;
+mod closing;
+mod content;
+mod guarded;
+mod links;
+mod listing;
+mod locks;
+mod path;
+mod ranges;
+pub mod reconcile;
+mod refusals;
+mod revisions;
+mod service;
+mod share_key;
+mod sharing;
+mod state;
+mod trash;
+mod tree;
+#[cfg(feature = "simulated")]
+pub mod workload;
+mod writing;
+
+pub use service::service;

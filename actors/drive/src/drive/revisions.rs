@@ -1,0 +1,230 @@
+//! Revisions of files: new ones, restores, and the rule that thins old ones.
+
+use std::time::Duration;
+
+use entity::{Answer, Handle, Id, Never, Table, Time, data};
+
+use crate::drive::access::Scope;
+use crate::drive::api::{
+    BlockHash, DriveEntry, DriveError, DrivePath, EntryId, HISTORY_KEPT, REVISIONS_KEPT,
+    REVISIONS_MAX, Revision, RevisionId, Role, ShareKey,
+};
+use crate::drive::blocks::refer;
+use crate::drive::locks::Reach;
+use crate::drive::state::{Cx, Drive, Entry};
+use crate::drive::tree::{Node, child, rows_of};
+
+const DAY: Duration = Duration::from_hours(24);
+
+/// The revisions of each file, with the current one.
+pub(super) enum Revisions {}
+
+impl Table for Revisions {
+    const NAME: &'static str = "revisions";
+    const TAG: u8 = 3;
+    type Key = (EntryId, Id);
+    type Row = Revision;
+}
+
+/// Asks for the revisions of a file. Each is kept for 7 days after it was replaced, the last of each day for 30, and a
+/// file has at most 100.
+#[data]
+pub struct ListDriveRevisions {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// The file.
+    pub path: DrivePath,
+}
+
+/// The revisions of a file.
+#[data]
+pub struct DriveRevisions {
+    /// The current one first, at most 100.
+    pub revisions: Vec<Revision>,
+}
+
+/// Asks for a file as it is, or as it was.
+#[data]
+pub struct FindRevision {
+    /// A shared folder or link, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// The file.
+    #[serde(default)]
+    pub path: DrivePath,
+    /// Which revision; the current one when not given.
+    pub revision: Option<RevisionId>,
+}
+
+/// Makes the content of an earlier revision the current one, as a new revision.
+#[data]
+pub struct RestoreDriveRevision {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// The file.
+    pub path: DrivePath,
+    /// The earlier revision.
+    pub revision: RevisionId,
+}
+
+/// Removes the revisions of a file that are not kept any more. It comes daily while the file has earlier ones.
+#[data]
+#[derive(Copy)]
+pub struct ThinRevisions {
+    /// The file.
+    pub entry: EntryId,
+}
+
+impl Drive {
+    /// Makes content the current revision of a name in a folder.
+    pub(super) fn store(
+        &mut self,
+        scope: &Scope,
+        (folder, name): (EntryId, &str),
+        content: BlockHash,
+        modified_at: Option<Time>,
+        cx: &mut Cx<'_>,
+    ) -> Result<Node, DriveError> {
+        let Some(mut node) = child(folder, name, cx) else {
+            let file = revise(scope, content, modified_at, cx)?;
+            let node =
+                Node::create(folder, name, Entry { file: Some(file), ..Entry::default() }, cx)?;
+            cx.put::<Revisions>(&(node.id, file.revision.0), &file);
+            return Ok(node);
+        };
+        let current = node.entry.file.ok_or(DriveError::NotFile)?;
+        let file = if current.content == content {
+            Revision { modified_at: modified_at.unwrap_or(current.modified_at), ..current }
+        } else {
+            revise(scope, content, modified_at, cx)?
+        };
+        if file == current {
+            return Ok(node);
+        }
+
+        let is_first = rows_of::<Revisions>(node.id, 2, cx).len() == 1;
+        cx.put::<Revisions>(&(node.id, file.revision.0), &file);
+        if is_first && file.revision != current.revision {
+            if current.size == 0 {
+                // File managers create an empty file first.
+                cx.remove::<Revisions>(&(node.id, current.revision.0));
+            } else {
+                cx.wake_at(cx.now() + REVISIONS_KEPT, &ThinRevisions { entry: node.id });
+            }
+        }
+        self.thin(node.id, cx);
+        node.entry.file = Some(file);
+        node.publish(cx);
+        Ok(node)
+    }
+
+    /// Removes what the rule does not keep, and says whether earlier revisions are left.
+    fn thin(&mut self, entry: EntryId, cx: &mut Cx<'_>) -> bool {
+        let all = rows_of::<Revisions>(entry, REVISIONS_MAX + 1, cx);
+        let expired = expired(&all.iter().map(|it| it.1.stored_at).collect::<Vec<_>>(), cx.now());
+        for at in &expired {
+            cx.remove::<Revisions>(&(entry, all[*at].0));
+            self.release(all[*at].1.content, cx);
+        }
+        all.len() - expired.len() > 1
+    }
+}
+
+fn revise(
+    scope: &Scope,
+    content: BlockHash,
+    modified_at: Option<Time>,
+    cx: &mut Cx<'_>,
+) -> Result<Revision, DriveError> {
+    let (size, stored_at) = (refer(content, cx)?, cx.now());
+    let (revision, modified_at) = (RevisionId(cx.id()), modified_at.unwrap_or(stored_at));
+    Ok(Revision { revision, content, size, modified_at, stored_at, author: scope.user })
+}
+
+/// The rule: which revisions go, given the times at which they were stored, the oldest first.
+fn expired(stored: &[Time], now: Time) -> Vec<usize> {
+    let day = |it: Time| it.since(Time(0)).as_secs() / DAY.as_secs();
+    let is_daily = |at: usize| day(stored[at]) != day(stored[at + 1]);
+    let kept = |at: usize| if is_daily(at) { HISTORY_KEPT } else { REVISIONS_KEPT };
+    let mut earlier = 0..stored.len().saturating_sub(1);
+    let mut expired: Vec<_> =
+        earlier.clone().filter(|at| now.since(stored[at + 1]) >= kept(*at)).collect();
+    if stored.len() - expired.len() > REVISIONS_MAX {
+        // A program that saves often does not push the earlier days out.
+        expired.push(earlier.find(|at| !is_daily(*at)).unwrap_or(0));
+    }
+    expired
+}
+
+impl Handle<ThinRevisions> for Drive {
+    fn handle(&mut self, thin: ThinRevisions, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if self.thin(thin.entry, cx) {
+            cx.wake_at(cx.now() + DAY, &thin);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<RestoreDriveRevision> for Drive {
+    fn handle(
+        &mut self,
+        it: RestoreDriveRevision,
+        cx: &mut Cx<'_>,
+    ) -> Result<DriveEntry, DriveError> {
+        let scope = Scope::open(it.share, Role::Editor, cx)?;
+        let Node { id, entry } = scope.find_below(&it.path, cx)?;
+        let earlier =
+            cx.get::<Revisions>(&(id, it.revision.0)).ok_or(DriveError::RevisionUnknown)?;
+        self.check_locks(&scope, &it.path, Reach::Content, &[], cx)?;
+
+        let place = (entry.parent.expect("it was found in a folder"), &*entry.name);
+        let node = self.store(&scope, place, earlier.content, None, cx)?;
+        Ok(scope.show(&node, cx))
+    }
+}
+
+impl Answer<ListDriveRevisions> for Drive {
+    fn answer(&self, list: ListDriveRevisions, cx: &Cx<'_>) -> Result<DriveRevisions, DriveError> {
+        let node = Scope::open(list.share, Role::Viewer, cx)?.find(&list.path, cx)?;
+        node.entry.file.ok_or(DriveError::NotFile)?;
+        let all = rows_of::<Revisions>(node.id, REVISIONS_MAX, cx);
+        Ok(DriveRevisions { revisions: all.into_iter().rev().map(|it| it.1).collect() })
+    }
+}
+
+impl Answer<FindRevision> for Drive {
+    fn answer(&self, find: FindRevision, cx: &Cx<'_>) -> Result<DriveEntry, DriveError> {
+        let scope = Scope::open(find.share, Role::Visitor, cx)?;
+        let mut node = scope.find(&find.path, cx)?;
+        let current = node.entry.file.ok_or(DriveError::NotFile)?.revision;
+        if let Some(revision) = find.revision.filter(|it| *it != current) {
+            let earlier =
+                cx.get::<Revisions>(&(node.id, revision.0)).filter(|_| scope.role >= Role::Viewer);
+            node.entry.file = Some(earlier.ok_or(DriveError::RevisionUnknown)?);
+        }
+        Ok(scope.show(&node, cx))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn revisions_are_thinned_by_age_and_number() {
+        let hours = |it: &u64| Time(0) + Duration::from_hours(*it);
+        let busy: Vec<u64> = [0].into_iter().chain([24; REVISIONS_MAX]).collect();
+        let cases: [(&[u64], u64, &[usize]); 6] = [
+            (&[0], 10_000, &[]),
+            (&[0, 1, 2, 30], 7 * 24, &[]),
+            (&[0, 1, 2, 30], 9 * 24, &[0, 1]),
+            (&[2, 30], 32 * 24, &[0]),
+            // The age counts from the replacement.
+            (&[0, 5_000], 5_001, &[]),
+            (&busy, 25, &[1]),
+        ];
+        for (stored, now, expected) in cases {
+            let times: Vec<_> = stored.iter().map(hours).collect();
+            assert_eq!(expired(&times, hours(&now)), expected, "{stored:?} at {now}");
+        }
+    }
+}

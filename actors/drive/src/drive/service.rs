@@ -1,0 +1,92 @@
+//! Service definition of the drive: entity, subscriptions, routes and channel.
+//!
+//! Bytes and long polls are no routes but adapters of the gateway.
+
+use base::accounts::api::AccountClosed;
+use entity::route::Of;
+use entity::search::Searchable;
+use entity::{Method, Operating, Operation, ProblemClass, Refusal, Route, Service, Stop};
+use files::objects::api::BlobsHeld;
+
+use crate::drive::api::{
+    AddDriveLists, CloseDrive, CommitDriveFiles, CreateDriveFolder, DeleteDriveEntry,
+    DeleteDriveLink, DriveEntries, DriveEntry, DriveError, DriveId, DriveRevisions, Drives,
+    EmptyDriveTrash, FindMissingBlocks, ListContentBlocks, ListDriveEntries, ListDriveLinks,
+    ListDriveMembers, ListDriveRevisions, ListDriveTrash, MoveDriveEntry, NoteBlocks,
+    PurgeDriveTrash, ReadDriveEntry, RestoreDriveRevision, RestoreDriveTrash, ShareDriveFolder,
+    UnshareDriveFolder, open_drive,
+};
+use crate::drive::changes::DriveChannel;
+use crate::drive::links::{CreateDriveLink, UnlockDriveLink};
+use crate::drive::listing::document;
+use crate::drive::sharing::{LeaveDriveShare, ListDriveShares};
+use crate::drive::state::{Drive, Entries};
+
+/// Entity, subscriptions, routes and channel of the drive.
+pub fn service() -> Service {
+    use Method::{Delete, Get, Post, Put};
+    let (me, entry, members) = (Of::Caller, "/v1/drive/entry", "/v1/drive/members");
+    let mut missing = Route::query::<FindMissingBlocks>("/v1/drive/blocks/missing", me);
+    missing.method = Post;
+    let mut revisions = Route::operation::<ListDriveRevisions>(Get, "/files/list_revisions");
+    revisions.name = "ListFileRevisions";
+    Service::new("drive")
+        .entity::<Drive>()
+        .searchable(Searchable::rows::<Drives, Entries>(document))
+        .on(|it: &BlobsHeld| vec![(DriveId(it.owner), NoteBlocks { blobs: it.blobs.clone() })])
+        .on(|it: &AccountClosed| vec![(DriveId(it.user), CloseDrive { is_last: false })])
+        .route(Route::operation::<ReadDriveEntry>(Get, entry).anyone())
+        .route(Route::operation::<DeleteDriveEntry>(Delete, entry))
+        .route(Route::operation::<ListDriveEntries>(Get, "/v1/drive/entries").anyone())
+        .route(Route::operation::<CreateDriveFolder>(Post, "/v1/drive/folders"))
+        .route(Route::operation::<MoveDriveEntry>(Post, "/v1/drive/moves"))
+        .route(Route::operation::<ListDriveRevisions>(Get, "/v1/drive/revisions"))
+        .route(revisions)
+        .route(Route::operation::<RestoreDriveRevision>(Post, "/v1/drive/revisions"))
+        .route(Route::query::<ListDriveTrash>("/v1/drive/trash", me))
+        .route(Route::command::<EmptyDriveTrash>(Delete, "/v1/drive/trash", me))
+        .route(Route::command::<PurgeDriveTrash>(Delete, "/v1/drive/trash/{item}", me))
+        .route(Route::command::<RestoreDriveTrash>(Post, "/v1/drive/trash/{item}/restore", me))
+        .route(Route::query::<ListContentBlocks>("/v1/drive/blocks", me))
+        .route(missing)
+        .route(Route::command::<AddDriveLists>(Post, "/v1/drive/lists", me))
+        .route(Route::command::<CommitDriveFiles>(Post, "/v1/drive/commits", me))
+        .route(Route::query::<ListDriveMembers>(members, me))
+        .route(Route::operation::<ShareDriveFolder>(Put, members))
+        .route(Route::command::<UnshareDriveFolder>(Delete, members, me))
+        .route(Route::operation::<ListDriveShares>(Get, "/v1/drive/shares"))
+        .route(Route::operation::<LeaveDriveShare>(Delete, "/v1/drive/shares/{share}"))
+        .route(Route::query::<ListDriveLinks>("/v1/drive/links", me))
+        .route(Route::operation::<CreateDriveLink>(Post, "/v1/drive/links").creates())
+        .route(Route::command::<DeleteDriveLink>(Delete, "/v1/drive/links/{share}", me))
+        .route(Route::operation::<UnlockDriveLink>(Post, "/v1/drive/unlock").anyone())
+        .channel::<DriveChannel>()
+}
+
+/// Makes operations of commands and queries with a field `share`: each goes to the drive that the access rule opens.
+macro_rules! through_share {
+    ($($step:ident $request:ident -> $reply:ty,)+) => { $(
+        impl Operation for $request {
+            type Reply = $reply;
+
+            fn problems() -> Vec<ProblemClass> {
+                [DriveError::PROBLEMS, &[entity::operation::NO_ACCOUNT]].concat()
+            }
+
+            fn run(&self, cx: &mut Operating<'_>) -> Result<$reply, Stop> {
+                let drive = open_drive(self.share, cx)?;
+                Ok(cx.$step(&drive, self)??)
+            }
+        }
+    )+ };
+}
+
+through_share! {
+    ask ListDriveEntries -> DriveEntries,
+    ask ListDriveRevisions -> DriveRevisions,
+    ask ReadDriveEntry -> DriveEntry,
+    call CreateDriveFolder -> DriveEntry,
+    call DeleteDriveEntry -> (),
+    call MoveDriveEntry -> DriveEntry,
+    call RestoreDriveRevision -> DriveEntry,
+}

@@ -1,0 +1,332 @@
+//! Shared folders: their members in the drive of the owner, and a note of each in the drive of the member.
+
+use base::accounts::api::{Profile, UserId};
+use base::page::{PageLimit, fill, page};
+use entity::{
+    Answer, Handle, Id, Never, Offset, Operating, Operation, ProblemClass, Refusal, Stop, Table,
+    data,
+};
+use social::blocks::api::{BlockedError, check_blocked, hidden};
+
+use crate::drive::access::Scope;
+use crate::drive::api::{
+    ChangeLog, DriveError, DriveId, DrivePath, EntryId, LINKS_MAX, MEMBERS_MAX, Role, ShareKey,
+};
+use crate::drive::links::Links;
+use crate::drive::state::{Cx, Drive};
+use crate::drive::tree::{Node, rows_of};
+
+/// The members of each shared folder.
+pub(super) enum Members {}
+
+impl Table for Members {
+    const NAME: &'static str = "members";
+    const TAG: u8 = 8;
+    type Key = (EntryId, Id);
+    type Row = Member;
+}
+
+#[data]
+#[derive(Copy)]
+pub(super) struct Member {
+    pub(super) role: Role,
+    /// The last change before they joined.
+    pub(super) since: Offset,
+}
+
+/// The folders of others that the owner of this drive is a member of, each with its owner.
+pub(super) enum Shares {}
+
+impl Table for Shares {
+    const NAME: &'static str = "shares";
+    const TAG: u8 = 9;
+    type Key = EntryId;
+    type Row = UserId;
+}
+
+/// Shares a folder with an account, or changes its role.
+#[data]
+pub struct ShareDriveFolder {
+    /// The folder.
+    pub path: DrivePath,
+    /// The account.
+    pub user: UserId,
+    /// `viewer` or `editor`.
+    pub role: Role,
+}
+
+/// Ends the access of a member at once. A repeat changes nothing.
+#[data]
+pub struct UnshareDriveFolder {
+    /// The folder.
+    pub path: DrivePath,
+    /// The member.
+    pub user: UserId,
+}
+
+/// Leaves a shared folder. A repeat changes nothing.
+#[data]
+#[derive(Copy)]
+pub(super) struct LeaveDriveShare {
+    /// Which one.
+    share: ShareKey,
+}
+
+/// Removes a member who has left, or whose account is deleted.
+#[data]
+#[derive(Copy)]
+pub struct ForgetMember {
+    /// The folder.
+    pub entry: EntryId,
+    /// The member.
+    pub user: UserId,
+}
+
+/// Notes that the owner of this drive is a member of a folder, or no longer.
+#[data]
+#[derive(Copy)]
+pub struct NoteShare {
+    /// The folder.
+    pub entry: EntryId,
+    /// Its owner; none when the membership has ended.
+    pub owner: Option<UserId>,
+}
+
+/// Asks for the members of a folder of one's own.
+#[data]
+pub struct ListDriveMembers {
+    /// The folder.
+    pub path: DrivePath,
+}
+
+/// The members of a folder.
+#[data]
+pub struct DriveMembers {
+    /// At most 100.
+    pub members: Vec<DriveMember>,
+}
+
+/// A member of a folder.
+#[data]
+#[derive(Copy)]
+pub struct DriveMember {
+    /// Who.
+    pub user: UserId,
+    /// What they may do.
+    pub role: Role,
+}
+
+/// Asks for the folders that others share with the caller.
+#[data]
+#[derive(Copy)]
+pub struct PageShares {
+    /// The `next` of the page before.
+    pub cursor: Option<EntryId>,
+    /// Most folders wanted.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// Notes of shared folders. Their owners say whether they still hold.
+#[data]
+pub struct SharePage {
+    /// At most as many as wanted.
+    pub shares: Vec<ShareKey>,
+    /// Where to go on, when there are more.
+    pub next: Option<EntryId>,
+}
+
+/// Asks for a shared folder.
+#[data]
+#[derive(Copy)]
+pub struct ReadShare {
+    /// Which one.
+    pub share: ShareKey,
+}
+
+/// A folder that another account shares with the caller.
+#[data]
+pub struct SharedFolder {
+    /// What requests for it carry.
+    pub share: ShareKey,
+    /// Whose it is.
+    pub owner: UserId,
+    /// Its name, at most 255 characters.
+    pub name: String,
+    /// What the caller may do.
+    pub role: Role,
+}
+
+/// Folders that others share with the caller.
+#[data]
+pub(super) struct SharedFolders {
+    /// At most as many as wanted.
+    shares: Vec<SharedFolder>,
+    /// Where to go on (`cursor`), when there are more.
+    next: Option<EntryId>,
+}
+
+/// Asks for the folders that others share with the caller.
+#[data]
+#[serde(transparent)]
+pub(super) struct ListDriveShares(PageShares);
+
+impl Operation for ShareDriveFolder {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        [DriveError::PROBLEMS, BlockedError::PROBLEMS, <Profile as entity::Query>::Error::PROBLEMS]
+            .concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let own = DriveId(UserId(cx.account()?));
+        cx.ask(&self.user, &Profile {})??;
+        check_blocked(self.user, cx)?;
+        Ok(cx.call(&own, self)??)
+    }
+}
+
+impl Operation for LeaveDriveShare {
+    type Reply = ();
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<(), Stop> {
+        let leave = ForgetMember { entry: self.share.entry, user: UserId(cx.account()?) };
+        Ok(cx.call(&DriveId(self.share.owner), &leave)??)
+    }
+}
+
+impl Operation for ListDriveShares {
+    type Reply = SharedFolders;
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<SharedFolders, Stop> {
+        let own = DriveId(UserId(cx.account()?));
+        let (shares, next) = fill(self.0.cursor, self.0.limit, |cursor, limit| {
+            let SharePage { shares, next } = cx.ask(&own, &PageShares { cursor, limit })??;
+            let hidden = hidden(&shares.iter().map(|it| it.owner).collect(), cx)?;
+            let owners = cx.ask_many_recent(shares.iter().map(|it| (it.owner, Profile {})))?;
+            let shown = shares
+                .into_iter()
+                .zip(owners)
+                .filter(|(it, owner)| owner.is_ok() && !hidden.contains(&it.owner));
+            let found =
+                cx.ask_many(shown.map(|(share, _)| (DriveId(share.owner), ReadShare { share })))?;
+            Ok((found.into_iter().flatten().collect(), next))
+        })?;
+        Ok(SharedFolders { shares, next })
+    }
+}
+
+impl Handle<ShareDriveFolder> for Drive {
+    fn handle(&mut self, share: ShareDriveFolder, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+        let (ShareDriveFolder { path, user, role }, owner) = (share, cx.key().0);
+        let folder = Scope::open(None, Role::Owner, cx)?.find_below(&path, cx)?;
+        if !folder.is_folder() {
+            return Err(DriveError::NotFolder);
+        }
+        let before = cx.get::<Members>(&(folder.id, user.0));
+        let is_full =
+            before.is_none() && rows_of::<Members>(folder.id, MEMBERS_MAX, cx).len() == MEMBERS_MAX;
+        if is_full || user == owner || !matches!(role, Role::Viewer | Role::Editor) {
+            return Err(DriveError::Member);
+        }
+
+        let since = before.map_or_else(|| cx.last::<ChangeLog>(), |it| it.since);
+        cx.put::<Members>(&(folder.id, user.0), &Member { role, since });
+        mark_shared(folder.id, cx);
+        cx.send(&DriveId(user), &NoteShare { entry: folder.id, owner: Some(owner) });
+        Ok(())
+    }
+}
+
+impl Handle<UnshareDriveFolder> for Drive {
+    fn handle(&mut self, it: UnshareDriveFolder, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+        let entry = Scope::open(None, Role::Owner, cx)?.find(&it.path, cx)?.id;
+        let Ok(()) = self.handle(ForgetMember { entry, user: it.user }, cx);
+        Ok(())
+    }
+}
+
+impl Handle<ForgetMember> for Drive {
+    fn handle(
+        &mut self,
+        ForgetMember { entry, user }: ForgetMember,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), Never> {
+        if cx.get::<Members>(&(entry, user.0)).is_some() {
+            cx.remove::<Members>(&(entry, user.0));
+            mark_shared(entry, cx);
+            cx.send(&DriveId(user), &NoteShare { entry, owner: None });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<NoteShare> for Drive {
+    fn handle(&mut self, note: NoteShare, cx: &mut Cx<'_>) -> Result<(), Never> {
+        match note.owner {
+            Some(owner) => cx.put::<Shares>(&note.entry, &owner),
+            None => cx.remove::<Shares>(&note.entry),
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ListDriveMembers> for Drive {
+    fn answer(&self, list: ListDriveMembers, cx: &Cx<'_>) -> Result<DriveMembers, DriveError> {
+        let entry = Scope::open(None, Role::Owner, cx)?.find(&list.path, cx)?.id;
+        let members = rows_of::<Members>(entry, MEMBERS_MAX, cx).into_iter();
+        let members = members.map(|(user, it)| DriveMember { user: UserId(user), role: it.role });
+        Ok(DriveMembers { members: members.collect() })
+    }
+}
+
+impl Answer<PageShares> for Drive {
+    fn answer(&self, list: PageShares, cx: &Cx<'_>) -> Result<SharePage, Never> {
+        let rows = cx
+            .scan_back::<Shares>(&list.cursor.unwrap_or(EntryId(Id::MAX)), list.limit.items() + 1);
+        let (rows, next) = page(rows, list.limit.items());
+        Ok(SharePage {
+            shares: rows.into_iter().map(|(entry, owner)| ShareKey::of(owner, entry)).collect(),
+            next,
+        })
+    }
+}
+
+impl Answer<ReadShare> for Drive {
+    fn answer(
+        &self,
+        ReadShare { share }: ReadShare,
+        cx: &Cx<'_>,
+    ) -> Result<SharedFolder, DriveError> {
+        let Scope { root, role, .. } = Scope::open(Some(share), Role::Viewer, cx)?;
+        Ok(SharedFolder { share, owner: share.owner, name: root.entry.name, role })
+    }
+}
+
+/// Notes in an entry whether it has members or links.
+pub(super) fn mark_shared(entry: EntryId, cx: &mut Cx<'_>) {
+    let Some(mut node) = Node::get(entry, cx) else { return };
+    node.entry.is_shared =
+        rows_of::<Members>(entry, 1, cx).len() + rows_of::<Links>(entry, 1, cx).len() > 0;
+    node.save(cx);
+}
+
+/// Removes all members and links of an entry that is gone.
+pub(super) fn unshare(entry: EntryId, cx: &mut Cx<'_>) {
+    for (link, _) in rows_of::<Links>(entry, LINKS_MAX, cx) {
+        cx.remove::<Links>(&(entry, link));
+    }
+    for (user, _) in rows_of::<Members>(entry, MEMBERS_MAX, cx) {
+        cx.remove::<Members>(&(entry, user));
+        cx.send(&DriveId(UserId(user)), &NoteShare { entry, owner: None });
+    }
+}

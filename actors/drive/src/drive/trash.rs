@@ -1,0 +1,252 @@
+//! The trash: deleted files and folders for 30 days, then their removal, step by step.
+
+use base::page::{PageLimit, page};
+use entity::transaction::Order;
+use entity::{Answer, Handle, Id, Never, Table, Time, data};
+
+use crate::drive::access::Scope;
+use crate::drive::api::{
+    ChangeCursor, DriveEntry, DriveError, DrivePath, EntryId, HISTORY_KEPT, ListDriveChanges,
+    REVISIONS_MAX, RevisionId, Role, ShareKey, fold,
+};
+use crate::drive::blocks::STEP_BYTES;
+use crate::drive::guarded::Properties;
+use crate::drive::locks::Reach;
+use crate::drive::revisions::Revisions;
+use crate::drive::sharing::unshare;
+use crate::drive::state::{Cx, Drive, Entries, Names};
+use crate::drive::tree::{Node, child, children, rows_of};
+use crate::drive::writing::free_copy;
+
+/// Most entries that one command of a removal takes. Each may be a folder, which needs a wake-up.
+const STEP_ENTRIES: usize = 50;
+
+/// What was deleted, the oldest first.
+pub(super) enum Trash {}
+
+impl Table for Trash {
+    const NAME: &'static str = "trash";
+    const TAG: u8 = 7;
+    type Key = Id;
+    type Row = TrashItem;
+}
+
+/// A deleted file, or a deleted folder with all that was in it.
+#[data]
+pub struct TrashItem {
+    /// Names it in the trash.
+    pub item: Id,
+    /// The file or folder.
+    pub entry: EntryId,
+    /// Where it was.
+    pub path: DrivePath,
+    /// The size of a file, in bytes; none for a folder.
+    pub size: Option<u64>,
+    /// When it was deleted. It goes for good 30 days later.
+    pub deleted_at: Time,
+}
+
+/// Moves a file or folder into the trash of the drive's owner.
+#[data]
+pub struct DeleteDriveEntry {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// Where it is.
+    pub path: DrivePath,
+    /// Refuses unless it is a file with this revision.
+    pub base: Option<RevisionId>,
+    /// Refuses unless it is a folder in which nothing has changed since this cursor of changes.
+    pub since: Option<ChangeCursor>,
+}
+
+/// Asks for the trash, the latest first.
+#[data]
+#[derive(Copy)]
+pub struct ListDriveTrash {
+    /// The `next` of the page before.
+    pub cursor: Option<Id>,
+    /// Most items wanted.
+    #[serde(default)]
+    pub limit: PageLimit,
+}
+
+/// A page of the trash.
+#[data]
+pub struct TrashPage {
+    /// At most as many as wanted.
+    pub items: Vec<TrashItem>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<Id>,
+}
+
+/// Puts an item back where it was, or beside what is there now. Its members and links work again.
+#[data]
+#[derive(Copy)]
+pub struct RestoreDriveTrash {
+    /// Which one.
+    pub item: Id,
+}
+
+/// Deletes an item of the trash for good. A repeat changes nothing.
+#[data]
+#[derive(Copy)]
+pub struct PurgeDriveTrash {
+    /// Which one.
+    pub item: Id,
+}
+
+/// Deletes all items of the trash for good.
+#[data]
+pub struct EmptyDriveTrash {}
+
+/// Deletes a range of the trash for good, page by page.
+#[data]
+#[derive(Copy)]
+pub struct ExpireTrash {
+    /// The first item.
+    pub from: Id,
+    /// Behind the last item.
+    pub to: Id,
+}
+
+/// Removes what is in a folder that is gone, page by page.
+#[data]
+pub struct Purge {
+    /// The folder.
+    pub folder: EntryId,
+    /// The last name that is removed, at most 255 characters.
+    pub after: String,
+}
+
+impl Handle<DeleteDriveEntry> for Drive {
+    fn handle(&mut self, delete: DeleteDriveEntry, cx: &mut Cx<'_>) -> Result<(), DriveError> {
+        let DeleteDriveEntry { share, path, base, since } = delete;
+        let scope = Scope::open(share, Role::Editor, cx)?;
+        let file = scope.find_below(&path, cx)?.entry.file;
+        let has_changed = |cursor| {
+            let found = self
+                .answer(ListDriveChanges { share, path: path.clone(), cursor, limit: None }, cx);
+            !found.is_ok_and(|it| it.changes.is_empty() && !it.has_more)
+        };
+        if base.is_some_and(|it| file.map(|it| it.revision) != Some(it))
+            || since.is_some_and(has_changed)
+        {
+            return Err(DriveError::Changed);
+        }
+        self.delete(&scope, &path, &[], cx)
+    }
+}
+
+impl Drive {
+    pub(super) fn delete(
+        &mut self,
+        scope: &Scope,
+        path: &DrivePath,
+        tokens: &[Id],
+        cx: &mut Cx<'_>,
+    ) -> Result<(), DriveError> {
+        let mut node = scope.find_below(path, cx)?;
+        self.vacate(scope, path, tokens, cx)?;
+
+        let (item, path) = (cx.id(), scope.absolute(&scope.show(&node, cx).path)?);
+        let (size, deleted_at) = (node.entry.file.map(|it| it.size), cx.now());
+        node.detach(cx);
+        cx.put::<Trash>(&item, &TrashItem { item, entry: node.id, path, size, deleted_at });
+        cx.wake_at(deleted_at + HISTORY_KEPT, &PurgeDriveTrash { item });
+        Ok(())
+    }
+
+    /// Removes an entry that no folder has any more.
+    fn purge(&mut self, Node { id, entry }: &Node, cx: &mut Cx<'_>) {
+        cx.remove::<Entries>(id);
+        if entry.has_properties {
+            cx.remove::<Properties>(id);
+        }
+        if entry.is_shared {
+            unshare(*id, cx);
+        }
+        if entry.file.is_none() {
+            return cx.wake_at(cx.now(), &Purge { folder: *id, after: String::new() });
+        }
+        for (revision, file) in rows_of::<Revisions>(*id, REVISIONS_MAX, cx) {
+            cx.remove::<Revisions>(&(*id, revision));
+            self.release(file.content, cx);
+        }
+    }
+}
+
+impl Handle<RestoreDriveTrash> for Drive {
+    fn handle(&mut self, it: RestoreDriveTrash, cx: &mut Cx<'_>) -> Result<DriveEntry, DriveError> {
+        let scope = Scope::open(None, Role::Owner, cx)?;
+        let TrashItem { entry, mut path, .. } =
+            cx.get::<Trash>(&it.item).ok_or(DriveError::TrashUnknown)?;
+        let mut node = Node::get(entry, cx).expect("the trash keeps its entries");
+        let folder = scope.root.make_folders(&path.split().ok_or(DriveError::Root)?.0, cx)?.id;
+        if child(folder, &node.entry.name, cx).is_some() {
+            path = free_copy(folder, &path, |_| false, cx)?;
+        }
+        self.check_locks(&scope, &path, Reach::Name, &[], cx)?;
+
+        cx.remove::<Trash>(&it.item);
+        node.attach(folder, path.names().next_back().expect("it is not the root"), cx)?;
+        Ok(scope.show(&node, cx))
+    }
+}
+
+impl Handle<PurgeDriveTrash> for Drive {
+    fn handle(&mut self, purge: PurgeDriveTrash, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if let Some(item) = cx.get::<Trash>(&purge.item) {
+            cx.remove::<Trash>(&purge.item);
+            self.purge(&Node::get(item.entry, cx).expect("the trash keeps its entries"), cx);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<EmptyDriveTrash> for Drive {
+    fn handle(&mut self, _: EmptyDriveTrash, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let to = cx.id();
+        self.handle(ExpireTrash { from: Id::MIN, to }, cx)
+    }
+}
+
+impl Handle<ExpireTrash> for Drive {
+    fn handle(
+        &mut self,
+        ExpireTrash { from, to }: ExpireTrash,
+        cx: &mut Cx<'_>,
+    ) -> Result<(), Never> {
+        let items = cx.scan_range::<Trash>((&from, &to), Order::Up, STEP_ENTRIES + 1);
+        for (at, (item, _)) in items.into_iter().enumerate() {
+            if at == STEP_ENTRIES || cx.effects_bytes() > STEP_BYTES {
+                cx.wake_at(cx.now(), &ExpireTrash { from: item, to });
+                break;
+            }
+            self.handle(PurgeDriveTrash { item }, cx)?;
+        }
+        Ok(())
+    }
+}
+
+impl Handle<Purge> for Drive {
+    fn handle(&mut self, Purge { folder, mut after }: Purge, cx: &mut Cx<'_>) -> Result<(), Never> {
+        for (at, node) in children(folder, &after, STEP_ENTRIES + 1, cx).into_iter().enumerate() {
+            if at == STEP_ENTRIES || cx.effects_bytes() > STEP_BYTES {
+                cx.wake_at(cx.now(), &Purge { folder, after });
+                break;
+            }
+            cx.remove::<Names>(&(folder, fold(&node.entry.name)));
+            self.purge(&node, cx);
+            after = node.entry.name;
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ListDriveTrash> for Drive {
+    fn answer(&self, list: ListDriveTrash, cx: &Cx<'_>) -> Result<TrashPage, Never> {
+        let rows = cx.scan_back::<Trash>(&list.cursor.unwrap_or(Id::MAX), list.limit.items() + 1);
+        let (rows, next) = page(rows, list.limit.items());
+        Ok(TrashPage { items: rows.into_iter().map(|it| it.1).collect(), next })
+    }
+}

@@ -1,0 +1,388 @@
+//! Simulation workload: devices that edit offline, and synchronize by the rules of `roost sync`.
+//!
+//! It holds that devices come to rest and then equal the drive, that no content is lost unless a user has replaced or
+//! deleted it, that the storage knows every blob of every file (which is what the daily check asks), and that in the end it
+//! holds no other.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use base::accounts::api::UserId;
+use entity::setting::Settings;
+use entity::{Data, Id, Time};
+use files::objects::api::{
+    AreKnown, Blob, BlobForm, BlobId, HoldBlobs, KnownBlob, NewPack, PackedBlock, ReadUsage,
+    StorageId, StoredBlob,
+};
+use workload::{Call, Chance, Done, Odds, View, Workload, Wrong, holds};
+
+use crate::drive::api::{
+    AddDriveLists, BLOCK_BYTES_MIN, BlockHash, ChangeCursor, CommitDriveFiles, Committed,
+    CreateDriveFolder, DeleteDriveEntry, DriveChanges, DriveEntries, DriveEntry, DriveError,
+    DriveId, DrivePath, EmptyDriveTrash, EntryId, ListDriveChanges, ListDriveEntries,
+    LocateContent, MoveDriveEntry, NewFile, content_of,
+};
+use crate::drive::reconcile::{Action, Base, Item, Side, Step, Tree, apply, key, take};
+
+const OWNER: DriveId = DriveId(UserId(Id(31_000_000)));
+
+/// The first id of this workload.
+const IDS_FROM: u128 = 31_100_000;
+
+/// Few, so that devices collide.
+const NAMES: [&str; 4] = ["a", "A", "b", "c.txt"];
+
+/// Most plans with actions that a device makes after the last edit and the last lost answer.
+const PASSES_MAX: u32 = 60;
+
+/// The workload of the drive.
+pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    let device = |_| Device { edits: chance.magnitude(1..=40), ..Device::default() };
+    let devices = (0..3).map(device).collect();
+    Box::new(Syncing { devices, world: World::default() })
+}
+
+#[derive(Debug)]
+struct Syncing {
+    devices: Vec<Device>,
+    world: World,
+}
+
+/// What all devices share.
+#[derive(Debug, Default)]
+struct World {
+    ids: u128,
+    /// The blocks of each content.
+    blocks: BTreeMap<BlockHash, Vec<BlockHash>>,
+    /// Contents that no user has replaced or deleted.
+    precious: BTreeSet<BlockHash>,
+    passes: u32,
+}
+
+#[derive(Debug, Default)]
+struct Device {
+    /// Edits that its user has yet to make.
+    edits: u64,
+    local: Tree,
+    remote: Tree,
+    base: Base,
+    cursor: Option<ChangeCursor>,
+    /// The first is under way.
+    tasks: VecDeque<Task>,
+    /// Whether `remote` has been read since the last actions.
+    is_fresh: bool,
+    /// Plans in a row without actions.
+    idle: u32,
+}
+
+#[derive(Clone, Debug)]
+enum Task {
+    /// A page of a folder, and where the changes go on when this is the first listing.
+    List(DrivePath, Option<DrivePath>, Option<ChangeCursor>),
+    Pull(ChangeCursor),
+    /// A call whose outcome does not matter to the device.
+    Send(Call),
+    Act(Action, Call),
+}
+
+fn item(entry: DriveEntry) -> Item {
+    let (content, revision) = (entry.file.map(|it| it.content), entry.file.map(|it| it.revision));
+    Item { path: entry.path, content, id: Some(entry.entry.0), revision, ..Item::default() }
+}
+
+fn contents(tree: &Tree) -> Vec<(&str, Option<BlockHash>)> {
+    tree.values().map(|it| (it.path.as_str(), it.content)).collect()
+}
+
+impl World {
+    fn id(&mut self) -> Id {
+        self.ids += 1;
+        Id(IDS_FROM + self.ids)
+    }
+
+    /// New content. Half of all begin with the same block.
+    fn content(&mut self, chance: &mut Chance) -> BlockHash {
+        let own = BlockHash::of(&self.id().0.to_be_bytes());
+        let blocks = if chance.flips() { vec![BlockHash::of(b"common"), own] } else { vec![own] };
+        let content = content_of(&blocks).0;
+        self.blocks.insert(content, blocks);
+        self.precious.insert(content);
+        content
+    }
+
+    /// Sends the blocks of some content, as one blob or as several, and its lists.
+    fn upload(&mut self, content: BlockHash, chance: &mut Chance) -> [Task; 2] {
+        let (blocks, size) =
+            (self.blocks[&content].clone(), u32::try_from(BLOCK_BYTES_MIN).expect("small"));
+        let pack = |hashes: &[BlockHash]| {
+            let id = BlobId(self.id());
+            let blob =
+                Blob { id, size: u64::from(size) * hashes.len() as u64, form: BlobForm::Plain };
+            let blocks = hashes.iter().map(|it| PackedBlock { hash: it.0, size }).collect();
+            NewPack { stored: StoredBlob { blob, hash: BlockHash::of_list(hashes).0 }, blocks }
+        };
+        let packs = blocks.chunks(1 + chance.index(2)).map(pack).collect();
+        let lists = AddDriveLists { lists: content_of(&blocks).1 };
+        [Call::command(&StorageId(OWNER.0), &HoldBlobs { packs }), Call::command(&OWNER, &lists)]
+            .map(Task::Send)
+    }
+}
+
+impl Device {
+    /// The user writes, deletes or moves something.
+    fn edit(&mut self, world: &mut World, chance: &mut Chance) {
+        let mut folders: Vec<_> = self
+            .local
+            .values()
+            .filter(|it| it.content.is_none())
+            .map(|it| it.path.clone())
+            .collect();
+        folders.push(DrivePath::default());
+        let path = chance.pick(&folders).child(NAMES[chance.index(NAMES.len())]);
+        let (old, all) = (
+            self.local.get(&key(&path)).cloned(),
+            self.local.values().cloned().collect::<Vec<_>>(),
+        );
+        let some = (!all.is_empty()).then(|| chance.pick(&all).clone());
+        let mut dropped = Vec::new();
+        match (chance.below(8), old, some) {
+            (0, _, Some(it)) => dropped = take(&mut self.local, &key(&it.path)),
+            (1 | 2, None, Some(it)) if path.within(&it.path).is_none() => {
+                self.relocate(&it.path, &path, world);
+            }
+            (1, Some(it), _) => self.relocate(&it.path, &path, world),
+            (3, None, _) => self.put(&path, None, world),
+            (_, old, _) if old.as_ref().is_none_or(|it| it.content.is_some()) => {
+                dropped.extend(old.clone().map(|it| (String::new(), it)));
+                self.put(&old.map_or(path, |it| it.path), Some(world.content(chance)), world);
+            }
+            _ => {}
+        }
+        for content in dropped.into_iter().filter_map(|(_, it)| it.content) {
+            world.precious.remove(&content);
+        }
+    }
+
+    /// Writes a file, or creates a folder, with the folders above it.
+    fn put(&mut self, path: &DrivePath, content: Option<BlockHash>, world: &mut World) {
+        let Some((folder, _)) = path.split() else { return };
+        if !self.local.contains_key(&key(&folder)) {
+            self.put(&folder, None, world);
+        }
+        let new = Item { path: path.clone(), id: Some(world.id()), ..Item::default() };
+        self.local.entry(key(path)).or_insert(new).content = content;
+    }
+
+    fn relocate(&mut self, from: &DrivePath, to: &DrivePath, world: &mut World) {
+        let moved = take(&mut self.local, &key(from));
+        self.put(to, None, world);
+        for (_, it) in moved {
+            let path =
+                to.concat(&it.path.within(from).expect("it was below")).expect("paths are short");
+            self.local.insert(key(&path), Item { path, ..it });
+        }
+    }
+
+    fn act_locally(&mut self, Action { path, step, .. }: &Action, world: &mut World) {
+        match step {
+            Step::MakeFolder => self.put(path, None, world),
+            Step::Write => {
+                let theirs = self.remote[&key(path)].clone();
+                self.put(path, theirs.content, world);
+                self.base.agree(&theirs, self.local[&key(path)].id, theirs.id);
+            }
+            Step::Delete => {
+                take(&mut self.local, &key(path));
+                self.base.forget(path);
+            }
+            Step::Move(to) => {
+                self.relocate(path, to, world);
+                self.base.rename(path, to);
+            }
+            Step::SetAside => {
+                let mut copies =
+                    (1..).map(|it| path.conflicted(Time(0), it).expect("paths are short"));
+                let is_free = |it: &DrivePath| {
+                    !self.local.contains_key(&key(it)) && !self.remote.contains_key(&key(it))
+                };
+                self.relocate(path, &copies.find(is_free).expect("there are enough"), world);
+            }
+        }
+    }
+
+    fn plan(&mut self, world: &mut World, chance: &mut Chance) {
+        let actions = self.base.plan(&self.local, &self.remote, &BTreeSet::new());
+        self.idle = if actions.is_empty() { self.idle + 1 } else { 0 };
+        world.passes += u32::from(!actions.is_empty());
+        for action in actions {
+            let (path, share) = (action.path.clone(), None);
+            let theirs = self.remote.get(&key(&path));
+            let base = theirs.and_then(|it| it.revision);
+            let call = match &action.step {
+                _ if action.side == Side::Local => {
+                    self.act_locally(&action, world);
+                    continue;
+                }
+                Step::MakeFolder => Call::command(&OWNER, &CreateDriveFolder { share, path }),
+                Step::Write => {
+                    let content = self.local[&key(&path)].content.expect("it is a file");
+                    self.tasks.extend(world.upload(content, chance));
+                    let files = vec![NewFile { path, content, base, modified_at: None }];
+                    Call::command(&OWNER, &CommitDriveFiles { files })
+                }
+                Step::Delete => {
+                    let since = self.cursor.filter(|_| base.is_none());
+                    Call::command(&OWNER, &DeleteDriveEntry { share, path, base, since })
+                }
+                Step::Move(to) => {
+                    let entry = theirs.and_then(|it| it.id).map(EntryId);
+                    Call::command(
+                        &OWNER,
+                        &MoveDriveEntry { share, from: path, to: to.clone(), entry },
+                    )
+                }
+                Step::SetAside => unreachable!("only devices set aside"),
+            };
+            self.tasks.push_back(Task::Act(action, call));
+        }
+    }
+
+    /// Takes in the reply to a task.
+    fn learn(&mut self, task: Task, done: &Done) {
+        match task {
+            Task::List(path, _, first) => {
+                let page: DriveEntries = done.reply().expect("it is a reply");
+                self.remote.extend(page.entries.into_iter().map(|it| (key(&it.path), item(it))));
+                let first = first.or(page.changes);
+                match page.next {
+                    Some(next) => self.tasks.push_front(Task::List(path, Some(next), first)),
+                    None => self.cursor = self.cursor.or(first),
+                }
+            }
+            Task::Pull(_) => {
+                let page: DriveChanges = done.reply().expect("it is a reply");
+                for change in page.changes {
+                    self.idle = 0;
+                    apply(&mut self.remote, &change.path, change.entry.map(item), change.is_tree);
+                    self.tasks.extend(change.is_tree.then_some(Task::List(
+                        change.path,
+                        None,
+                        None,
+                    )));
+                }
+                (self.cursor, self.is_fresh) =
+                    (Some(page.next), !page.has_more && self.tasks.is_empty());
+            }
+            Task::Send(_) => {}
+            Task::Act(Action { path, step, .. }, _) => match step {
+                Step::Write => {
+                    let file = done.reply::<Committed>().expect("it is a reply").files.remove(0);
+                    let own = self.local[&key(&path)].clone();
+                    // A device that is killed here has the conflicted copy twice.
+                    if file.conflicted_name.is_none() {
+                        self.base.agree(&own, own.id, Some(file.entry.0));
+                    }
+                }
+                Step::Delete => self.base.forget(&path),
+                Step::Move(to) => self.base.rename(&path, &to),
+                Step::MakeFolder | Step::SetAside => {}
+            },
+        }
+    }
+}
+
+fn list(path: DrivePath, cursor: Option<DrivePath>, limit: Option<u16>) -> ListDriveEntries {
+    ListDriveEntries { share: None, path, is_recursive: true, cursor, limit }
+}
+
+impl Workload for Syncing {
+    fn clients(&self) -> usize {
+        self.devices.len()
+    }
+
+    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        if self.devices.iter().all(|it| it.edits == 0 && it.idle > 2) {
+            return None;
+        }
+        let (device, world) = (&mut self.devices[client], &mut self.world);
+        if device.tasks.is_empty() {
+            while device.edits > 0 && chance.hits(Odds(400_000)) {
+                device.edit(world, chance);
+                (device.edits, device.idle, world.passes) = (device.edits - 1, 0, 0);
+            }
+            if std::mem::take(&mut device.is_fresh) {
+                device.plan(world, chance);
+            }
+            if chance.hits(Odds(30_000)) {
+                device.tasks.push_back(Task::Send(Call::command(&OWNER, &EmptyDriveTrash {})));
+            }
+            device.tasks.push_back(
+                device.cursor.map_or(Task::List(DrivePath::default(), None, None), Task::Pull),
+            );
+        }
+        let limit = Some(1 + u16::try_from(chance.below(8)).expect("a few"));
+        Some(match device.tasks[0].clone() {
+            Task::List(path, cursor, _) => Call::query(&OWNER, &list(path, cursor, limit)),
+            Task::Pull(cursor) => Call::query(
+                &OWNER,
+                &ListDriveChanges { share: None, path: DrivePath::default(), cursor, limit },
+            ),
+            Task::Send(call) | Task::Act(_, call) => call,
+        })
+    }
+
+    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        let device = &mut self.devices[client];
+        let task = device.tasks.pop_front().expect("a client learns of what it did");
+        match (done, &task) {
+            (Done::Reply(_), _) => device.learn(task, done),
+            (Done::Unknown, Task::List(..) | Task::Pull(_)) => device.tasks.push_front(task),
+            (Done::Unknown, Task::Send(_) | Task::Act(..)) => self.world.passes = 0,
+            (Done::Refusal(refusal), Task::Pull(_)) => {
+                return Err(format!("{:?}", DriveError::decode(refusal)));
+            }
+            // Blocks reach the drive by a message, and that may take any time.
+            (Done::Refusal(refusal), _)
+                if DriveError::decode(refusal) == Ok(DriveError::BlocksMissing) =>
+            {
+                self.world.passes = 0;
+            }
+            (Done::Refusal(_), _) => {}
+        }
+        holds(self.world.passes < PASSES_MAX, || format!("device {client} does not come to rest"))
+    }
+
+    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        let page = view.ask(&OWNER, &list(DrivePath::default(), None, None))?;
+        let drive: Tree = page.entries.into_iter().map(|it| (key(&it.path), item(it))).collect();
+        for (at, it) in self.devices.iter().enumerate() {
+            let is_current =
+                it.cursor == page.changes && !matches!(it.tasks.front(), Some(Task::List(..)));
+            holds(!is_current || it.remote == drive, || {
+                format!("device {at} has missed a change: {it:?} {drive:?}")
+            })?;
+            let is_equal = !is_current || it.idle == 0 || contents(&it.local) == contents(&drive);
+            holds(is_equal, || format!("device {at} differs from the drive: {it:?} {drive:?}"))?;
+        }
+        let trees = self.devices.iter().map(|it| &it.local).chain([&drive]);
+        let kept: BTreeSet<_> = trees.flat_map(Tree::values).filter_map(|it| it.content).collect();
+        let lost: Vec<_> = self.world.precious.difference(&kept).collect();
+        holds(lost.is_empty(), || format!("content is lost: {lost:?}"))?;
+
+        let mut used = BTreeMap::new();
+        for content in drive.values().filter_map(|it| it.content) {
+            let pieces =
+                view.ask(&OWNER, &LocateContent { content, from: 0, to: u64::MAX })?.pieces;
+            holds(pieces.len() == self.world.blocks[&content].len(), || {
+                format!("{content} has {pieces:?}")
+            })?;
+            used.extend(pieces.into_iter().map(|it| (it.blob.id, it.blob.size)));
+        }
+        let (storage, blobs) = (StorageId(OWNER.0), used.keys().copied().collect());
+        let known = view.ask(&storage, &AreKnown { blobs })?.blobs;
+        let is_known = known.iter().all(|it| matches!(it, KnownBlob::Referenced(_)));
+        holds(is_known, || format!("the daily check would remove some of {used:?}: {known:?}"))?;
+        let held = view.ask(&storage, &ReadUsage {})?.used_bytes;
+        let is_exact = !view.is_at_rest() || held == used.values().sum::<u64>();
+        Ok(holds(is_exact, || format!("the storage holds {held} bytes for {used:?}"))?)
+    }
+}

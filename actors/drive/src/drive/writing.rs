@@ -1,0 +1,214 @@
+//! Commands that write files, create folders and move entries. The first writer wins; the next gets a conflicted copy.
+
+use entity::{Handle, Id, Time, data};
+
+use crate::drive::access::Scope;
+use crate::drive::api::{
+    BlockHash, COMMITTED_MAX, DriveEntry, DriveError, DrivePath, EntryId, RevisionId, Role,
+    ShareKey,
+};
+use crate::drive::blocks::check_batch;
+use crate::drive::locks::Reach;
+use crate::drive::state::{Cx, Drive};
+use crate::drive::tree::{Node, child};
+
+/// Most conflicted copies of one name on one day.
+const COPIES_MAX: u32 = 1_000;
+
+/// Content for a path. Missing folders are created.
+#[data]
+pub struct NewFile {
+    /// Where.
+    pub path: DrivePath,
+    /// The hash of its only block, or of its top list.
+    pub content: BlockHash,
+    /// The revision that was edited; none for a new file. If the path has another one, it stays, and the content becomes
+    /// a conflicted copy beside it.
+    pub base: Option<RevisionId>,
+    /// When the content was changed; now when not given.
+    pub modified_at: Option<Time>,
+}
+
+/// Writes files of one's own drive whose blocks and lists have been sent: all of them or none. A repeat changes nothing.
+#[data]
+pub struct CommitDriveFiles {
+    /// At most 100.
+    pub files: Vec<NewFile>,
+}
+
+/// Files that were written.
+#[data]
+pub struct Committed {
+    /// In the order of the request.
+    pub files: Vec<CommittedFile>,
+}
+
+/// A file that was written.
+#[data]
+pub struct CommittedFile {
+    /// Which one.
+    pub entry: EntryId,
+    /// Its revision with the content.
+    pub revision: RevisionId,
+    /// The name of the conflicted copy, if the content has become one.
+    pub conflicted_name: Option<String>,
+}
+
+/// Writes a file whose bytes the node has received itself. So a member never names content by its hash.
+#[data]
+pub struct PutFile {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// The file.
+    pub file: NewFile,
+}
+
+/// Creates a folder, with those above it. One that is there stays as it is.
+#[data]
+pub struct CreateDriveFolder {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// Where.
+    pub path: DrivePath,
+}
+
+/// Renames or moves a file or folder, with its revisions, members and links. Missing folders are created.
+#[data]
+pub struct MoveDriveEntry {
+    /// A shared folder, if it is not about one's own drive.
+    pub share: Option<ShareKey>,
+    /// Where it is.
+    pub from: DrivePath,
+    /// Its new path, which has to be free.
+    pub to: DrivePath,
+    /// The entry that has to be at `from`, if any is given.
+    pub entry: Option<EntryId>,
+}
+
+impl Handle<CommitDriveFiles> for Drive {
+    fn handle(
+        &mut self,
+        commit: CommitDriveFiles,
+        cx: &mut Cx<'_>,
+    ) -> Result<Committed, DriveError> {
+        check_batch(commit.files.len(), COMMITTED_MAX)?;
+        let (scope, mut files) = (Scope::open(None, Role::Owner, cx)?, Vec::new());
+        for file in &commit.files {
+            let (Node { id, entry }, is_copy) = self.write(&scope, file, cx)?;
+            let revision = entry.file.expect("a file was written").revision;
+            files.push(CommittedFile {
+                entry: id,
+                revision,
+                conflicted_name: is_copy.then_some(entry.name),
+            });
+        }
+        Ok(Committed { files })
+    }
+}
+
+impl Handle<PutFile> for Drive {
+    fn handle(&mut self, put: PutFile, cx: &mut Cx<'_>) -> Result<DriveEntry, DriveError> {
+        let scope = Scope::open(put.share, Role::Editor, cx)?;
+        let (node, _) = self.write(&scope, &put.file, cx)?;
+        Ok(scope.show(&node, cx))
+    }
+}
+
+impl Handle<CreateDriveFolder> for Drive {
+    fn handle(
+        &mut self,
+        create: CreateDriveFolder,
+        cx: &mut Cx<'_>,
+    ) -> Result<DriveEntry, DriveError> {
+        let scope = Scope::open(create.share, Role::Editor, cx)?;
+        if scope.root.find(&create.path, cx).is_none() {
+            self.check_locks(&scope, &create.path, Reach::Name, &[], cx)?;
+        }
+        let folder = scope.root.make_folders(&create.path, cx)?;
+        Ok(scope.show(&folder, cx))
+    }
+}
+
+impl Handle<MoveDriveEntry> for Drive {
+    fn handle(&mut self, it: MoveDriveEntry, cx: &mut Cx<'_>) -> Result<DriveEntry, DriveError> {
+        let scope = Scope::open(it.share, Role::Editor, cx)?;
+        if it.entry.is_some_and(|entry| scope.find(&it.from, cx).is_ok_and(|node| node.id != entry))
+        {
+            return Err(DriveError::Changed);
+        }
+        let node = self.relocate(&scope, (&it.from, &it.to), &[], cx)?;
+        Ok(scope.show(&node, cx))
+    }
+}
+
+impl Drive {
+    /// Writes a file, and says whether it has become a conflicted copy.
+    fn write(
+        &mut self,
+        scope: &Scope,
+        file: &NewFile,
+        cx: &mut Cx<'_>,
+    ) -> Result<(Node, bool), DriveError> {
+        let (above, name) = file.path.split().ok_or(DriveError::Root)?;
+        let folder = scope.root.make_folders(&above, cx)?.id;
+        let found = child(folder, name, cx);
+        let reach = if found.is_some() { Reach::Content } else { Reach::Name };
+        self.check_locks(scope, &file.path, reach, &[], cx)?;
+
+        let has_content = |it: &Node| it.entry.file.is_some_and(|it| it.content == file.content);
+        let is_base = |it: &Node| {
+            it.entry
+                .file
+                .is_some_and(|it| Some(it.revision) == file.base || probe::mutant!(LastWriterWins))
+        };
+        let other = found.filter(|it| !is_base(it) && !has_content(it));
+        let path = match &other {
+            Some(it) => free_copy(folder, &above.child(&it.entry.name), has_content, cx)?,
+            None => file.path.clone(),
+        };
+        let is_copy = other.is_some();
+        let name = path.names().next_back().expect("it is not the root");
+        Ok((self.store(scope, (folder, name), file.content, file.modified_at, cx)?, is_copy))
+    }
+
+    /// Moves an entry to a free path, or gives it another spelling of its name.
+    pub(super) fn relocate(
+        &mut self,
+        scope: &Scope,
+        (from, to): (&DrivePath, &DrivePath),
+        tokens: &[Id],
+        cx: &mut Cx<'_>,
+    ) -> Result<Node, DriveError> {
+        let mut node = scope.find_below(from, cx)?;
+        let (above, name) = to.split().ok_or(DriveError::Root)?;
+        if above.within(from).is_some() {
+            return Err(DriveError::IntoItself);
+        }
+        if scope.root.find(to, cx).is_some_and(|it| it.id != node.id) {
+            return Err(DriveError::Exists);
+        }
+        self.check_locks(scope, to, Reach::Name, tokens, cx)?;
+        self.vacate(scope, from, tokens, cx)?;
+
+        let folder = scope.root.make_folders(&above, cx)?;
+        node.detach(cx);
+        node.attach(folder.id, name, cx)?;
+        Ok(node)
+    }
+}
+
+/// The first path for a conflicted copy that is free, or has an entry that `fits`.
+pub(super) fn free_copy(
+    folder: EntryId,
+    path: &DrivePath,
+    fits: impl Fn(&Node) -> bool,
+    cx: &Cx<'_>,
+) -> Result<DrivePath, DriveError> {
+    for number in 1..=COPIES_MAX {
+        let copy = path.conflicted(cx.now(), number).or(Err(DriveError::PathSize))?;
+        if copy.split().and_then(|(_, name)| child(folder, name, cx)).is_none_or(|it| fits(&it)) {
+            return Ok(copy);
+        }
+    }
+    Err(DriveError::Exists)
+}

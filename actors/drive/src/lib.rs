@@ -1,0 +1,3 @@
+//! The drive: folders, files in blocks, revisions, trash and sharing, and the rules by which devices synchronize.
+
+pub mod drive;

@@ -1,0 +1,78 @@
+//! What an operation needs from the edge, and what it gets.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::registry::Outcome;
+use crate::{Address, Id};
+
+/// A request to one entity, encoded.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct Request {
+    /// To whom.
+    pub to: Address,
+    /// Tag of the command or query.
+    pub tag: u16,
+    /// The encoded command or query.
+    pub body: Bytes,
+}
+
+/// What an operation needs next.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Step {
+    /// Answers to queries, in this order.
+    Ask(Vec<Request>),
+    /// Answers to queries, each at most a second old.
+    AskRecent(Vec<Request>),
+    /// Answers to queries, as far as there are some soon.
+    AskReachable(Vec<Request>),
+    /// The answer of a view of the node, such as the search index: its name, and the encoded question.
+    AskView(&'static str, Bytes),
+    /// The outcome of a command.
+    Call(Request),
+    /// A salted hash of a password.
+    HashPassword(String),
+    /// Whether a password has a hash. Takes as long when there is none.
+    VerifyPassword {
+        /// What the caller gave.
+        password: String,
+        /// What is stored.
+        hash: Option<String>,
+    },
+    /// 32 bytes that cannot be guessed.
+    Secret,
+    /// An id that a repeat of the request gets again.
+    Request,
+    /// The signature of a text.
+    Sign(String),
+    /// Some time to pass.
+    Pause(Duration),
+}
+
+/// What became of a [`Step`].
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub enum Done {
+    /// Of [`Step::Ask`] and [`Step::AskRecent`].
+    Answers(Vec<Outcome>),
+    /// Of [`Step::AskReachable`].
+    Reached(Vec<Option<Outcome>>),
+    /// Of [`Step::AskView`]; none if the view has not answered.
+    Viewed(Option<Bytes>),
+    /// Of [`Step::Call`].
+    Outcome(Outcome),
+    /// Of [`Step::HashPassword`].
+    Hash(String),
+    /// Of [`Step::VerifyPassword`].
+    Verified(bool),
+    /// Of [`Step::Secret`].
+    Secret([u8; 32]),
+    /// Of [`Step::Request`].
+    Request(Id),
+    /// Of [`Step::Sign`].
+    Signature(String),
+    /// Of [`Step::Pause`].
+    Paused,
+    /// Of any step, during an upgrade: a node of the previous release does not know its query or command.
+    Unsupported,
+}
