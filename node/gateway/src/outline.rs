@@ -67,6 +67,14 @@ impl Outline {
         self
     }
 
+    /// Answers with a status, and with JSON of a schema.
+    pub fn reply_json(mut self, status: u16, about: &str, schema: &Value) -> Self {
+        let content = json!({ "application/json": { "schema": schema } });
+        self.0["responses"][status.to_string()] =
+            json!({ "description": about, "content": content });
+        self
+    }
+
     /// Answers with headers, each with what it says.
     pub fn reply_headers(mut self, status: u16, headers: &[(&str, &str)]) -> Self {
         for (name, about) in headers {

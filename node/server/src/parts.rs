@@ -15,6 +15,7 @@ pub const PARTS: &[PartType] = &[
     PartType::of::<sqs::Sqs>(),
     PartType::of::<redis_port::RedisPort>(),
     PartType::of::<uploads::Uploads>(),
+    PartType::of::<drive_part::Drives>(),
     PartType::of::<streaming::Streaming>(),
     PartType::of::<search_part::Search>(),
     PartType::of::<backfill::Backfill>(),

@@ -20,7 +20,7 @@ use crate::rig::{Rig, ask, folder, quick};
 const MONTH: Duration = Duration::from_hours(30 * 24);
 
 /// All files below a folder.
-fn files_in(folder: &Path) -> Vec<PathBuf> {
+pub(crate) fn files_in(folder: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(folder).into_iter().flatten();
     let paths = entries.map(|it| it.expect("the folder is ours").path());
     paths.flat_map(|it| if it.is_dir() { files_in(&it) } else { vec![it] }).collect()
@@ -35,13 +35,13 @@ fn blobs(folder: &Path) -> Vec<BlobId> {
 }
 
 /// Makes a file many years old.
-fn age(file: &Path) {
+pub(crate) fn age(file: &Path) {
     let file = File::options().write(true).open(file).expect("it is there");
     file.set_modified(SystemTime::UNIX_EPOCH + MONTH).expect("the file is ours");
 }
 
 /// Runs a job of the node, and waits until something is so.
-async fn run(rig: &Rig, queue: &str, is_done: impl AsyncFn() -> bool) {
+pub(crate) async fn run(rig: &Rig, queue: &str, is_done: impl AsyncFn() -> bool) {
     let line = format!("POST /v1/operator/queues/{queue}/jobs");
     let job = ask(&line).token(&rig.operator).json(json!({ "payload": "" }).to_string());
     let enqueued = rig.send(job).await;

@@ -32,15 +32,18 @@ fn upload(file: &Value) -> Value {
     responses["201"] = json!({ "description": "Done.", "content": { "application/json": file } });
     let name =
         json!({ "type": "string", "minLength": 1, "maxLength": NAME_CHARS_MAX, "default": NAME });
+    let path = json!({ "type": "string", "description": "Where it goes in the drive." });
+    let path = json!({ "name": "path", "in": "query", "required": false, "schema": path });
     let summary = "Uploads a file of any type.";
     json!({
         "operationId": UPLOAD.name,
         "summary": summary,
         "description": format!("{summary}\n\nThe body is the file, 1 to {FILE_BYTES_MAX} bytes, and `Content-Type` its \
-            media type. For uploads that can be resumed, `/files/tus` speaks tus 1.0."),
+            media type. For uploads that can be resumed, `/files/tus` speaks tus 1.0. With `path` in place of `name` it \
+            does what `PUT /v1/drive/content` does, and answers as that."),
         "tags": [TAG],
         "security": security(Access::Account),
-        "parameters": [{ "name": "name", "in": "query", "required": false, "schema": name }, idempotency_key()],
+        "parameters": [{ "name": "name", "in": "query", "required": false, "schema": name }, path, idempotency_key()],
         "requestBody": { "required": true, "content": binary("application/octet-stream") },
         "responses": responses,
     })

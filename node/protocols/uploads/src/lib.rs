@@ -23,5 +23,5 @@ pub use object_bytes::{ObjectBytes, ascii};
 pub use original::read;
 pub use part::Uploads;
 pub(crate) use part::{Files, Uploader};
-pub use show::{CACHE_TAG, FOR_EVER};
-pub(crate) use upload::pieces;
+pub use show::{CACHE_TAG, FOR_EVER, disposition};
+pub use upload::pieces;

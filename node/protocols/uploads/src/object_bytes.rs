@@ -38,11 +38,21 @@ enum Wanted {
 }
 
 impl ObjectBytes {
+    /// Bytes that `read` yields by range. `tag` is their `ETag` without its quotation marks.
+    pub fn new(
+        size: u64,
+        tag: String,
+        read: impl FnOnce(Range<u64>) -> ByteStream + Send + 'static,
+        described: HeaderMap,
+    ) -> Self {
+        Self { size, tag, read: Box::new(read), described }
+    }
+
     /// A range of the bytes of an object.
     pub fn of(storage: FileStorage, found: Found, range: Range<u64>, described: HeaderMap) -> Self {
         let (from, tag) = (range.start, found.version());
         let read = move |it: Range<u64>| storage.read(&found, from + it.start..from + it.end);
-        Self { size: range.end - from, tag, read: Box::new(read), described }
+        Self::new(range.end - from, tag, read, described)
     }
 
     /// Bytes that were made for a request.
@@ -52,7 +62,7 @@ impl ObjectBytes {
         let read = move |it: Range<u64>| {
             stream::iter([Ok(bytes.slice(place(it.start)..place(it.end)))]).boxed()
         };
-        Self { size, tag, read: Box::new(read), described }
+        Self::new(size, tag, read, described)
     }
 
     /// The response to a request of this trace with these headers.

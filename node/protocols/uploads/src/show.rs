@@ -252,7 +252,7 @@ fn description(located: &Located) -> HeaderMap {
 }
 
 /// How a browser shows a file, and under which name it saves it. Source: RFC 6266, RFC 8187.
-fn disposition(how: &str, name: &str) -> String {
+pub fn disposition(how: &str, name: &str) -> String {
     let mut text = format!("{how}; filename*=UTF-8''");
     for byte in name.bytes() {
         if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {

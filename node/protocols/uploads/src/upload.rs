@@ -68,7 +68,7 @@ async fn attempt(
     }
 
     let mut digest = Context::new(&SHA256);
-    let mut body = pieces(body).inspect_ok(|piece| {
+    let mut body = pieces(body, FILE_BYTES_MAX).inspect_ok(|piece| {
         if key.is_some() {
             digest.update(piece);
         }
@@ -128,14 +128,14 @@ fn length(headers: &HeaderMap) -> Option<u64> {
     headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
 
-/// The pieces of a body. It fails if it pauses for too long, and with the first byte that is too much.
-pub(crate) fn pieces(body: Body) -> BoxStream<'static, io::Result<Bytes>> {
-    let next = async |(mut body, taken): (BodyDataStream, u64)| {
+/// The pieces of a body. It fails if it pauses for too long, and with the first byte above `bytes_max`.
+pub fn pieces(body: Body, bytes_max: u64) -> BoxStream<'static, io::Result<Bytes>> {
+    let next = move |(mut body, taken): (BodyDataStream, u64)| async move {
         let late = |_| io::Error::new(io::ErrorKind::TimedOut, "the body pauses for too long");
         let piece = timeout(PAUSE_MAX, body.next()).await.map_err(late)?;
         let Some(piece) = piece.transpose().map_err(io::Error::other)? else { return Ok(None) };
         let taken = taken + piece.len() as u64;
-        if taken > FILE_BYTES_MAX {
+        if taken > bytes_max {
             return Err(io::Error::new(io::ErrorKind::FileTooLarge, "the body is too long"));
         }
         Ok(Some((piece, (body, taken))))

@@ -43,6 +43,8 @@ const RULES: &[(Rule, &[&str])] = &[
     (Rule::Own, &["/v1/public/posts", "/v1/tags/{tag}/posts", "/v1/trends/*"]),
     // Each hit passes the rule of its kind, as the module `search` tests.
     (Rule::Own, &["/v1/search", "/v1/suggestions"]),
+    // A request with `share` passes the rule of the drive, as the module `drive` tests.
+    (Rule::Own, &["/files/download", "/files/list_revisions", "/v1/drive/*"]),
     (Rule::Staff, &["/metrics", "/v1/moderation/*", "/v1/operator/*"]),
     // Keys, leases and watches also answer to an access key of the store, as the module `stores` tests.
     (Rule::Staff, &["/v1/stores*"]),

@@ -65,7 +65,7 @@ pub(super) async fn append_checked(
     let (algorithm, sum) =
         stated.ok_or_else(|| HEADER.because("The header upload-checksum is malformed."))?;
     let mut digest = Context::new(algorithm);
-    let mut body = pieces(body);
+    let mut body = pieces(body, FILE_BYTES_MAX);
     let stored = objects.receive_blob(owner, &mut body, &mut |piece| digest.update(piece)).await?;
     if digest.finish().as_ref() != sum {
         objects.discard(owner, stored, None).await;

@@ -1,0 +1,70 @@
+//! `GET /v1/drive/changes`, which waits for changes if the client wants to.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::response::Response;
+use axum::routing::MethodFilter;
+use cluster::stream::StreamId;
+use drive::drive::api::{ChangeLog, DriveChanges, Drives, ListDriveChanges};
+use entity::{Address, Key, Kind, Problem, Stream};
+use gateway::adapter::{Adapter, AdapterRequest};
+use gateway::middleware::Waited;
+use gateway::problem::INVALID_INPUT;
+use runtime::follow::Event;
+use tokio::time::{Instant, sleep_until};
+
+use crate::parameters::Parameters;
+use crate::part::Stores;
+use crate::session::{Session, json};
+
+pub(crate) const POLL: Adapter =
+    Adapter { name: "ListDriveChanges", method: MethodFilter::GET, path: "/v1/drive/changes" };
+
+/// Longest wait, in seconds: below the minute after which proxies give up.
+pub(crate) const WAIT_SECONDS_MAX: u64 = 50;
+
+pub(crate) async fn poll(
+    stores: Arc<Stores>,
+    request: AdapterRequest,
+    _: Body,
+) -> Result<Response, Problem> {
+    let given = Parameters::of(&request, &["cursor", "limit", "path", "share", "wait_seconds"])?;
+    let (share, path) = (given.get("share")?, given.get("path")?.unwrap_or_default());
+    let mut list =
+        ListDriveChanges { share, path, cursor: given.need("cursor")?, limit: given.get("limit")? };
+    let wait = given.get("wait_seconds")?.unwrap_or(0);
+    if wait > WAIT_SECONDS_MAX {
+        return Err(INVALID_INPUT.because(format!("Wait for at most {WAIT_SECONDS_MAX} seconds.")));
+    }
+    let session = Session::enter(&stores, &request, share).await?;
+    let mut found = session.ask(&list).await?;
+    let is_news = |it: &DriveChanges| it.has_more || !it.changes.is_empty();
+    if wait == 0 || is_news(&found) {
+        return Ok(json(&found));
+    }
+
+    // The first event says where the stream is, so nothing falls between the question above and the next.
+    let entity = Address { kind: Drives::TAG, key: session.drive.to_bytes() };
+    let events =
+        request.gateway.client.follower().read(&StreamId { entity, stream: ChangeLog::TAG });
+    let (mut events, began) = (events.map_err(|it| it.problem())?, Instant::now());
+    while !is_news(&found) {
+        tokio::select! {
+            event = events.recv() => match event {
+                Some(Event::Silence) => continue,
+                Some(Event::Begin(_) | Event::Item(..) | Event::Gap(_)) => while events.try_recv().is_ok() {},
+                None => break,
+            },
+            () = sleep_until(began + Duration::from_secs(wait)) => break,
+            () = request.connection.ended() => break,
+        }
+        session.pass.authenticate_anew(&request.head.headers).await?;
+        list.cursor = found.next;
+        found = session.ask(&list).await?;
+    }
+    let mut response = json(&found);
+    response.extensions_mut().insert(Waited(began.elapsed()));
+    Ok(response)
+}

@@ -1,0 +1,87 @@
+//! Whole files: uploads that the node cuts into blocks, and downloads.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, Method, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::MethodFilter;
+use drive::drive::api::{DriveError, DrivePath, FindRevision, Inspect, NewFile, PutFile, Role};
+use entity::{Problem, Refusal};
+use gateway::adapter::{Adapter, AdapterRequest};
+use gateway::problem::INVALID_INPUT;
+use gateway::query::parameters;
+
+use crate::parameters::Parameters;
+use crate::part::Stores;
+use crate::session::{Session, json};
+
+pub(crate) const UPLOAD: Adapter =
+    Adapter { name: "UploadDriveFile", method: MethodFilter::PUT, path: "/v1/drive/content" };
+
+pub(crate) const DOWNLOAD: Adapter =
+    Adapter { name: "DownloadDriveFile", method: MethodFilter::GET, path: "/v1/drive/content" };
+
+pub(crate) const DOWNLOAD_FILE: Adapter =
+    Adapter { name: "DownloadFile", method: MethodFilter::GET, path: "/files/download" };
+
+/// Whether it is `POST /files/upload` with a path. Without one it uploads a file for posts and messages.
+pub(crate) fn is_upload_to_path(head: &Parts) -> bool {
+    head.method == Method::POST
+        && head.uri.path() == "/files/upload"
+        && parameters(head.uri.query().unwrap_or_default()).is_ok_and(|it| it.contains_key("path"))
+}
+
+pub(crate) async fn upload(
+    stores: Arc<Stores>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    let (given, headers) = (
+        Parameters::of(&request, &["base", "modified_at", "path", "share"])?,
+        &request.head.headers,
+    );
+    let (share, path): (_, DrivePath) = (given.get("share")?, given.need("path")?);
+    let (base, modified_at) = (given.get("base")?, given.get("modified_at")?);
+    let session = Session::enter(&stores, &request, share).await?;
+    check_whole(headers)?;
+    if headers.contains_key(header::IF_MATCH) || headers.contains_key(header::IF_NONE_MATCH) {
+        return Err(
+            INVALID_INPUT.because("Name the revision that was edited in the parameter `base`.")
+        );
+    }
+    if session.ask(&Inspect { share, path: path.clone() }).await?.role < Role::Editor {
+        return Err(DriveError::Role.problem());
+    }
+
+    let (content, _) = session.receive(body).await?;
+    session.pass.authenticate_anew(headers).await?;
+    let entry = session
+        .call(&PutFile { share, file: NewFile { path, content, base, modified_at } })
+        .await?;
+    Ok((StatusCode::CREATED, json(&entry)).into_response())
+}
+
+pub(crate) async fn download(
+    stores: Arc<Stores>,
+    request: AdapterRequest,
+    _: Body,
+) -> Result<Response, Problem> {
+    let given = Parameters::of(&request, &["path", "revision", "share"])?;
+    let (share, path, revision) =
+        (given.get("share")?, given.get("path")?.unwrap_or_default(), given.get("revision")?);
+    let session = Session::enter(&stores, &request, share).await?;
+    let entry = session.ask(&FindRevision { share, path, revision }).await?;
+    session.download(&entry, &request.head.headers).await
+}
+
+/// Refuses a body that is a part of a file, or encoded.
+pub(crate) fn check_whole(headers: &HeaderMap) -> Result<(), Problem> {
+    let is_encoded = headers.get(header::CONTENT_ENCODING).is_some_and(|it| it != "identity");
+    if is_encoded || headers.contains_key(header::CONTENT_RANGE) {
+        return Err(crate::webdav::BAD_REQUEST
+            .because("Send the whole file, without Content-Range or Content-Encoding."));
+    }
+    Ok(())
+}

@@ -1,0 +1,85 @@
+//! The adapters in the `OpenAPI` document. `WebDAV` has methods that it cannot describe.
+
+use blobs::client::{CONTENT_INCOMPLETE, STORE_FAILED, STORE_NOT_SHARED};
+use drive::drive::api::{BLOCK_BYTES_MAX, DriveChanges, DriveEntry, DriveError, HASHES_MAX};
+use entity::{Method, Refusal};
+use files::objects::api::StoreError;
+use gateway::adapter::Adapter;
+use gateway::openapi::Description;
+use gateway::outline::Outline;
+use gateway::problem::{RANGE_NOT_SATISFIABLE, UNAUTHENTICATED};
+
+use crate::blocks::{BODY_BYTES_MAX, FETCH, RANGES_MAX, SEND};
+use crate::changes::{POLL, WAIT_SECONDS_MAX};
+use crate::content::{DOWNLOAD, DOWNLOAD_FILE, UPLOAD};
+use crate::reading::{SCAN_FAILED, UNSAFE};
+use crate::webdav::BAD_REQUEST;
+
+const BYTES: &[&str] = &["application/octet-stream"];
+
+const SHARE: &str = "A shared folder or link, if it is not about one's own drive.";
+
+pub(crate) fn describe(description: &mut Description) {
+    let text = "Uploads a file to a path, and creates missing folders.\n\nIf the path has other content than the revision \
+        `base`, that stays, and the upload becomes a conflicted copy beside it. A repeat changes nothing.";
+    outline(UPLOAD, Method::Put, text)
+        .secured("account")
+        .required("query", "path", "Where.")
+        .optional("query", "base", "The revision that was edited; none for a new file.")
+        .optional("query", "modified_at", "When the content was changed.")
+        .optional("query", "share", SHARE)
+        .body(BYTES)
+        .reply_json(201, "The file, or its conflicted copy.", &description.schema::<DriveEntry>())
+        .add(description, "put", UPLOAD.path);
+    for at in [DOWNLOAD, DOWNLOAD_FILE] {
+        outline(
+            at,
+            Method::Get,
+            "Downloads a file of a drive.\n\n`Range` and `If-None-Match` work.",
+        )
+        .optional("query", "path", "The file; none for a link to a file.")
+        .optional("query", "revision", "An earlier revision.")
+        .optional("query", "share", SHARE)
+        .reply(200, "All of it.", &["*/*"])
+        .reply(206, "A range of it.", &["*/*"])
+        .reply(304, "It is as the client has it.", &[])
+        .add(description, "get", at.path);
+    }
+    let text = format!(
+        "Sends blocks for a later commit.\n\nAt most {HASHES_MAX} blocks of 1 to {BLOCK_BYTES_MAX} bytes and {BODY_BYTES_MAX} \
+        bytes in all, each behind its length as 4 bytes, big-endian."
+    );
+    let send = outline(SEND, Method::Post, &text).secured("account").body(BYTES);
+    send.reply(204, "Done.", &[]).add(description, "post", SEND.path);
+    let text = format!(
+        "Downloads ranges of contents of one's own drive, one behind the other.\n\nThe body is `{{\"ranges\": [{{\"content\": \
+        HASH, \"from\": 0, \"to\": 10}}]}}`, with at most {RANGES_MAX} ranges of at most {BLOCK_BYTES_MAX} bytes."
+    );
+    let fetch = outline(FETCH, Method::Post, &text).secured("account").body(&["application/json"]);
+    fetch.reply(200, "The bytes.", BYTES).add(description, "post", FETCH.path);
+    outline(
+        POLL,
+        Method::Get,
+        "Asks what has changed below a folder, and waits for changes if wanted.",
+    )
+    .secured("account")
+    .required("query", "cursor", "The `changes` of a listing, or the `next` of the changes before.")
+    .optional("query", "limit", "Most changes wanted: 1 to 1,000.")
+    .optional("query", "path", "The folder; the root when not given.")
+    .optional("query", "share", SHARE)
+    .optional(
+        "query",
+        "wait_seconds",
+        &format!("How long to wait while there are none: 0 to {WAIT_SECONDS_MAX}."),
+    )
+    .reply_json(200, "The changes.", &description.schema::<DriveChanges>())
+    .add(description, "get", POLL.path);
+}
+
+fn outline(at: Adapter, like: Method, text: &str) -> Outline {
+    let quota = StoreError::Quota { quota_mib: 0 }.problem().class;
+    let stores = [CONTENT_INCOMPLETE, SCAN_FAILED, STORE_FAILED, STORE_NOT_SHARED, UNSAFE, quota];
+    let requests = [BAD_REQUEST, RANGE_NOT_SATISFIABLE, UNAUTHENTICATED];
+    Outline::new(at.name, "drive", text)
+        .problems(like, &[&stores[..], &requests, DriveError::PROBLEMS].concat())
+}

@@ -1,0 +1,21 @@
+//! The drive beside its routes: bytes, long polls and `WebDAV`.
+//!
+//! - `part`: the adapters, and what they share
+//! - `session`: a caller who was let in, with the drive or share that the request is about
+//! - `storing`: bytes become blocks in blobs; `reading`: content becomes a response, after the virus scan
+//! - `content`, `blocks`, `changes`: the adapters under `/v1/drive` and `/files`
+//! - `parameters`: their query strings; `description`: they in the `OpenAPI` document
+//! - `webdav`: `/dav/` and `/dav-shared/`
+
+mod blocks;
+mod changes;
+mod content;
+mod description;
+mod parameters;
+mod part;
+mod reading;
+mod session;
+mod storing;
+mod webdav;
+
+pub use part::Drives;

@@ -1,0 +1,40 @@
+//! The part: its adapters, and what they share.
+
+use std::sync::Arc;
+
+use blobs::ObjectClient;
+use clamd::Clamd;
+use config::{Config, SettingError};
+use gateway::part::{Mount, OpenError, Part};
+
+use crate::{blocks, changes, content, description, webdav};
+
+/// Bytes and changes of drives. It needs the [`ObjectClient`], and uses the [`Clamd`] if there is one.
+#[derive(Debug)]
+pub struct Drives;
+
+/// What its requests share.
+pub(crate) struct Stores {
+    pub(crate) objects: ObjectClient,
+    pub(crate) scanner: Option<Clamd>,
+}
+
+impl Part for Drives {
+    fn read(_: &Config) -> Result<Self, SettingError> {
+        Ok(Self)
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let stores = Arc::new(Stores { objects: node.need(), scanner: node.find() });
+        node.adapter(content::DOWNLOAD, &stores, content::download);
+        node.adapter(content::DOWNLOAD_FILE, &stores, content::download);
+        node.adapter(content::UPLOAD, &stores, content::upload);
+        node.claim(content::UPLOAD.name, content::is_upload_to_path, &stores, content::upload);
+        node.adapter(blocks::SEND, &stores, blocks::receive);
+        node.adapter(blocks::FETCH, &stores, blocks::send);
+        node.adapter(changes::POLL, &stores, changes::poll);
+        node.claim("WebDav", webdav::is_webdav, &stores, webdav::serve);
+        description::describe(&mut node.description);
+        Ok(())
+    }
+}

@@ -1,0 +1,156 @@
+//! Reading: content as a stream or as a response. No byte leaves before the virus scanner has seen the content.
+
+use std::io;
+use std::ops::Range;
+use std::sync::Arc;
+
+use axum::http::{HeaderMap, HeaderValue, header};
+use axum::response::Response;
+use blobs::ByteStream;
+use bytes::Bytes;
+use clamd::Verdict;
+use drive::drive::api::{
+    BlockHash, DriveEntry, LocateContent, NoteScanned, Piece, Revision, ScanVerdict,
+};
+use entity::{Problem, ProblemClass, Time};
+use futures::{Stream, StreamExt, TryStreamExt, stream};
+use gateway::middleware::SANDBOX;
+use uploads::{ObjectBytes, ascii, disposition};
+
+use crate::session::Session;
+
+/// The virus scanner has found something, or cannot take a file that a link would hand to anyone.
+pub(crate) const UNSAFE: ProblemClass = ProblemClass { status: 403, code: "drive_file_unsafe" };
+
+/// The virus scanner does not answer.
+pub(crate) const SCAN_FAILED: ProblemClass =
+    ProblemClass { status: 503, code: "drive_scan_failed" };
+
+/// Pieces of a download that are read at once. Each is a block or a blob of small ones.
+const READS_AHEAD: usize = 3;
+
+/// What is no type that browsers show without running anything.
+const BYTES: &str = "application/octet-stream";
+
+/// Media types by extension.
+const TYPES: [(&str, &str); 12] = [
+    ("avif", "image/avif"),
+    ("flac", "audio/flac"),
+    ("gif", "image/gif"),
+    ("jpeg jpg", "image/jpeg"),
+    ("m4a", "audio/mp4"),
+    ("m4v mov mp4", "video/mp4"),
+    ("md txt", "text/plain; charset=utf-8"),
+    ("mp3", "audio/mpeg"),
+    ("oga ogg opus", "audio/ogg"),
+    ("png", "image/png"),
+    ("webm", "video/webm"),
+    ("webp", "image/webp"),
+];
+
+impl Session {
+    /// The response with a file, for a request with these headers.
+    pub(crate) async fn download(
+        self: &Arc<Self>,
+        entry: &DriveEntry,
+        asked: &HeaderMap,
+    ) -> Result<Response, Problem> {
+        let Revision { revision, content, size, modified_at, .. } =
+            entry.file.expect("it is a file");
+        if self.scanner.is_some() {
+            let verdict = self.ask(&LocateContent { content, from: 0, to: 0 }).await?.verdict;
+            self.check_scanned(content, size, verdict).await?;
+        }
+        let media_type = media_type(&entry.name);
+        let how = if media_type == BYTES { "attachment" } else { "inline" };
+        let described = HeaderMap::from_iter([
+            (header::CACHE_CONTROL, HeaderValue::from_static("private, no-cache")),
+            (header::CONTENT_DISPOSITION, ascii(&disposition(how, &entry.name))),
+            (header::CONTENT_SECURITY_POLICY, SANDBOX),
+            (header::CONTENT_TYPE, HeaderValue::from_static(media_type)),
+            (header::LAST_MODIFIED, ascii(&http_date(modified_at))),
+        ]);
+        let session = Arc::clone(self);
+        let read = move |range| session.read(content, range);
+        ObjectBytes::new(size, revision.to_string(), read, described)
+            .respond(asked, self.pass.trace())
+            .await
+    }
+
+    /// Refuses content that is not safe to hand out. Content is scanned before its first download.
+    pub(crate) async fn check_scanned(
+        self: &Arc<Self>,
+        content: BlockHash,
+        size: u64,
+        mut verdict: Option<ScanVerdict>,
+    ) -> Result<(), Problem> {
+        let Some(scanner) = &self.scanner else { return Ok(()) };
+        if verdict.is_none() {
+            let failed = |error| {
+                SCAN_FAILED.because(format!("The file cannot be scanned now: {error}. Try again."))
+            };
+            let found = match scanner.scan(self.read(content, 0..size)).await.map_err(failed)? {
+                Verdict::Clean => ScanVerdict::Clean,
+                Verdict::Infected(_) => ScanVerdict::Infected,
+                Verdict::TooLarge => ScanVerdict::TooLarge,
+            };
+            self.call(&NoteScanned { content, verdict: found }).await?;
+            verdict = Some(found);
+        }
+        match verdict {
+            Some(ScanVerdict::Infected) => Err(UNSAFE.because("The file has a virus.")),
+            Some(ScanVerdict::TooLarge) if self.share.is_some_and(|it| it.link.is_some()) => {
+                Err(UNSAFE.because(
+                    "The file is too large for the virus scanner, so links do not hand it out.",
+                ))
+            }
+            Some(ScanVerdict::Clean | ScanVerdict::TooLarge) | None => Ok(()),
+        }
+    }
+
+    /// Reads a range of some content. It begins with the first poll.
+    fn read(self: &Arc<Self>, content: BlockHash, range: Range<u64>) -> ByteStream {
+        let pages = stream::try_unfold(
+            (Arc::clone(self), range.start),
+            move |(session, from)| async move {
+                if from >= range.end {
+                    return Ok(None);
+                }
+                let located = session.ask(&LocateContent { content, from, to: range.end }).await;
+                let pieces = located.map_err(|it| io::Error::other(it.detail))?.pieces;
+                let next = from + pieces.iter().map(|it| it.to - it.from).sum::<u64>();
+                io::Result::Ok(Some((stream::iter(pieces).map(Ok), (session, next))))
+            },
+        );
+        self.read_pieces(pages.try_flatten())
+    }
+
+    pub(crate) fn read_pieces(
+        self: &Arc<Self>,
+        pieces: impl Stream<Item = io::Result<Piece>> + Send + 'static,
+    ) -> ByteStream {
+        let session = Arc::clone(self);
+        let read = move |it: Piece| {
+            session
+                .objects
+                .read_blob(session.storage(), it.blob, it.from..it.to)
+                .try_collect::<Vec<Bytes>>()
+        };
+        pieces
+            .map_ok(read)
+            .try_buffered(READS_AHEAD)
+            .map_ok(|it| stream::iter(it).map(Ok))
+            .try_flatten()
+            .boxed()
+    }
+}
+
+pub(crate) fn media_type(name: &str) -> &'static str {
+    let extension = name.rsplit_once('.').unwrap_or_default().1;
+    let fits = |all: &str| all.split(' ').any(|it| it.eq_ignore_ascii_case(extension));
+    TYPES.iter().find(|it| fits(it.0)).map_or(BYTES, |it| it.1)
+}
+
+pub(crate) fn http_date(at: Time) -> String {
+    httpdate::fmt_http_date(std::time::UNIX_EPOCH + at.min(Time::MAX).since(Time(0)))
+}

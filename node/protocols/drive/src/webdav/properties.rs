@@ -1,0 +1,278 @@
+//! `PROPFIND` and `PROPPATCH`.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::StatusCode;
+use axum::response::Response;
+use drive::drive::api::{
+    Change, DESCRIBED_MAX, DriveEntry, DrivePath, ListDriveEntries, Lock, Property, ReadProperties,
+};
+use entity::{Problem, Time};
+use files::objects::api::{ReadUsage, Usage};
+use futures::{Stream, stream};
+use roxmltree::Node;
+
+use super::locks::{SUPPORTED, discovery};
+use super::report::{REPORTS, sync_token};
+use super::request::{BAD_REQUEST, Dav, href};
+use super::xml::{self, DAV, Name, about, escape, propstat};
+use crate::reading::{http_date, media_type};
+use crate::session::Session;
+
+/// The properties that the server computes, and that `allprop` has.
+const LIVE: [&str; 9] = [
+    "creationdate",
+    "displayname",
+    "getcontentlength",
+    "getcontenttype",
+    "getetag",
+    "getlastmodified",
+    "lockdiscovery",
+    "resourcetype",
+    "supportedlock",
+];
+
+/// Those that it computes when they are named.
+const NAMED: [&str; 4] =
+    ["quota-available-bytes", "quota-used-bytes", "supported-report-set", "sync-token"];
+
+/// The properties that a request wants.
+#[derive(Debug)]
+pub(super) enum Wanted {
+    All,
+    Names,
+    These(Vec<Name>),
+}
+
+/// Writes what a request wants to know of entries.
+pub(super) struct Describer {
+    session: Arc<Session>,
+    wanted: Wanted,
+    locks: Vec<Lock>,
+    now: Time,
+    usage: Option<Usage>,
+    token: Option<String>,
+}
+
+impl Dav {
+    pub(super) async fn find_properties(self, body: Body) -> Result<Response, Problem> {
+        let body = self.request.read(body).await?;
+        let wanted = if body.is_empty() {
+            Wanted::All
+        } else {
+            wanted(xml::parse(&body, "propfind")?.root_element())?
+        };
+        let (entry, depth) = (self.entry()?.clone(), self.depth(&["infinity", "0", "1"])?);
+        if entry.file.is_none() && depth == "infinity" {
+            return Ok(xml::document(StatusCode::FORBIDDEN, "error", "<D:propfind-finite-depth/>"));
+        }
+        let describer = self.describer(wanted).await?;
+        let own = describer.describe(std::slice::from_ref(&entry)).await?;
+        if entry.file.is_some() || depth == "0" {
+            return Ok(xml::document(StatusCode::MULTI_STATUS, "multistatus", &own));
+        }
+        xml::multistatus(describer.pages(self.listing(false), own, false)).await
+    }
+
+    pub(super) async fn patch_properties(self, body: Body) -> Result<Response, Problem> {
+        let (body, entry) = (self.request.read(body).await?, self.entry()?);
+        let changes = changes(xml::parse(&body, "propertyupdate")?.root_element())?;
+        let is_live = |it: &&Property| {
+            it.namespace == DAV && is_computed(&it.name) && it.name != "displayname"
+        };
+        let names = |all: Vec<&Property>| -> String {
+            let name = |it: &Property| {
+                Name { namespace: it.namespace.clone(), local: it.name.clone() }.element()
+            };
+            all.into_iter().map(name).collect()
+        };
+        let (live, dead) = changes.iter().partition(is_live);
+        let (live, dead) = (names(live), names(dead));
+        let result = if live.is_empty() {
+            self.change(Change::Describe(changes)).await?;
+            propstat(&dead, StatusCode::OK)
+        } else {
+            propstat(&live, StatusCode::FORBIDDEN) + &propstat(&dead, StatusCode::FAILED_DEPENDENCY)
+        };
+        let href = href(self.session.share, &entry.path, entry.file.is_none());
+        Ok(xml::document(StatusCode::MULTI_STATUS, "multistatus", &about(&href, &result)))
+    }
+
+    /// The question for the first page of the folder at its path.
+    pub(super) fn listing(&self, is_recursive: bool) -> ListDriveEntries {
+        ListDriveEntries {
+            share: self.session.share,
+            path: self.path.clone(),
+            is_recursive,
+            cursor: None,
+            limit: None,
+        }
+    }
+
+    pub(super) async fn describer(&self, wanted: Wanted) -> Result<Describer, Problem> {
+        let (session, locks) = (Arc::clone(&self.session), self.found.locks.clone());
+        let names = |start: &str| matches!(&wanted, Wanted::These(all) if all.iter().any(|it| it.local.starts_with(start)));
+        let (mut usage, mut token) = (None, None);
+        // How much an owner stores is not for members.
+        if names("quota-") && session.share.is_none() {
+            usage = Some(session.objects.ask(session.storage(), &ReadUsage {}).await?);
+        }
+        if names("sync-token") {
+            let list = ListDriveEntries {
+                path: DrivePath::default(),
+                limit: Some(1),
+                ..self.listing(false)
+            };
+            token = session.ask(&list).await?.changes.map(sync_token);
+        }
+        Ok(Describer {
+            session,
+            wanted,
+            locks,
+            now: self.request.gateway.client.now(),
+            usage,
+            token,
+        })
+    }
+}
+
+impl Describer {
+    /// The pages of a listing, each with whether it is the last. `first` goes before them, and the token of a report behind.
+    pub(super) fn pages(
+        self,
+        list: ListDriveEntries,
+        first: String,
+        is_report: bool,
+    ) -> impl Stream<Item = Result<(String, bool), Problem>> + Send + 'static {
+        stream::try_unfold(Some((self, list, first, None)), move |state| async move {
+            let Some((describer, list, mut text, changes)) = state else { return Ok(None) };
+            let page = describer.session.ask(&list).await?;
+            text += &describer.describe(&page.entries).await?;
+            let (changes, is_last) = (changes.or(page.changes), page.next.is_none());
+            if let Some(cursor) = changes.filter(|_| is_report && is_last) {
+                text = format!("{text}<D:sync-token>{}</D:sync-token>", sync_token(cursor));
+            }
+            let next =
+                (describer, ListDriveEntries { cursor: page.next, ..list }, String::new(), changes);
+            Ok(Some(((text, is_last), (!is_last).then_some(next))))
+        })
+    }
+
+    pub(super) async fn describe(&self, entries: &[DriveEntry]) -> Result<String, Problem> {
+        let is_live =
+            |it: &Name| it.namespace == DAV && is_computed(&it.local) && it.local != "displayname";
+        let needs_dead = !matches!(&self.wanted, Wanted::These(all) if all.iter().all(is_live));
+        let mut text = String::new();
+        for entries in entries.chunks(DESCRIBED_MAX) {
+            let read = ReadProperties {
+                share: self.session.share,
+                entries: entries.iter().map(|it| it.entry).collect(),
+            };
+            let found = if needs_dead { self.session.ask(&read).await?.found } else { Vec::new() };
+            for entry in entries {
+                let dead = found
+                    .iter()
+                    .find(|it| it.entry == entry.entry)
+                    .map_or(&[][..], |it| &it.properties);
+                let href = href(self.session.share, &entry.path, entry.file.is_none());
+                text += &about(&href, &self.properties(entry, dead));
+            }
+        }
+        Ok(text)
+    }
+
+    fn properties(&self, entry: &DriveEntry, dead: &[Property]) -> String {
+        let value = |name: &Name| {
+            let set =
+                dead.iter().find(|it| (&it.namespace, &it.name) == (&name.namespace, &name.local));
+            let (local, is_ours) = (&name.local, name.namespace == DAV);
+            let live = || {
+                self.live(local, entry)
+                    .filter(|_| is_ours)
+                    .map(|it| format!("<D:{local}>{it}</D:{local}>"))
+            };
+            set.and_then(|it| it.xml.clone()).or_else(live)
+        };
+        let (mut found, mut missing) = (String::new(), String::new());
+        if let Wanted::These(names) = &self.wanted {
+            for name in names {
+                match value(name) {
+                    Some(element) => found += &element,
+                    None => missing += &name.element(),
+                }
+            }
+        } else {
+            let own = dead.iter().filter(|it| it.namespace != DAV || !is_computed(&it.name));
+            let names =
+                LIVE.iter().map(|it| (DAV, *it)).chain(own.map(|it| (&*it.namespace, &*it.name)));
+            for name in names
+                .map(|(namespace, local)| Name { namespace: namespace.into(), local: local.into() })
+            {
+                found.extend(value(&name).map(|it| {
+                    if matches!(self.wanted, Wanted::All) { it } else { name.element() }
+                }));
+            }
+        }
+        let all = propstat(&found, StatusCode::OK) + &propstat(&missing, StatusCode::NOT_FOUND);
+        if all.is_empty() { propstat(" ", StatusCode::OK) } else { all }
+    }
+
+    fn live(&self, name: &str, entry: &DriveEntry) -> Option<String> {
+        Some(match (name, entry.file) {
+            ("creationdate", _) => format!("{:.19}Z", entry.created_at.to_string()),
+            ("displayname", _) => escape(&entry.name),
+            ("getcontentlength", Some(file)) => file.size.to_string(),
+            ("getcontenttype", Some(_)) => media_type(&entry.name).to_owned(),
+            ("getetag", Some(file)) => format!("\"{}\"", file.revision),
+            ("getlastmodified", file) => {
+                http_date(file.map_or(entry.created_at, |it| it.modified_at))
+            }
+            ("lockdiscovery", _) => {
+                let locks = self.locks.iter().filter(|it| it.covers(&entry.path));
+                locks.map(|it| discovery(it, self.session.share, self.now)).collect()
+            }
+            ("quota-available-bytes", None) => {
+                self.usage.map(|it| it.quota_bytes.saturating_sub(it.used_bytes))?.to_string()
+            }
+            ("quota-used-bytes", None) => self.usage?.used_bytes.to_string(),
+            ("resourcetype", Some(_)) => String::new(),
+            ("resourcetype", None) => "<D:collection/>".to_owned(),
+            ("supported-report-set", None) => REPORTS.to_owned(),
+            ("supportedlock", _) => SUPPORTED.to_owned(),
+            ("sync-token", None) => self.token.clone()?,
+            _ => return None,
+        })
+    }
+}
+
+fn is_computed(name: &str) -> bool {
+    LIVE.contains(&name) || NAMED.contains(&name)
+}
+
+/// What a `propfind` or a `sync-collection` asks for.
+pub(super) fn wanted(root: Node<'_, '_>) -> Result<Wanted, Problem> {
+    match ["prop", "allprop", "propname"].map(|it| xml::child(root, it).is_some()) {
+        [true, false, false] => Ok(Wanted::These(xml::properties(root).map(Name::of).collect())),
+        [false, true, false] => Ok(Wanted::All),
+        [false, false, true] => Ok(Wanted::Names),
+        _ => Err(BAD_REQUEST.because("The body needs one of `prop`, `allprop` and `propname`.")),
+    }
+}
+
+fn changes(root: Node<'_, '_>) -> Result<Vec<Property>, Problem> {
+    let mut changes = Vec::new();
+    for step in root
+        .children()
+        .filter(|it| it.has_tag_name((DAV, "set")) || it.has_tag_name((DAV, "remove")))
+    {
+        for element in xml::properties(step) {
+            let Name { namespace, local: name } = Name::of(element);
+            let xml = step.has_tag_name((DAV, "set")).then(|| xml::standalone(element));
+            changes.push(Property { namespace, name, xml });
+        }
+    }
+    (!changes.is_empty())
+        .then_some(changes)
+        .ok_or_else(|| BAD_REQUEST.because("The body names no property."))
+}

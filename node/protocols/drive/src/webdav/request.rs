@@ -1,0 +1,192 @@
+//! Requests of `WebDAV`: addresses, headers, and the choice of a method.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::request::Parts;
+use axum::http::{HeaderName, HeaderValue, Method, Uri, header};
+use axum::response::{IntoResponse, Response};
+use drive::drive::api::{
+    DriveEntry, DriveError, DrivePath, Expected, Inspect, Inspected, Role, ShareKey,
+};
+use entity::{Id, Problem, ProblemClass, Refusal};
+use gateway::adapter::AdapterRequest;
+use gateway::problem::{NOT_FOUND, respond};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+
+use super::login::Login;
+use crate::part::Stores;
+use crate::session::Session;
+
+/// A header, address or body is malformed.
+pub(crate) const BAD_REQUEST: ProblemClass =
+    ProblemClass { status: 400, code: "drive_request_malformed" };
+
+/// The method is unknown, or not for this kind of entry.
+pub(super) const METHOD: ProblemClass = ProblemClass { status: 405, code: "method_not_allowed" };
+
+/// Where one's own drive is.
+const OWN: &str = "dav";
+
+/// Where shared folders are, each under its key.
+const SHARED: &str = "dav-shared";
+
+const METHODS: &str =
+    "OPTIONS, GET, HEAD, PUT, DELETE, MKCOL, COPY, MOVE, PROPFIND, PROPPATCH, LOCK, UNLOCK, REPORT";
+
+/// What addresses have percent-encoded.
+const ENCODED: &AsciiSet =
+    &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
+
+/// A request that was let in, with what is at its path.
+pub(super) struct Dav {
+    pub(super) request: AdapterRequest,
+    pub(super) login: Login,
+    pub(super) session: Arc<Session>,
+    pub(super) path: DrivePath,
+    pub(super) found: Inspected,
+    /// What its conditions have seen. A change checks it again in its transaction.
+    pub(super) expected: Vec<Expected>,
+    /// The lock tokens in its header `If`.
+    pub(super) tokens: Vec<Id>,
+}
+
+pub(crate) fn is_webdav(head: &Parts) -> bool {
+    // Windows asks the root of a server whether it speaks the protocol.
+    matches!(head.uri.path().split('/').nth(1), Some(OWN | SHARED))
+        || (head.method == Method::OPTIONS && head.uri.path() == "/")
+}
+
+pub(crate) async fn serve(
+    stores: Arc<Stores>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    if request.head.method == Method::OPTIONS {
+        return Ok(
+            [("allow", METHODS), ("dav", "1, 2, 3"), ("ms-author-via", "DAV")].into_response()
+        );
+    }
+    let trace = request.arrival.trace;
+    let served = async { Dav::enter(&stores, request).await?.dispatch(body).await }.await;
+    Ok(served.unwrap_or_else(|mut problem| {
+        if problem.class == DriveError::IntoItself.problem().class {
+            problem.class.status = 403;
+        }
+        let mut response = respond(&problem, trace);
+        let (name, value): (HeaderName, _) = match problem.class.status {
+            401 => (header::WWW_AUTHENTICATE, "Basic realm=\"roost\", charset=\"UTF-8\""),
+            405 => (header::ALLOW, METHODS),
+            _ => return response,
+        };
+        response.headers_mut().insert(name, HeaderValue::from_static(value));
+        response
+    }))
+}
+
+impl Dav {
+    async fn enter(stores: &Stores, request: AdapterRequest) -> Result<Self, Problem> {
+        let login = Login::of(&request.head.headers)?;
+        let (pass, may_write) = login.enter(&request, &stores.objects).await?;
+        let (share, path) = address(request.head.uri.path())?;
+        let session = Session::open(stores, pass, share).await?;
+        let found = session.ask(&Inspect { share, path: path.clone() }).await?;
+        let is_read =
+            matches!(request.head.method.as_str(), "GET" | "HEAD" | "PROPFIND" | "REPORT");
+        if !is_read && (!may_write || found.role < Role::Editor) {
+            return Err(DriveError::Role.problem());
+        }
+        let mut dav =
+            Self { request, login, session, path, found, expected: Vec::new(), tokens: Vec::new() };
+        dav.check_conditions(is_read).await?;
+        Ok(dav)
+    }
+
+    async fn dispatch(self, body: Body) -> Result<Response, Problem> {
+        match self.request.head.method.as_str() {
+            "GET" | "HEAD" if self.entry()?.file.is_some() => {
+                self.session.download(self.entry()?, &self.request.head.headers).await
+            }
+            "GET" | "HEAD" => {
+                Ok("This is a folder. Open its address in a file manager.\n".into_response())
+            }
+            "PROPFIND" => self.find_properties(body).await,
+            "PROPPATCH" => self.patch_properties(body).await,
+            "REPORT" => self.report(body).await,
+            "PUT" => self.put(body).await,
+            "MKCOL" => self.make_folder(body).await,
+            "DELETE" => self.delete().await,
+            "COPY" | "MOVE" => self.transfer().await,
+            "LOCK" => self.lock(body).await,
+            "UNLOCK" => self.unlock().await,
+            _ => Err(METHOD.because("Method not allowed: see the header Allow.")),
+        }
+    }
+
+    pub(super) fn entry(&self) -> Result<&DriveEntry, Problem> {
+        self.found.entry.as_ref().ok_or_else(|| DriveError::Unknown.problem())
+    }
+
+    pub(super) fn header(&self, name: &str) -> Result<Option<&str>, Problem> {
+        let value = self.request.head.headers.get(name);
+        value
+            .map(|it| str::from_utf8(it.as_bytes()).map_err(|_not_text| malformed(name)))
+            .transpose()
+    }
+
+    /// The header `Depth`, which has to be one of these; the first when it is not given.
+    pub(super) fn depth(&self, allowed: &[&'static str]) -> Result<&'static str, Problem> {
+        let given = self.header("depth")?.unwrap_or(allowed[0]);
+        allowed
+            .iter()
+            .copied()
+            .find(|it| it.eq_ignore_ascii_case(given))
+            .ok_or_else(|| malformed("Depth"))
+    }
+
+    /// The path of an address in a header; none if it is in another drive or share.
+    pub(super) fn path_of(&self, text: &str) -> Result<Option<DrivePath>, Problem> {
+        let uri: Uri = text
+            .parse()
+            .map_err(|_no_uri| BAD_REQUEST.because(format!("{text:?} is no address.")))?;
+        match address(uri.path()) {
+            Err(problem) if problem.class == NOT_FOUND => Ok(None),
+            found => found.map(|(share, path)| (share == self.session.share).then_some(path)),
+        }
+    }
+}
+
+/// The address of a path. That of a folder ends with a slash.
+pub(super) fn href(share: Option<ShareKey>, path: &DrivePath, is_folder: bool) -> String {
+    let root = share.map_or_else(|| OWN.to_owned(), |it| format!("{SHARED}/{it}"));
+    let slash = if is_folder && !path.is_root() { "/" } else { "" };
+    format!("/{root}{}{slash}", utf8_percent_encode(path.as_str(), ENCODED))
+}
+
+fn address(path: &str) -> Result<(Option<ShareKey>, DrivePath), Problem> {
+    let mut names = path.split('/').filter(|it| !it.is_empty());
+    let unknown = || {
+        NOT_FOUND.because(format!("Drives are at /{OWN}/, and shared folders at /{SHARED}/SHARE/."))
+    };
+    let share = match names.next() {
+        Some(OWN) => None,
+        // No links: their secrets would be in logs, which have the paths of requests.
+        Some(SHARED) => {
+            let key = names.next().and_then(|it| it.parse::<ShareKey>().ok());
+            Some(key.filter(|it| it.link.is_none()).ok_or_else(unknown)?)
+        }
+        _ => return Err(unknown()),
+    };
+    let path = names.try_fold(DrivePath::default(), |path, name| {
+        let name = percent_decode_str(name).decode_utf8().map_err(|it| it.to_string())?;
+        path.join(&name).map_err(|it| it.to_string())
+    });
+    Ok((
+        share,
+        path.map_err(|error| BAD_REQUEST.because(format!("The address has no path: {error}.")))?,
+    ))
+}
+
+pub(super) fn malformed(name: &str) -> Problem {
+    BAD_REQUEST.because(format!("The header {name} is missing or malformed."))
+}

@@ -1,0 +1,138 @@
+//! `PUT`, `MKCOL`, `DELETE`, `MOVE` and `COPY`. Each is one command, but for the copy of a tree.
+
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::http::{HeaderValue, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use drive::drive::api::{
+    Change, ChangeGuarded, Changed, DriveEntry, DriveError, DrivePath, Expected,
+};
+use entity::{Problem, ProblemClass, Refusal, Time};
+use futures::{StreamExt, TryStreamExt, stream};
+use gateway::problem::UNSUPPORTED_MEDIA_TYPE;
+use uploads::ascii;
+
+use super::request::{Dav, METHOD, malformed};
+use crate::content::check_whole;
+use crate::storing::incomplete;
+
+/// The destination is outside of the drive or share. Source of the status: RFC 4918, 9.8.5.
+const ELSEWHERE: ProblemClass = ProblemClass { status: 502, code: "drive_destination" };
+
+/// Files of a tree that are copied at once.
+const COPIES_AHEAD: usize = 32;
+
+impl Dav {
+    /// Changes the path of the request, under its conditions.
+    pub(super) async fn change(&self, change: Change) -> Result<Changed, Problem> {
+        self.change_at(self.path.clone(), self.expected.clone(), change).await
+    }
+
+    async fn change_at(
+        &self,
+        path: DrivePath,
+        expected: Vec<Expected>,
+        change: Change,
+    ) -> Result<Changed, Problem> {
+        let (share, tokens) = (self.session.share, self.tokens.clone());
+        self.session.call(&ChangeGuarded { share, path, expected, tokens, change }).await
+    }
+
+    pub(super) async fn put(self, body: Body) -> Result<Response, Problem> {
+        check_whole(&self.request.head.headers)?;
+        if self.found.entry.as_ref().is_some_and(|it| it.file.is_none()) {
+            return Err(METHOD.because("The path names a folder; name a file."));
+        }
+        let number = |name| {
+            self.header(name)?
+                .map(|it| it.parse().map_err(|_no_number| malformed(name)))
+                .transpose()
+        };
+        // Finder sends chunks, and names the length so. The time is an extension of ownCloud, which rclone can send.
+        let (length, seconds) = (number("x-expected-entity-length")?, number("x-oc-mtime")?);
+
+        let (content, size) = self.session.receive(body).await?;
+        if let Some(length) = length.filter(|it| *it != size) {
+            return Err(incomplete(&format!("it has {size} bytes, not {length}")));
+        }
+        self.login.verify(&self.request, &self.session.objects).await?;
+        let modified_at = seconds.map(|it| Time(0) + Duration::from_secs(it));
+        let changed = self.change(Change::Put { content, modified_at }).await?;
+        let mut response = written(changed);
+        response
+            .headers_mut()
+            .extend(changed.revision.map(|it| (header::ETAG, ascii(&format!("\"{it}\"")))));
+        if seconds.is_some() {
+            response.headers_mut().insert("x-oc-mtime", HeaderValue::from_static("accepted"));
+        }
+        Ok(response)
+    }
+
+    pub(super) async fn make_folder(self, body: Body) -> Result<Response, Problem> {
+        if !self.request.read(body).await?.is_empty() {
+            return Err(UNSUPPORTED_MEDIA_TYPE.because("MKCOL takes no body."));
+        }
+        let exists = DriveError::Exists.problem();
+        let made = if self.found.entry.is_some() {
+            Err(exists.clone())
+        } else {
+            self.change(Change::MakeFolder).await
+        };
+        made.map(written).map_err(|it| if it == exists { METHOD.because(it.detail) } else { it })
+    }
+
+    pub(super) async fn delete(self) -> Result<Response, Problem> {
+        if self.entry()?.file.is_none() {
+            self.depth(&["infinity"])?;
+        }
+        self.change(Change::Delete).await.map(written)
+    }
+
+    pub(super) async fn transfer(mut self) -> Result<Response, Problem> {
+        let (source, is_move) = (self.entry()?.clone(), self.request.head.method == "MOVE");
+        let to =
+            self.path_of(self.header("destination")?.ok_or_else(|| malformed("Destination"))?)?;
+        let to = to.ok_or_else(|| {
+            ELSEWHERE.because("The destination is in another drive or share; upload it there.")
+        })?;
+        let is_deep = source.file.is_none()
+            && self.depth(&["infinity", "0"][..2 - usize::from(is_move)])? != "0";
+        let is_same = to.within(&self.path).is_some_and(|it| it.is_root());
+        match self.header("overwrite")?.unwrap_or("T") {
+            _ if to == self.path => return Err(DriveError::IntoItself.problem()),
+            "F" | "f" if !is_same => self.expected.push(Expected::of(&to, None)),
+            "F" | "f" | "T" | "t" => {}
+            _ => return Err(malformed("Overwrite")),
+        }
+        if is_move {
+            let moved = self.change(Change::Move(to)).await?;
+            return Ok(written(Changed { is_new: moved.is_new || is_same, ..moved }));
+        }
+
+        let (copied, mut list) =
+            (self.change(Change::Copy(to.clone())).await?, is_deep.then(|| self.listing(true)));
+        let copy = async |it: DriveEntry| {
+            let target = it.path.within(&source.path).and_then(|it| to.concat(&it).ok());
+            let target = target.ok_or_else(|| DriveError::PathSize.problem())?;
+            self.change_at(it.path, Vec::new(), Change::Copy(target)).await.map(|_copied| ())
+        };
+        while let Some(mut asked) = list {
+            let page = self.session.ask(&asked).await?;
+            let (folders, files): (Vec<_>, Vec<_>) =
+                page.entries.into_iter().partition(|it| it.file.is_none());
+            for folder in folders {
+                copy(folder).await?;
+            }
+            let pending: Vec<_> = files.into_iter().map(&copy).collect();
+            stream::iter(pending).buffer_unordered(COPIES_AHEAD).try_collect::<()>().await?;
+            asked.cursor = page.next;
+            list = asked.cursor.is_some().then_some(asked);
+        }
+        Ok(written(copied))
+    }
+}
+
+fn written(changed: Changed) -> Response {
+    if changed.is_new { StatusCode::CREATED } else { StatusCode::NO_CONTENT }.into_response()
+}

@@ -1,0 +1,167 @@
+//! Shared folders and links: every way out is tried by those who may, and by those who may no longer.
+
+use std::time::Duration;
+
+use boot::world;
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::files::{put, read, text};
+use crate::chat::person::{NONE, Person, column, three};
+use crate::rig::{Rig, ask, rig};
+
+/// Shares a folder with a file, and yields its key.
+async fn share(rig: &Rig, owner: &Person<'_>, member: &Person<'_>, role: &str) -> String {
+    put(rig, owner, "path=/private/team/a.txt", "one").await;
+    owner
+        .does(
+            "PUT /v1/drive/members",
+            json!({ "path": "/private/team", "user": member.id, "role": role }),
+        )
+        .await;
+    text(
+        &member.finds("/v1/drive/shares", "/shares/0/role", json!(role)).await["shares"][0]["share"],
+    )
+}
+
+async fn is_shut_out(member: &Person<'_>, key: &str) {
+    member
+        .is_refused_soon(&format!("GET /v1/drive/entries?share={key}"), "drive_share_unknown")
+        .await;
+    let with_path = [
+        "GET /v1/drive/entry",
+        "GET /v1/drive/content",
+        "GET /v1/drive/revisions",
+        "GET /files/download",
+    ];
+    let with_path =
+        with_path.into_iter().chain(["PUT /v1/drive/content", "DELETE /v1/drive/entry"]);
+    let lines = with_path.map(|it| format!("{it}?share={key}&path=/a.txt"));
+    let dav =
+        ["GET", "PROPFIND", "PUT", "DELETE"].map(|it| format!("{it} /dav-shared/{key}/a.txt"));
+    for line in lines.chain(dav).chain([format!("GET /v1/drive/changes?share={key}&cursor=0.0")]) {
+        member.cannot(&line, NONE, "drive_share_unknown").await;
+    }
+    member
+        .cannot(
+            "POST /v1/drive/folders",
+            json!({ "share": key, "path": "/b" }),
+            "drive_share_unknown",
+        )
+        .await;
+    member.finds("/v1/drive/shares", "/shares", json!([])).await;
+}
+
+#[tokio::test]
+async fn members_have_their_role_and_see_nothing_beside_the_folder() {
+    let rig = rig().await;
+    let [ann, ben, cho] = three(&rig).await;
+    let key = share(&rig, &ann, &ben, "viewer").await;
+    is_shut_out(&cho, &key).await;
+    let listed = ben.get(&format!("/v1/drive/entries?share={key}")).await;
+    assert_eq!(column(&listed["entries"], "/path"), json!(["/a.txt"]));
+    assert_eq!(read(&ben, &format!("/a.txt&share={key}")).await, "one");
+    assert_eq!(put(&rig, &ben, &format!("path=/b&share={key}"), "two").await.code(), "drive_role");
+    ben.cannot(&format!("DELETE /dav-shared/{key}/a.txt"), NONE, "drive_role").await;
+    ben.cannot(
+        &format!("GET /v1/drive/changes?share={key}&cursor=0.0"),
+        NONE,
+        "drive_cursor_expired",
+    )
+    .await;
+
+    // What was deleted in a folder before it came into the share has no change there.
+    put(&rig, &ann, "path=/private/new/secret", "hush").await;
+    ann.does("DELETE /v1/drive/entry?path=/private/new/secret", NONE).await;
+    ann.does("POST /v1/drive/moves", json!({ "from": "/private/new", "to": "/private/team/new" }))
+        .await;
+    let changes = ben
+        .get(&format!("/v1/drive/changes?share={key}&cursor={}", text(&listed["changes"])))
+        .await;
+    assert_eq!(column(&changes["changes"], "/path"), json!(["/new"]));
+
+    share(&rig, &ann, &ben, "editor").await;
+    assert_eq!(
+        put(&rig, &ben, &format!("path=/b&share={key}"), "two").await.json()["file"]["author"],
+        *ben.id
+    );
+    assert_eq!(ben.get("/v1/me/storage").await["used_bytes"], 0);
+    ben.cannot(&format!("DELETE /v1/drive/entry?share={key}&path=/"), NONE, "drive_root").await;
+    ben.does(&format!("DELETE /v1/drive/entry?share={key}&path=/b"), NONE).await;
+    assert_eq!(ann.get("/v1/drive/trash").await["items"][0]["path"], "/private/team/b");
+    ben.does(&format!("DELETE /v1/drive/shares/{key}"), NONE).await;
+    is_shut_out(&ben, &key).await;
+}
+
+#[tokio::test]
+async fn access_ends_with_the_membership_a_block_the_folder_or_its_owner() {
+    let rig = rig().await;
+    let [ann, ben, mia] = three(&rig).await;
+    let key = share(&rig, &ann, &ben, "editor").await;
+    ann.does(&format!("DELETE /v1/drive/members?path=/private/team&user={}", ben.id), NONE).await;
+    is_shut_out(&ben, &key).await;
+
+    share(&rig, &ann, &ben, "editor").await;
+    ann.does(&format!("PUT /v1/me/blocks/{}", ben.id), NONE).await;
+    is_shut_out(&ben, &key).await;
+    ann.does(&format!("DELETE /v1/me/blocks/{}", ben.id), NONE).await;
+    ben.finds("/v1/drive/shares", "/shares/0/name", json!("team")).await;
+    ann.does("DELETE /v1/drive/entry?path=/private", NONE).await;
+    is_shut_out(&ben, &key).await;
+
+    let (key, of_mia) =
+        (share(&rig, &ann, &ben, "editor").await, share(&rig, &mia, &ann, "viewer").await);
+    let link =
+        text(&ann.does("POST /v1/drive/links", json!({ "path": "/private/team" })).await["share"]);
+    let suspend = json!({ "action": "suspend", "subject": { "account": mia.id } }).to_string();
+    assert!(
+        rig.send(ask("POST /v1/moderation/actions").token(&rig.operator).json(suspend))
+            .await
+            .status
+            < 300
+    );
+    is_shut_out(&ann, &of_mia).await;
+    ann.does("POST /v1/me/deletion", json!({ "password": "correct horse" })).await;
+    is_shut_out(&ben, &key).await;
+    assert_eq!(
+        rig.send(ask(&format!("GET /v1/drive/entries?share={link}"))).await.code(),
+        "drive_share_unknown"
+    );
+}
+
+#[tokio::test]
+async fn links_need_their_password_and_end() {
+    let rig = rig().await;
+    let ann = Person::new(&rig, "ann").await;
+    let old = text(&put(&rig, &ann, "path=/d/a", "draft").await.json()["file"]["revision"]);
+    put(&rig, &ann, &format!("path=/d/a&base={old}"), "final").await;
+    let create = async |body| text(&ann.does("POST /v1/drive/links", body).await["share"]);
+    let visit = async |key: &str, more: &str| {
+        rig.send(ask(&format!("GET /v1/drive/content?share={key}{more}"))).await
+    };
+
+    let locked = create(json!({ "path": "/d", "password": "open sesame" })).await;
+    assert_eq!(visit(&locked, "&path=/a").await.code(), "drive_link_password");
+    let unlock = |password| {
+        ask("POST /v1/drive/unlock")
+            .json(json!({ "share": locked, "password": password }).to_string())
+    };
+    assert_eq!(rig.send(unlock("open barley")).await.code(), "drive_link_password");
+    let key = rig.send(unlock("open sesame")).await.field("share");
+    assert_eq!(visit(&key, "&path=/a").await.text(), "final");
+    assert_eq!(
+        visit(&key, &format!("&path=/a&revision={old}")).await.code(),
+        "drive_revision_unknown"
+    );
+    assert_eq!(put(&rig, &ann, &format!("path=/b&share={key}"), "x").await.code(), "drive_role");
+    assert_eq!(visit(&key[..53], "&path=/a").await.code(), "drive_share_unknown");
+    ann.does(&format!("DELETE /v1/drive/links/{locked}"), NONE).await;
+    assert_eq!(visit(&key, "&path=/a").await.code(), "drive_share_unknown");
+
+    // Nothing is written meanwhile: a read alone has to see that the time is over.
+    let (lasting, began) = (Duration::from_secs(3), world::now());
+    let short = create(json!({ "path": "/d/a", "expires_at": began + lasting })).await;
+    assert!(visit(&short, "").await.text() == "final" || world::now() > began + lasting);
+    sleep((began + lasting).since(world::now()) + Duration::from_millis(100)).await;
+    assert_eq!(visit(&short, "").await.code(), "drive_link_expired");
+}
