@@ -15,6 +15,7 @@ use client::operate::splits::Splits;
 use client::operate::status::Status;
 use client::operate::stores::Stores;
 use client::operate::token::Token;
+use drive_sync::SyncFolder;
 use import::Import;
 use server::commands::dev::Dev;
 use server::commands::node::Node;
@@ -64,6 +65,8 @@ enum Command {
     Status(Status),
     /// Shows key-value stores; creates, changes and deletes them and their access keys.
     Stores(Stores),
+    /// Keeps a folder and the drive of an account the same, in both directions.
+    Sync(SyncFolder),
     /// Prints the operator token.
     Token(Token),
     #[command(flatten)]
@@ -96,6 +99,7 @@ impl Cli {
             Command::Splits(splits) => splits.run().await?,
             Command::Status(status) => status.run().await?,
             Command::Stores(stores) => stores.run().await?,
+            Command::Sync(sync) => sync.run().await?,
             Command::Token(token) => token.run()?,
         }
         Ok(())

@@ -5,5 +5,6 @@
 //! | [`server`]   | a node that serves, and what operators ask it  |
 //! | [`mod@bench`]| `roost bench`: what this machine can do        |
 //! | [`import`]   | `roost import`: fills a running roost          |
+//! | [`drive_sync`] | `roost sync`: keeps a folder and a drive the same |
 
 pub mod cli;

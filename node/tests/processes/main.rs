@@ -6,9 +6,7 @@
 //! - `machines`: the same for nodes that share nothing, without `roost dev`
 //! - `client`: sends requests to whichever node answers
 //! - `author`, `load`: test clients that publish posts, with a check
-//! - `balancer`: one address in front of all nodes
-//! - `follower`: third-party clients, as processes
-//! - `oracle`: what feeds hold after an import, computed again
+//! - `balancer`: one address in front of all nodes; `follower`: third-party clients, as processes
 
 mod author;
 mod backup;
@@ -23,6 +21,7 @@ mod console;
 mod ctrl_c;
 mod disk_loss;
 mod drains;
+mod drive;
 mod faults;
 mod follower;
 mod foundationdb;
@@ -40,8 +39,6 @@ mod moves;
 mod namespaces;
 mod observability;
 mod operate;
-#[path = "../shared/oracle.rs"]
-mod oracle;
 mod pause;
 mod replica_reads;
 mod restarts;

@@ -20,6 +20,7 @@ use super::served::backup::Backup;
 use super::served::broadcast::Broadcast;
 use super::served::chat::Chat;
 use super::served::drain::Drain;
+use super::served::drive::Drive;
 use super::served::durable::Durable;
 use super::served::failover::Failover;
 use super::served::feed::Feed;
@@ -58,6 +59,7 @@ Examples:
   roost bench cluster --seconds 30
   roost bench cluster --idle
   roost bench drain --spawn 3
+  roost bench drive --spawn 3
   roost bench durable --spawn 3
   roost bench durable --spawn 3 --wire socket --in-flight 512
   roost bench durable --spawn 3 --wire etcd,http --rounds 3
@@ -115,6 +117,11 @@ enum What {
     /// Failed requests and the pause of each shard while nodes are drained under load.
     #[command(after_help = OF_DRAIN)]
     Drain(Drain),
+    /// Time and traffic of `roost sync` for many small files and for one changed byte, and pages of a large folder.
+    #[command(
+        after_help = "Examples:\n  roost bench drive --spawn 3\n  roost bench drive --spawn 3 --rclone rclone"
+    )]
+    Drive(Drive),
     /// Throughput and latency of small durable writes over HTTP or WebSocket, optionally compared with etcd.
     #[command(after_help = OF_DURABLE)]
     Durable(Durable),
@@ -383,6 +390,7 @@ impl What {
             Self::Durable(durable) => durable.run(progress).boxed_local(),
             Self::Failover(failover) => failover.run(progress).boxed_local(),
             Self::Feed(feed) => feed.run(progress).boxed_local(),
+            Self::Drive(drive) => drive.run(progress).boxed_local(),
             Self::Files(files) => files.run(progress).boxed_local(),
             Self::Jobs(jobs) => jobs.run(progress).boxed_local(),
             Self::Keys(keys) => keys.run(progress).boxed_local(),

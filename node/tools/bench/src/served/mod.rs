@@ -4,6 +4,7 @@
 //! - [`broadcast`]: how quickly a post reaches very many sockets
 //! - [`chat`]: how quickly a message reaches the members of a conversation
 //! - [`drain`]: whether requests fail during a drain, and how long shards pause
+//! - [`drive`]: how quickly folders are synchronized, and how little a small change sends
 //! - [`durable`]: how many small commands it commits, and how long each takes
 //! - [`failover`]: how long shards are away when a node is killed, and whether anything is lost
 //! - [`feed`]: how quickly posts reach the sockets of all followers
@@ -38,6 +39,7 @@ pub mod backup;
 pub mod broadcast;
 pub mod chat;
 pub mod drain;
+pub mod drive;
 pub mod durable;
 pub mod failover;
 pub mod feed;

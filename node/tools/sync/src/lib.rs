@@ -1,0 +1,26 @@
+//! `roost sync`: keeps a folder and a drive the same, block by block.
+//!
+//! It reads both trees, carries out what [`drive::drive::reconcile`] plans, and repeats that until nothing is left. Every
+//! step can be repeated, so it may be killed at any moment.
+//!
+//! - `command`: the command line; `watch`: waits for changes on either side
+//! - `device`: a folder with its state, and the loop of passes; `state`: what is kept in `.roost`
+//! - `scan`: reads the local tree; `pull`: reads that of the drive, through `remote`
+//! - `act`: carries out actions, with `upload` and `download`
+
+mod act;
+mod command;
+mod device;
+mod download;
+mod error;
+mod pull;
+mod remote;
+mod scan;
+mod state;
+mod upload;
+mod watch;
+
+pub use command::SyncFolder;
+pub use device::{Device, Options, Summary};
+pub use error::SyncError;
+pub use remote::Traffic;

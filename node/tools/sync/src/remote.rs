@@ -1,0 +1,190 @@
+//! HTTP client of the drive, with retries. Its answers may gain fields, so they have types of their own here.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::time::Duration;
+
+use boot::world;
+use bytes::Bytes;
+use indicatif::ProgressBar;
+use reqwest::{Client, Method, Url};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tokio::time::sleep;
+
+use crate::SyncError;
+
+/// How often a request is sent at most. With the pauses between, about half a minute.
+const TRIES_MAX: u32 = 14;
+
+/// The first pause between two tries. Each is twice the one before.
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+
+const PAUSE_MAX: Duration = Duration::from_secs(4);
+
+/// Longest time without a byte of an answer: enough to send 8 MiB on a slow line.
+const SILENCE_MAX: Duration = Duration::from_mins(5);
+
+const CONNECTING_MAX: Duration = Duration::from_secs(10);
+
+/// What has gone over the network.
+#[derive(Debug, Default)]
+pub struct Traffic {
+    /// Requests that were answered.
+    pub requests: AtomicU64,
+    /// Bytes of their bodies.
+    pub sent_bytes: AtomicU64,
+    /// Bytes of the bodies of answers.
+    pub received_bytes: AtomicU64,
+    /// When the last blocks arrived, in microseconds since 1970.
+    pub fetched_at: AtomicU64,
+}
+
+/// The drive of an account, at any of some nodes.
+#[derive(Debug)]
+pub(crate) struct Remote {
+    client: Client,
+    nodes: Vec<Url>,
+    /// The node that has answered last.
+    node: AtomicUsize,
+    token: String,
+    /// The header `roost-epoch` of the last answer. It changes when the cluster is restored from a backup.
+    pub(crate) epoch: AtomicU64,
+    pub(crate) traffic: Traffic,
+    pub(crate) progress: ProgressBar,
+}
+
+#[derive(Deserialize)]
+struct Problem {
+    code: String,
+    detail: String,
+}
+
+impl Remote {
+    pub(crate) fn new(
+        to: &[String],
+        token: &str,
+        progress: ProgressBar,
+    ) -> Result<Self, SyncError> {
+        let wrong = |it: &String| {
+            SyncError::Setup(format!(
+                "--to is {it:?}; expected an address such as https://example.org"
+            ))
+        };
+        let read = |it| {
+            Url::parse(it)
+                .ok()
+                .filter(|it| matches!(it.scheme(), "http" | "https") && it.path() == "/")
+        };
+        let nodes: Vec<_> =
+            to.iter().map(|it| read(it).ok_or_else(|| wrong(it))).collect::<Result<_, _>>()?;
+        // An error says that the process has a provider already.
+        rustls::crypto::ring::default_provider().install_default().ok();
+        let mut builder =
+            Client::builder().connect_timeout(CONNECTING_MAX).read_timeout(SILENCE_MAX);
+        if nodes.iter().all(|it| it.scheme() == "http") {
+            builder = builder.no_proxy().tls_certs_only([]);
+        }
+        let client = builder.build().map_err(|it| SyncError::Setup(causes(&it)))?;
+        let (node, epoch, traffic) = Default::default();
+        Ok(Self { client, nodes, node, token: token.to_owned(), epoch, traffic, progress })
+    }
+
+    /// Shows the progress of a transfer of so many bytes.
+    pub(crate) fn begin(&self, what: &'static str, bytes: u64) {
+        self.progress.reset();
+        self.progress.set_length(bytes);
+        self.progress.set_message(what);
+    }
+
+    /// A request without a body to `/v1/drive/ROUTE`, with the parameters that have a value.
+    pub(crate) async fn query<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        route: &str,
+        parameters: &[(&str, Option<String>)],
+    ) -> Result<T, SyncError> {
+        let given = parameters.iter().filter_map(|(name, it)| Some((name, it.as_ref()?)));
+        let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(given).finish();
+        decode(&self.send(method, &format!("{route}?{query}"), None).await?)
+    }
+
+    pub(crate) async fn post<T: DeserializeOwned>(
+        &self,
+        route: &str,
+        body: &impl Serialize,
+    ) -> Result<T, SyncError> {
+        decode(&self.post_json(route, body).await?)
+    }
+
+    pub(crate) async fn post_json(
+        &self,
+        route: &str,
+        body: &impl Serialize,
+    ) -> Result<Bytes, SyncError> {
+        let body = serde_json::to_vec(body).expect("plain data has a JSON form");
+        self.send(Method::POST, route, Some(("application/json", body.into()))).await
+    }
+
+    pub(crate) async fn send(
+        &self,
+        method: Method,
+        route: &str,
+        body: Option<(&str, Bytes)>,
+    ) -> Result<Bytes, SyncError> {
+        let (mut pause, mut why) = (PAUSE_MIN, String::new());
+        for _ in 0..TRIES_MAX {
+            let node = self.node.load(Relaxed);
+            let url = format!("{}v1/drive/{route}", self.nodes[node]);
+            let mut request = self.client.request(method.clone(), url).bearer_auth(&self.token);
+            if let Some((media_type, bytes)) = &body {
+                request = request.header("content-type", *media_type).body(bytes.clone());
+            }
+            why = match self.attempt(request, body.as_ref().map_or(0, |it| it.1.len())).await {
+                Ok((200..300, answer)) => return Ok(answer),
+                Ok((status @ (429 | 502..=504), _)) => {
+                    format!("{} answers with status {status}", self.nodes[node])
+                }
+                Ok((status, answer)) => {
+                    let Problem { code, detail } = decode(&answer)?;
+                    return Err(SyncError::Refused { status, code, detail });
+                }
+                Err(error) => causes(&error.without_url()),
+            };
+            self.node.store((node + 1) % self.nodes.len(), Relaxed);
+            sleep(pause / 2 + pause * u32::from(world::chance().to_le_bytes()[0]) / 256).await;
+            pause = (pause * 2).min(PAUSE_MAX);
+        }
+        Err(SyncError::Unreachable(why))
+    }
+
+    async fn attempt(
+        &self,
+        request: reqwest::RequestBuilder,
+        sent: usize,
+    ) -> reqwest::Result<(u16, Bytes)> {
+        let answer = request.send().await?;
+        let epoch = answer
+            .headers()
+            .get("roost-epoch")
+            .and_then(|it| u64::from_str_radix(it.to_str().ok()?, 16).ok());
+        if answer.headers().contains_key("x-request-id") {
+            self.epoch.store(epoch.unwrap_or(0), Relaxed);
+        }
+        let (status, body) = (answer.status().as_u16(), answer.bytes().await?);
+        self.traffic.requests.fetch_add(1, Relaxed);
+        self.traffic.sent_bytes.fetch_add(sent as u64, Relaxed);
+        self.traffic.received_bytes.fetch_add(body.len() as u64, Relaxed);
+        Ok((status, body))
+    }
+}
+
+fn decode<T: DeserializeOwned>(body: &[u8]) -> Result<T, SyncError> {
+    serde_json::from_slice(if body.is_empty() { b"null" } else { body })
+        .map_err(|it| SyncError::Answer(it.to_string()))
+}
+
+fn causes(error: &dyn std::error::Error) -> String {
+    let causes = std::iter::successors(Some(error), |it| it.source());
+    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}
