@@ -1,4 +1,4 @@
-//! What an operation needs from the edge, and what it gets.
+//! Steps of an operation: its needs from the edge, and their results.
 
 use std::time::Duration;
 

@@ -33,7 +33,7 @@ pub const BEGINNING: Time = Time(1_767_225_600_000_000);
 /// Most events of one seed. More is a loop.
 const EVENTS_MAX: u64 = 1_000_000;
 
-/// How long after the last fault everything has to be settled: the longest wake-ups are a minute.
+/// How long after the last fault everything has to be settled, beyond the retention of the workloads.
 const SETTLING_MAX: Duration = Duration::from_hours(2);
 
 /// Shards, clients and a network.
@@ -149,7 +149,8 @@ impl World {
 
     /// Lets everything happen until nothing is left, or something is wrong.
     pub fn run(&mut self) {
-        let started = self.now;
+        let retention = self.crews.iter().map(|it| it.workload.retention()).max();
+        let deadline = self.now + self.plan.duration + SETTLING_MAX + retention.unwrap_or_default();
         while self.violation.is_none()
             && let Some((at, event)) = self.agenda.take_next()
         {
@@ -159,8 +160,7 @@ impl World {
             }
             self.now = at;
             self.counts.events += 1;
-            let is_late = self.now.since(started) > self.plan.duration + SETTLING_MAX;
-            if is_late || self.counts.events > EVENTS_MAX {
+            if at > deadline || self.counts.events > EVENTS_MAX {
                 let what = format!("it does not settle: {}", self.unsettled());
                 return self.blame(Oracle::Settling.finds(what));
             }

@@ -1,6 +1,7 @@
 //! Load with a check.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use chance::Chance;
 use entity::setting::Settings;
@@ -26,6 +27,11 @@ pub trait Workload {
     ///
     /// What is wrong with that.
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String>;
+
+    /// How long its service keeps things after the last call. The world of executors waits for that before the check.
+    fn retention(&self) -> Duration {
+        Duration::ZERO
+    }
 
     /// Looks at what is there when everything has settled.
     ///

@@ -5,6 +5,7 @@
 //! holds no other.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use base::accounts::api::UserId;
 use entity::setting::Settings;
@@ -18,7 +19,7 @@ use workload::{Call, Chance, Done, Odds, View, Workload, Wrong, holds};
 use crate::drive::api::{
     AddDriveLists, BLOCK_BYTES_MIN, BlockHash, ChangeCursor, CommitDriveFiles, Committed,
     CreateDriveFolder, DeleteDriveEntry, DriveChanges, DriveEntries, DriveEntry, DriveError,
-    DriveId, DrivePath, EmptyDriveTrash, EntryId, ListDriveChanges, ListDriveEntries,
+    DriveId, DrivePath, EmptyDriveTrash, EntryId, HISTORY_KEPT, ListDriveChanges, ListDriveEntries,
     LocateContent, MoveDriveEntry, NewFile, content_of,
 };
 use crate::drive::reconcile::{Action, Base, Item, Side, Step, Tree, apply, key, take};
@@ -349,6 +350,11 @@ impl Workload for Syncing {
             (Done::Refusal(_), _) => {}
         }
         holds(self.world.passes < PASSES_MAX, || format!("device {client} does not come to rest"))
+    }
+
+    fn retention(&self) -> Duration {
+        // Revisions are thinned once a day.
+        HISTORY_KEPT + Duration::from_hours(24)
     }
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
