@@ -216,8 +216,9 @@ impl Handle<ExpireTrash> for Drive {
         ExpireTrash { from, to }: ExpireTrash,
         cx: &mut Cx<'_>,
     ) -> Result<(), Never> {
-        let items = cx.scan_range::<Trash>((&from, &to), Order::Up, STEP_ENTRIES + 1);
-        for (at, (item, _)) in items.into_iter().enumerate() {
+        // A command that lacks rows runs again, with a later `to`. A range that ended there would never be fetched.
+        let items = cx.scan_range::<Trash>((&from, &Id::MAX), Order::Up, STEP_ENTRIES + 1);
+        for (at, (item, _)) in items.into_iter().take_while(|it| it.0 < to).enumerate() {
             if at == STEP_ENTRIES || cx.effects_bytes() > STEP_BYTES {
                 cx.wake_at(cx.now(), &ExpireTrash { from: item, to });
                 break;

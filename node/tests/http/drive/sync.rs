@@ -140,6 +140,8 @@ async fn links_twins_ignored_files_and_a_full_quota_leave_the_rest_alone() {
         "/link",
         "/link/escaped",
     ];
+    fs::rename(device.folder.join("fine"), device.folder.join("fine\t")).unwrap();
+    assert!(device.run(&["--ignore", "*.tmp"], false).await.contains("/fine: it stays"));
     assert_eq!(paths(&ann).await, expected);
     assert!(files_in(&outside).is_empty() && !device.folder.join("b.tmp").exists());
 }

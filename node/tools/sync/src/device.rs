@@ -152,7 +152,15 @@ impl Device {
                 .filter(|(_, it)| scan.is_ignored(&it.path, it.content.is_none()));
             let held =
                 ignored.map(|it| it.0).chain(&scan.held).chain(&self.failed).cloned().collect();
-            let actions = self.state.base.plan(&scan.tree, &self.state.remote, &held);
+            let mut actions = self.state.base.plan(&scan.tree, &self.state.remote, &held);
+            // What seems deleted may have been moved to what is left out.
+            let is_doubtful = |it: &mut Action| {
+                (it.side, &it.step) == (Side::Remote, &Step::Delete) && !scan.failed.is_empty()
+            };
+            for Action { path, .. } in actions.extract_if(.., is_doubtful) {
+                let why = "it stays in the drive while something else cannot be read";
+                self.summary.failed.insert(path.to_string(), why.to_owned());
+            }
             self.is_dirty |= scan.has_read || !actions.is_empty();
             if actions.is_empty() {
                 return self.finish(scan);
