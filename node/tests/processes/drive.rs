@@ -75,7 +75,7 @@ fn two_folders_end_equal_while_clients_and_nodes_are_killed() {
     };
 
     for round in 0..ROUNDS {
-        for it in folders.iter() {
+        for it in &folders {
             edit(it, &mut precious, &mut chance);
         }
         for attempt in 0..3 {

@@ -191,7 +191,7 @@ async fn blocks_are_sent_once_and_outlive_the_daily_check_in_cold_storage() {
     let blobs = place.join("blobs").join(&ann.id);
     let stray = blobs.join("0000000000000g000000000001");
     fs::write(&stray, "named by nothing").unwrap();
-    for it in files_in(&place).iter() {
+    for it in &files_in(&place) {
         age(it);
     }
     run(&rig, "objects.check", async || !stray.exists()).await;
