@@ -224,8 +224,8 @@ mod tests {
         routes.map(|it| Endpoint::new(it, &mut generator)).collect()
     }
 
-    /// The first byte chooses the route; the rest is its body, or its query string behind parts of the
-    /// path, each behind a zero.
+    /// The first two bytes choose the route; the rest is its body, or its query string behind parts of
+    /// the path, each behind a zero.
     #[test]
     fn arbitrary_requests_fit_their_route_or_are_refused() {
         let endpoints = endpoints();
@@ -236,12 +236,12 @@ mod tests {
             format!("{id}\0limit=20&before={id}"),
             format!("{id}\0{id}"),
         ];
-        let seeds = (0_u8..)
-            .zip(&endpoints)
-            .flat_map(|(route, _)| bodies.iter().map(move |it| [&[route], it.as_bytes()].concat()));
+        let seeds = (0_u16..).zip(&endpoints).flat_map(|(route, _)| {
+            bodies.iter().map(move |it| [&route.to_be_bytes(), it.as_bytes()].concat())
+        });
         fuzz::target("route").seeds(seeds).run(|bytes| {
-            let Some((route, rest)) = bytes.split_first() else { return };
-            let endpoint = &endpoints[usize::from(*route) % endpoints.len()];
+            let Some((route, rest)) = bytes.split_first_chunk() else { return };
+            let endpoint = &endpoints[usize::from(u16::from_be_bytes(*route)) % endpoints.len()];
             let mut pieces = rest.split(|it| *it == 0);
             let text = |it: &[u8]| String::from_utf8_lossy(it).into_owned();
             let parts = endpoint.route.parts();
