@@ -32,13 +32,13 @@ pub(crate) async fn poll(
 ) -> Result<Response, Problem> {
     let given = Parameters::of(&request, &["cursor", "limit", "path", "share", "wait_seconds"])?;
     let (share, path) = (given.get("share")?, given.get("path")?.unwrap_or_default());
+    let session = Session::enter(&stores, &request, share).await?;
     let mut list =
         ListDriveChanges { share, path, cursor: given.need("cursor")?, limit: given.get("limit")? };
     let wait = given.get("wait_seconds")?.unwrap_or(0);
     if wait > WAIT_SECONDS_MAX {
         return Err(INVALID_INPUT.because(format!("Wait for at most {WAIT_SECONDS_MAX} seconds.")));
     }
-    let session = Session::enter(&stores, &request, share).await?;
     let mut found = session.ask(&list).await?;
     let is_news = |it: &DriveChanges| it.has_more || !it.changes.is_empty();
     if wait == 0 || is_news(&found) {

@@ -42,9 +42,10 @@ pub(crate) async fn upload(
         Parameters::of(&request, &["base", "modified_at", "path", "share"])?,
         &request.head.headers,
     );
-    let (share, path): (_, DrivePath) = (given.get("share")?, given.need("path")?);
-    let (base, modified_at) = (given.get("base")?, given.get("modified_at")?);
+    let share = given.get("share")?;
     let session = Session::enter(&stores, &request, share).await?;
+    let path: DrivePath = given.need("path")?;
+    let (base, modified_at) = (given.get("base")?, given.get("modified_at")?);
     check_whole(headers)?;
     if headers.contains_key(header::IF_MATCH) || headers.contains_key(header::IF_NONE_MATCH) {
         return Err(
