@@ -31,8 +31,9 @@ pub(crate) async fn poll(
     _: Body,
 ) -> Result<Response, Problem> {
     let given = Parameters::of(&request, &["cursor", "limit", "path", "share", "wait_seconds"])?;
+    // A missing token is refused before a malformed share.
+    let session = Session::enter(&stores, &request, given.get("share").unwrap_or(None)).await?;
     let (share, path) = (given.get("share")?, given.get("path")?.unwrap_or_default());
-    let session = Session::enter(&stores, &request, share).await?;
     let mut list =
         ListDriveChanges { share, path, cursor: given.need("cursor")?, limit: given.get("limit")? };
     let wait = given.get("wait_seconds")?.unwrap_or(0);

@@ -42,8 +42,9 @@ pub(crate) async fn upload(
         Parameters::of(&request, &["base", "modified_at", "path", "share"])?,
         &request.head.headers,
     );
+    // A missing token is refused before a malformed share.
+    let session = Session::enter(&stores, &request, given.get("share").unwrap_or(None)).await?;
     let share = given.get("share")?;
-    let session = Session::enter(&stores, &request, share).await?;
     let path: DrivePath = given.need("path")?;
     let (base, modified_at) = (given.get("base")?, given.get("modified_at")?);
     check_whole(headers)?;
