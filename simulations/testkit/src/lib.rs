@@ -3,10 +3,12 @@
 //! - `skips`: tools that a test needs, and the one way to skip a test
 //! - `sample`: the part of the nightly tests that runs by day
 //! - `polling`: waiting for a condition
+//! - [`http`]: requests and answers, byte by byte
 //! - `jpeg`: JPEG files in layouts that no encoder at hand writes
 //! - [`feeds`]: what feeds hold after an import, computed again
 
 pub mod feeds;
+pub mod http;
 mod jpeg;
 mod polling;
 mod sample;

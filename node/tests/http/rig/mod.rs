@@ -2,7 +2,6 @@
 //!
 //! - `browser`: our programs that open pages in a browser
 //! - `curl`: requests by curl
-//! - `http`: requests and answers, byte by byte
 //! - `machine`: what tests get from the machine they run on
 //! - `node`: a node that is a cluster alone, on ports and in a folder of its own
 //! - `probe`: a kind and operations made for tests
@@ -10,7 +9,6 @@
 
 mod browser;
 mod curl;
-mod http;
 mod machine;
 mod node;
 mod probe;
@@ -18,8 +16,8 @@ mod wire;
 
 pub(crate) use browser::browse;
 pub(crate) use curl::{curl, curl_signed};
-pub(crate) use http::{Answer, Ask, ask};
 pub(crate) use machine::folder;
 pub(crate) use node::{Rig, User, quick, rig};
 pub(crate) use probe::{Count, Probes};
+pub(crate) use testkit::http::{Answer, Ask, ask};
 pub(crate) use wire::{Wire, frame};

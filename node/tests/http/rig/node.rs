@@ -16,12 +16,12 @@ use serde_json::json;
 use server::launch::Serving;
 use server::parts::PARTS;
 use testkit::TIMEOUT;
+use testkit::http::{Answer, Ask, ask, exchange};
 use tokio::runtime;
 use tokio::sync::{oneshot, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::http::{Answer, Ask, ask, exchange};
 use super::machine::folder;
 use super::probe;
 
@@ -229,5 +229,9 @@ fn run(
         server.run(watch::channel(serving.router()).1, stop).await;
     });
     serving.stop();
-    std::fs::remove_dir_all(&config.data).expect("it is ours");
+    // Work that is safe to lose, such as a commit of the search index, ends only with the process, and may still add a file.
+    let is_late = |it: &std::io::Error| it.kind() == std::io::ErrorKind::DirectoryNotEmpty;
+    let mut attempts = (0..testkit::POLLS_MAX).map(|_| std::fs::remove_dir_all(&config.data));
+    let removed = attempts.find(|it| !it.as_ref().is_err_and(is_late));
+    removed.expect("writing ends").expect("it is ours");
 }
