@@ -38,6 +38,8 @@ pub struct Item {
 #[derive(Default)]
 pub struct Base {
     items: BTreeMap<String, Agreed>,
+    /// The uploads of the last plan. A device that is killed does not learn whether they have arrived.
+    sent: BTreeMap<String, Agreed>,
 }
 
 #[data]
@@ -107,6 +109,12 @@ pub fn take<T>(tree: &mut BTreeMap<String, T>, key: &str) -> Vec<(String, T)> {
     tree.extract_if(subtree(key), |_, _| true).collect()
 }
 
+impl Agreed {
+    fn on(item: &Item, ids: [Option<Id>; 2]) -> Self {
+        Self { name: name(item), content: item.content, ids }
+    }
+}
+
 impl Base {
     /// How many files there are.
     pub fn files(&self) -> usize {
@@ -115,13 +123,12 @@ impl Base {
 
     /// Notes that both sides have an item.
     pub fn agree(&mut self, item: &Item, local: Option<Id>, remote: Option<Id>) {
-        let agreed = Agreed { name: name(item), content: item.content, ids: [local, remote] };
-        self.items.insert(key(&item.path), agreed);
+        self.items.insert(key(&item.path), Agreed::on(item, [local, remote]));
     }
 
-    /// Notes that both sides have nothing at a path.
-    pub fn forget(&mut self, path: &DrivePath) {
-        take(&mut self.items, &key(path));
+    /// Notes that both sides have nothing at a path, and says whether they had anything.
+    pub fn forget(&mut self, path: &DrivePath) -> bool {
+        !take(&mut self.items, &key(path)).is_empty()
     }
 
     /// Notes that both sides have moved an item.
@@ -136,8 +143,14 @@ impl Base {
     }
 
     /// Notes what both sides agree on, and yields the next actions, folders before their contents. Nothing is done at or
-    /// below the keys that are `held`.
+    /// below the keys that are `held`. Save the base before uploading.
     pub fn plan(&mut self, local: &Tree, remote: &Tree, held: &BTreeSet<String>) -> Vec<Action> {
+        for (key, mut sent) in std::mem::take(&mut self.sent) {
+            if let Some(arrived) = remote.get(&key).filter(|it| it.content == sent.content) {
+                sent.ids[Side::Remote as usize] = arrived.id;
+                self.items.insert(key, sent);
+            }
+        }
         let sides = Sides { trees: [local, remote], held };
         let mut actions = self.moves(sides);
         if !actions.is_empty() {
@@ -157,6 +170,10 @@ impl Base {
                     let action = self.settle(key, sides);
                     if action.step != Step::MakeFolder {
                         done = subtree(key);
+                    }
+                    if (action.side, &action.step) == (Side::Remote, &Step::Write) {
+                        self.sent
+                            .insert(key.clone(), Agreed::on(&local[key], [local[key].id, None]));
                     }
                     actions.push(action);
                 }
@@ -286,6 +303,21 @@ mod tests {
             (key(&path), Item { path, content, id: id.map(Id), ..Item::default() })
         };
         text.split_whitespace().map(item).collect()
+    }
+
+    #[test]
+    fn an_upload_that_has_arrived_unseen_is_agreed_on() {
+        let cases = [
+            ("a=2", "a=1", Side::Remote, Step::Write),
+            ("", "a=1", Side::Remote, Step::Delete),
+            ("a=2", "a=3", Side::Local, Step::SetAside),
+        ];
+        for (local, remote, side, step) in cases {
+            let (mut base, held) = (Base::default(), BTreeSet::new());
+            base.plan(&tree("a=1"), &tree(""), &held);
+            let expected = Action { side, path: "/a".parse().unwrap(), step };
+            assert_eq!(base.plan(&tree(local), &tree(remote), &held), [expected]);
+        }
     }
 
     #[test]

@@ -283,7 +283,9 @@ impl Device {
                         self.base.agree(&own, own.id, Some(file.entry.0));
                     }
                 }
-                Step::Delete => self.base.forget(&path),
+                Step::Delete => {
+                    self.base.forget(&path);
+                }
                 Step::Move(to) => self.base.rename(&path, &to),
                 Step::MakeFolder | Step::SetAside => {}
             },

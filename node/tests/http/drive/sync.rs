@@ -147,6 +147,30 @@ async fn links_twins_ignored_files_and_a_full_quota_leave_the_rest_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn patterns_hold_from_their_download_on_and_delete_nothing() {
+    let rig = rig().await;
+    let ann = Person::new(&rig, "ann").await;
+    let device = Device::new("patterns", &rig, &ann);
+    for (path, text) in
+        [("/.roostignore", "*.log"), ("/d/.roostignore", "!a.log\n/b"), ("/d/b", "")]
+    {
+        put(&rig, &ann, &format!("path={path}"), text).await;
+    }
+    ["a.log", "b", "d/a.log"].iter().for_each(|it| device.write(it, "0"));
+    assert!(device.run(&["--ignore", "["], false).await.contains("unclosed"));
+    device.sync().await;
+    assert_eq!(
+        paths(&ann).await,
+        ["/.roostignore", "/b", "/d", "/d/.roostignore", "/d/a.log", "/d/b"]
+    );
+
+    fs::remove_file(device.folder.join("b")).unwrap();
+    device.run(&["--ignore", "b"], true).await;
+    device.sync().await;
+    assert!(device.folder.join("b").exists() && !device.folder.join("d/b").exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_missing_root_or_an_unconfirmed_deletion_deletes_nothing() {
     let rig = rig().await;
     let ann = Person::new(&rig, "ann").await;
@@ -161,11 +185,21 @@ async fn a_missing_root_or_an_unconfirmed_deletion_deletes_nothing() {
     fs::rename(&away, &device.folder).unwrap();
     ann.does("POST /v1/drive/moves", json!({ "from": "/backup", "to": "/away" })).await;
     assert!(device.run(&[], false).await.contains("/backup is gone"));
+    put(&rig, &ann, "path=/backup/other", "1").await;
+    assert!(device.run(&[], false).await.contains("/backup is another folder"));
+    ann.does("POST /v1/drive/moves", json!({ "from": "/backup", "to": "/away/d/other" })).await;
     ann.does("POST /v1/drive/moves", json!({ "from": "/away", "to": "/backup" })).await;
 
+    device.sync().await;
+    let copy = Device::new("copy", &rig, &ann);
+    let state = fs::read_to_string(device.folder.join(".roost/state.json")).unwrap();
+    copy.write(".roost/state.json", &state);
+    copy.sync().await;
+    assert_eq!(copy.files(), device.files());
+
     fs::remove_dir_all(device.folder.join("d")).unwrap();
-    assert!(device.run(&[], false).await.contains("6 of 6 files would be deleted"));
-    assert_eq!(paths(&ann).await.len(), 8);
+    assert!(device.run(&[], false).await.contains("7 of 7 files would be deleted"));
+    assert_eq!(paths(&ann).await.len(), 10);
     device.run(&["--allow-deletes"], true).await;
     assert_eq!(ann.get("/v1/drive/trash").await["items"].as_array().map(Vec::len), Some(1));
 }

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use base::accounts::api::Token;
 use drive::drive::api::DrivePath;
-use drive::drive::reconcile::{Action, Side, Step, key, subtree};
+use drive::drive::reconcile::{Action, Base, Side, Step, key, subtree};
 use indicatif::ProgressBar;
 use tokio::time::Instant;
 
 use crate::error::at;
 use crate::remote::Remote;
-use crate::scan::Scan;
+use crate::scan::{PATTERNS, Scan};
 use crate::state::{State, StateFolder};
 use crate::{SyncError, Traffic};
 
@@ -95,7 +95,7 @@ impl Device {
         let remote = Arc::new(Remote::new(&options.to, &options.token, progress)?);
         let (store, state) = StateFolder::open(&options.folder)?;
         let (owner, root) = (owner.to_string(), options.path.clone().unwrap_or_default());
-        let state =
+        let mut state =
             state.unwrap_or_else(|| State { owner: owner.clone(), root, ..State::default() });
         if state.owner != owner
             || options.path.as_ref().is_some_and(|it| key(it) != key(&state.root))
@@ -105,7 +105,14 @@ impl Device {
                 "the folder belongs to {root} of the account {owner}; use another one"
             )));
         }
-        let (is_dirty, summary, failed) = Default::default();
+        // A moved folder keeps its identity, and one that is mounted again its path. A state that has neither was copied,
+        // perhaps without the files, which would seem deleted.
+        let home = store.home()?;
+        if state.home.0 != home.0 && state.home.1 != home.1 {
+            state.base = Base::default();
+        }
+        let is_dirty = std::mem::replace(&mut state.home, home) != state.home;
+        let (summary, failed) = Default::default();
         Ok(Self {
             options,
             remote,
@@ -145,13 +152,14 @@ impl Device {
             self.store.check()?;
             self.state.hashed =
                 scan.files.values().map(|it| (it.stamp.inode, it.clone())).collect();
-            let ignored = self
-                .state
-                .remote
-                .iter()
-                .filter(|(_, it)| scan.is_ignored(&it.path, it.content.is_none()));
-            let held =
-                ignored.map(|it| it.0).chain(&scan.held).chain(&self.failed).cloned().collect();
+            let mut held: BTreeSet<_> = scan.held.union(&self.failed).cloned().collect();
+            for (key, item) in &self.state.remote {
+                if scan.is_ignored(&item.path, item.content.is_none()) {
+                    // What is deleted here while it is ignored comes back afterwards.
+                    self.is_dirty |= self.state.base.forget(&item.path);
+                    held.insert(key.clone());
+                }
+            }
             let mut actions = self.state.base.plan(&scan.tree, &self.state.remote, &held);
             // What seems deleted may have been moved to what is left out.
             let is_doubtful = |it: &mut Action| {
@@ -166,6 +174,10 @@ impl Device {
                 return self.finish(scan);
             }
             self.confirm(&actions, &scan)?;
+            patterns_first(&mut actions);
+            if actions.iter().any(|it| (it.side, &it.step) == (Side::Remote, &Step::Write)) {
+                self.save()?;
+            }
             self.act(actions, &scan).await?;
         }
         Err(SyncError::Changing)
@@ -243,5 +255,19 @@ impl Device {
             self.saved_at = Instant::now();
         }
         Ok(())
+    }
+}
+
+/// Keeps only the downloads of patterns and their folders, if there are any: they say what else is wanted.
+fn patterns_first(actions: &mut Vec<Action>) {
+    let is_patterns = |it: &&Action| {
+        (it.side, &it.step) == (Side::Local, &Step::Write)
+            && it.path.names().next_back() == Some(PATTERNS)
+    };
+    let all = actions.iter().filter(is_patterns).map(|it| it.path.clone());
+    let depth = all.clone().map(|it| it.names().count()).min();
+    let first: Vec<_> = all.filter(|it| Some(it.names().count()) == depth).collect();
+    if !first.is_empty() {
+        actions.retain(|it| first.iter().any(|file| file.within(&it.path).is_some()));
     }
 }

@@ -9,6 +9,7 @@ use reqwest::Method;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use crate::state::FOLDER;
 use crate::{Device, SyncError};
 
 /// Most pages of changes before a pass. A drive keeps a tenth of that.
@@ -100,10 +101,14 @@ impl Device {
     async fn pull_page(&mut self) -> Result<bool, SyncError> {
         let Some(cursor) = self.state.cursor else {
             let (tree, cursor) = self.list(&self.state.root).await?;
+            self.check_root().await?;
             (self.state.remote, self.state.cursor, self.is_dirty) = (tree, Some(cursor), true);
             return Ok(false);
         };
         let (page, mut trees) = (self.changes(cursor, 0).await?, Vec::new());
+        if page.changes.iter().any(|it| key(&it.path) == key(&self.state.root)) {
+            self.check_root().await?;
+        }
         self.is_dirty |= page.next != cursor;
         for Change { path, entry, is_tree } in page.changes {
             let (relative, item) =
@@ -120,6 +125,21 @@ impl Device {
         }
         self.state.cursor = Some(page.next);
         Ok(!page.has_more && trees.is_empty())
+    }
+
+    /// Refuses another folder that has taken the path: the files of the old one would seem deleted, and it may be shared.
+    async fn check_root(&mut self) -> Result<(), SyncError> {
+        let root = &self.state.root;
+        let given = [("path", Some(root.to_string()))];
+        let entry = Some(self.remote.query::<Entry>(Method::GET, "entry", &given).await?.id);
+        let is_restored = self.remote.epoch.load(Relaxed) != self.state.epoch;
+        if self.state.root_entry != entry && self.state.base.files() > 0 && !is_restored {
+            return Err(SyncError::Setup(format!(
+                "{root} is another folder than before; put the old one back, or delete {FOLDER} to merge with this one"
+            )));
+        }
+        self.state.root_entry = entry;
+        Ok(())
     }
 
     /// All that is below a folder of the drive, and where the changes go on.

@@ -4,6 +4,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Metadata};
 use std::io::Read;
+use std::iter::successors;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -21,8 +22,8 @@ use crate::state::{FOLDER, Hashed, Stamp};
 /// What file managers leave in folders. It is ignored, and goes with its folder.
 pub(crate) const LITTER: [&str; 3] = [".DS_Store", "Thumbs.db", "desktop.ini"];
 
-/// Patterns to ignore, at the top of the folder.
-const PATTERNS: &str = ".roostignore";
+/// Patterns to ignore in its folder and below it.
+pub(crate) const PATTERNS: &str = ".roostignore";
 
 /// How long after a write another one may leave the stamp as it is: a tick of the kernel's clock.
 const TICK: Duration = Duration::from_millis(20);
@@ -45,7 +46,8 @@ pub(crate) struct Scan {
     /// Whether any file was read.
     pub(crate) has_read: bool,
     root: PathBuf,
-    patterns: Gitignore,
+    /// By the keys of their folders.
+    patterns: BTreeMap<String, Gitignore>,
 }
 
 impl Scan {
@@ -55,26 +57,40 @@ impl Scan {
         ignored: &[String],
         known: &BTreeMap<u64, Hashed>,
     ) -> Result<Self, SyncError> {
-        let wrong = |error: ignore::Error| SyncError::Setup(error.to_string());
-        let mut patterns = GitignoreBuilder::new("");
-        for line in LITTER.into_iter().chain(ignored.iter().map(String::as_str)) {
-            patterns.add_line(None, line).map_err(wrong)?;
-        }
-        if let Some(error) =
-            root.join(PATTERNS).exists().then(|| patterns.add(root.join(PATTERNS))).flatten()
-        {
-            return Err(wrong(error));
-        }
-        let (tree, files, held, failed, special, has_read) = Default::default();
-        let (root, patterns) = (root.to_owned(), patterns.build().map_err(wrong)?);
+        let (tree, files, held, failed, special, has_read, patterns) = Default::default();
+        let root = root.to_owned();
         let mut scan = Self { tree, files, held, failed, special, has_read, root, patterns };
-        scan.folder(&DrivePath::default(), known)?;
+        let lines: Vec<_> = LITTER.into_iter().chain(ignored.iter().map(String::as_str)).collect();
+        scan.folder(&DrivePath::default(), &lines, known)?;
         Ok(scan)
     }
 
+    /// The patterns of the nearest folder that say anything decide.
     pub(crate) fn is_ignored(&self, path: &DrivePath, is_folder: bool) -> bool {
+        let folders = successors(path.split().map(|it| it.0), |it| it.split().map(|it| it.0));
+        let mut verdicts = folders.filter_map(|folder| {
+            let (patterns, rest) = (self.patterns.get(&key(&folder))?, path.within(&folder)?);
+            let found = patterns.matched(&rest.as_str()[1..], is_folder);
+            (!found.is_none()).then(|| found.is_ignore())
+        });
         path.names().next_back().is_some_and(|it| fold(it) == FOLDER)
-            || self.patterns.matched(&path.as_str()[1..], is_folder).is_ignore()
+            || verdicts.next() == Some(true)
+    }
+
+    /// Notes the patterns of a folder: some lines, and then those of its file.
+    fn read_patterns(&mut self, folder: &DrivePath, lines: &[&str]) -> Result<(), ignore::Error> {
+        let (mut patterns, file) = (GitignoreBuilder::new(""), self.file(folder).join(PATTERNS));
+        patterns.allow_unclosed_class(false);
+        for line in lines {
+            patterns.add_line(None, line)?;
+        }
+        if file.is_file() {
+            patterns.add(file).map_or(Ok(()), Err)?;
+        } else if lines.is_empty() {
+            return Ok(());
+        }
+        self.patterns.insert(key(folder), patterns.build()?);
+        Ok(())
     }
 
     /// Where a path is on this machine.
@@ -85,8 +101,10 @@ impl Scan {
     fn folder(
         &mut self,
         folder: &DrivePath,
+        patterns: &[&str],
         known: &BTreeMap<u64, Hashed>,
     ) -> Result<(), SyncError> {
+        self.read_patterns(folder, patterns).map_err(|it| SyncError::Setup(it.to_string()))?;
         let here = self.file(folder);
         for entry in fs::read_dir(&here)
             .and_then(Iterator::collect::<Result<Vec<_>, _>>)
@@ -146,7 +164,7 @@ impl Scan {
                 return Err(SyncError::Setup(why));
             }
         }
-        if found.is_dir() { self.folder(path, known) } else { Ok(()) }
+        if found.is_dir() { self.folder(path, &[], known) } else { Ok(()) }
     }
 }
 

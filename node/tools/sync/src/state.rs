@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use drive::drive::api::{BlockHash, ChangeCursor, DrivePath, content_of};
 use drive::drive::reconcile::{Base, Tree};
+use entity::Id;
 use serde::{Deserialize, Serialize};
 
 use crate::SyncError;
@@ -25,6 +26,10 @@ pub(crate) struct State {
     /// The account and the path that the folder belongs to.
     pub(crate) owner: String,
     pub(crate) root: DrivePath,
+    /// The entry at that path.
+    pub(crate) root_entry: Option<Id>,
+    /// [`StateFolder::home`]
+    pub(crate) home: (String, u64),
     /// [`Remote::epoch`](crate::remote::Remote::epoch) of `remote` and `base`.
     pub(crate) epoch: u64,
     /// How far `remote` is.
@@ -124,6 +129,12 @@ impl StateFolder {
         is_there
             .then_some(())
             .ok_or_else(|| SyncError::Setup(format!("{} is gone", self.path.display())))
+    }
+
+    /// Its absolute path, and its inode.
+    pub(crate) fn home(&self) -> Result<(String, u64), SyncError> {
+        let path = fs::canonicalize(&self.path).map_err(at(&self.path))?;
+        Ok((path.display().to_string(), fs::metadata(&path).map_err(at(&path))?.ino()))
     }
 
     /// Where downloads are until they are whole.
