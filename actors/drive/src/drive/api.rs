@@ -178,6 +178,9 @@ pub const LINKS_MAX: usize = 100;
 /// Most locks of a drive. While there are any, each write reads them all.
 pub const LOCKS_MAX: usize = 150;
 
+/// Most locks of a drive that members hold, so that its owner can always take some.
+pub const MEMBER_LOCKS_MAX: usize = 100;
+
 /// Longest description of the owner of a lock, in bytes.
 pub const LOCK_OWNER_BYTES_MAX: usize = 1_024;
 

@@ -1,6 +1,12 @@
 //! Changes as `WebDAV` makes them: with conditions and lock tokens, into folders that exist, and with dead properties.
+//!
+//! Its clients take names that differ in letter case for two files. One that renames `a` to `A` by writing `A` and deleting
+//! `a` would delete the only one, so a path that is spelled in another case is not found, and not written.
+
+use std::time::Duration;
 
 use entity::{Answer, Handle, Id, Table, Time, data};
+use unicode_normalization::UnicodeNormalization;
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
@@ -9,11 +15,14 @@ use crate::drive::api::{
 };
 use crate::drive::blocks::check_batch;
 use crate::drive::locks::Reach;
-use crate::drive::state::{Cx, Drive, Entry};
-use crate::drive::tree::{Node, locate};
+use crate::drive::state::{Cx, Drive, Entry, Renamed};
+use crate::drive::tree::{Node, child, locate};
 
 /// Most entries whose properties fit into one answer.
 pub const DESCRIBED_MAX: usize = 150;
+
+/// Longest time between the rename and the deletion of a file that a program has kept as a backup while saving.
+const SAVING_MAX: Duration = Duration::from_mins(1);
 
 /// The properties of the entries that have any.
 pub(super) enum Properties {}
@@ -59,7 +68,7 @@ pub struct Inspect {
 pub struct Inspected {
     /// What the caller may do.
     pub role: Role,
-    /// The file or folder, if there is one.
+    /// The file or folder, if there is one in that letter case.
     pub entry: Option<DriveEntry>,
     /// All locks of the drive or share, at most 150.
     pub locks: Vec<Lock>,
@@ -125,8 +134,13 @@ pub enum Change {
     Move(DrivePath),
     /// Copies a file, or a folder without its contents. It replaces as a move does.
     Copy(DrivePath),
-    /// Sets and removes properties, in this order.
-    Describe(Vec<Property>),
+    /// Sets and removes properties.
+    Describe {
+        /// In this order.
+        changes: Vec<Property>,
+        /// When a file was changed, if that is set too.
+        modified_at: Option<Time>,
+    },
 }
 
 /// What a change has done.
@@ -151,9 +165,15 @@ impl Handle<ChangeGuarded> for Drive {
     fn handle(&mut self, it: ChangeGuarded, cx: &mut Cx<'_>) -> Result<Changed, DriveError> {
         let ChangeGuarded { share, path, expected, tokens, change } = it;
         let scope = Scope::open(share, Role::Editor, cx)?;
+        check_case(&scope, &path, cx)?;
+        if let Change::Move(to) | Change::Copy(to) = &change {
+            let is_respelled = to.within(&path).is_some_and(|it| it.is_root());
+            let folder = to.split().filter(|_| is_respelled).map(|it| it.0);
+            check_case(&scope, folder.as_ref().unwrap_or(to), cx)?;
+        }
         for it in expected {
             let found =
-                scope.root.find(&it.path, cx).map(|node| scope.show_at(&node, it.path.clone()));
+                find(&scope, &it.path, cx).map(|node| scope.show_at(&node, it.path.clone()));
             if Expected::of(&it.path, found.as_ref()) != it {
                 return Err(DriveError::Changed);
             }
@@ -173,11 +193,23 @@ impl Handle<ChangeGuarded> for Drive {
                 let (folder, name) = place(&scope, &path, cx)?;
                 Node::create(folder, name, Entry::default(), cx)?;
             }
-            Change::Delete => self.delete(&scope, &path, &tokens, cx)?,
+            Change::Delete => {
+                self.finish_saving(&scope, &path, &tokens, cx)?;
+                self.delete(&scope, &path, &tokens, cx)?;
+            }
             Change::Move(to) => self.replace(&scope, (&path, &to), &tokens, cx)?,
             Change::Copy(to) => self.copy(&scope, (&path, &to), &tokens, cx)?,
-            Change::Describe(changes) => {
-                let node = scope.find_below(&path, cx)?;
+            Change::Describe { changes, modified_at } => {
+                let mut node = scope.find_below(&path, cx)?;
+                if let Some(file) = node.entry.file.filter(|_| modified_at.is_some()) {
+                    node = self.store(
+                        &scope,
+                        place(&scope, &path, cx)?,
+                        file.content,
+                        modified_at,
+                        cx,
+                    )?;
+                }
                 let mut all = properties(&node, cx);
                 for change in changes {
                     all.retain(|it| (&it.namespace, &it.name) != (&change.namespace, &change.name));
@@ -214,7 +246,44 @@ impl Drive {
             Some(_) => self.delete(scope, to, tokens, cx)?,
             None => {}
         }
-        self.relocate(scope, (from, to), tokens, cx).map(|_node| ())
+        let mut moved = self.relocate(scope, (from, to), tokens, cx)?;
+        if !moved.is_folder() && moved.entry.parent == source.entry.parent {
+            moved.entry.renamed = Some(Renamed { from: source.entry.name, at: cx.now() });
+            moved.save(cx);
+        }
+        Ok(())
+    }
+
+    /// Office and others save by renaming a file, putting a new one in its place, and deleting the old one. Before that
+    /// deletion the two change places, so that the revisions and links stay with the name.
+    fn finish_saving(
+        &mut self,
+        scope: &Scope,
+        backup: &DrivePath,
+        tokens: &[Id],
+        cx: &mut Cx<'_>,
+    ) -> Result<(), DriveError> {
+        let (mut old, (folder, _)) = (scope.find_below(backup, cx)?, place(scope, backup, cx)?);
+        let renamed = old.entry.renamed.clone().filter(|it| cx.now().since(it.at) < SAVING_MAX);
+        let is_new = |it: &Node| it.id > old.id;
+        let new = renamed.and_then(|it| child(folder, &it.from, cx)).filter(is_new);
+        let Some((file, mut new)) = new.and_then(|it| Some((it.entry.file?, it))) else {
+            return Ok(());
+        };
+        let (name, other) = (new.entry.name.clone(), old.entry.name.clone());
+        let path = backup.split().unwrap_or_default().0.child(&name);
+        if new.entry.is_shared
+            || self.check_locks(scope, &path, Reach::Content, tokens, cx).is_err()
+        {
+            return Ok(());
+        }
+
+        old.detach(cx);
+        new.detach(cx);
+        old.attach(folder, &name, cx)?;
+        new.attach(folder, &other, cx)?;
+        let saved = self.store(scope, (folder, &name), file.content, Some(file.modified_at), cx)?;
+        describe(saved, properties(&new, cx), cx)
     }
 
     fn copy(
@@ -253,6 +322,24 @@ pub(super) fn place<'a>(
     Ok((folder.id, name))
 }
 
+/// Refuses a path of which a name is stored in another letter case. Unicode forms make no difference.
+pub(super) fn check_case(scope: &Scope, path: &DrivePath, cx: &Cx<'_>) -> Result<(), DriveError> {
+    let mut folder = scope.root.id;
+    for name in path.names() {
+        match child(folder, name, cx) {
+            Some(it) if it.entry.name.nfc().eq(name.nfc()) => folder = it.id,
+            Some(_) => return Err(DriveError::LetterCase),
+            None => break,
+        }
+    }
+    Ok(())
+}
+
+/// The entry that is spelled as a path is.
+fn find(scope: &Scope, path: &DrivePath, cx: &Cx<'_>) -> Option<Node> {
+    check_case(scope, path, cx).ok().and(scope.root.find(path, cx))
+}
+
 fn properties(node: &Node, cx: &Cx<'_>) -> Vec<Property> {
     let found = node.entry.has_properties.then(|| cx.get::<Properties>(&node.id)).flatten();
     found.map(|it| it.properties).unwrap_or_default()
@@ -278,7 +365,7 @@ impl Answer<Inspect> for Drive {
         let locks = self.locks(cx).into_iter().filter(|_| scope.role >= Role::Viewer);
         Ok(Inspected {
             role: scope.role,
-            entry: scope.root.find(&inspect.path, cx).map(|it| scope.show(&it, cx)),
+            entry: find(&scope, &inspect.path, cx).map(|it| scope.show(&it, cx)),
             locks: locks.filter_map(|it| it.seen_from(&scope)).collect(),
         })
     }

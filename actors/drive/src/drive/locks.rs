@@ -7,10 +7,12 @@ use entity::{Handle, Id, Never, Table, Time, data};
 
 use crate::drive::access::Scope;
 use crate::drive::api::{
-    BlockHash, DriveError, DrivePath, LOCK_OWNER_BYTES_MAX, LOCK_TTL_MAX, LOCKS_MAX, Role, ShareKey,
+    BlockHash, DriveError, DrivePath, EntryId, LOCK_OWNER_BYTES_MAX, LOCK_TTL_MAX, LOCKS_MAX,
+    MEMBER_LOCKS_MAX, Role, ShareKey,
 };
-use crate::drive::guarded::place;
-use crate::drive::state::{Cx, Drive};
+use crate::drive::guarded::{check_case, place};
+use crate::drive::state::{Cx, Drive, ROOT};
+use crate::drive::tree::locate;
 
 /// Locks by their token, with paths from the root of the drive.
 pub(super) enum Locks {}
@@ -161,6 +163,16 @@ impl Drive {
         Ok(())
     }
 
+    /// Ends the locks that a member has in a folder.
+    pub(super) fn unlock_member(&self, folder: EntryId, user: UserId, cx: &mut Cx<'_>) {
+        let Some(folder) = locate(folder, ROOT, cx) else { return };
+        for lock in self.locks(cx) {
+            if lock.user == user && lock.path.within(&folder.path).is_some() {
+                cx.remove::<Locks>(&lock.token);
+            }
+        }
+    }
+
     /// Saves a lock that lasts from now on.
     fn hold(&mut self, scope: &Scope, lock: Lock, seconds: u32, cx: &mut Cx<'_>) -> Lock {
         let until = cx.now() + Duration::from_secs(seconds.into()).min(LOCK_TTL_MAX);
@@ -189,6 +201,7 @@ impl Handle<LockPath> for Drive {
     fn handle(&mut self, it: LockPath, cx: &mut Cx<'_>) -> Result<Lock, DriveError> {
         let LockPath { share, path, is_deep, is_shared, owner, seconds, tokens } = it;
         let scope = Scope::open(share, Role::Editor, cx)?;
+        check_case(&scope, &path, cx)?;
         let (token, user, until) = (cx.id(), scope.user, cx.now());
         let lock =
             Lock { token, user, path: scope.absolute(&path)?, is_deep, is_shared, owner, until };
@@ -196,7 +209,10 @@ impl Handle<LockPath> for Drive {
         if self.locks(cx).iter().any(|it| overlaps(it) && !(it.is_shared && is_shared)) {
             return Err(DriveError::Locked);
         }
-        if cx.scan_all::<Locks>(LOCKS_MAX).len() == LOCKS_MAX
+        let (all, holder) = (cx.scan_all::<Locks>(LOCKS_MAX), cx.key().0);
+        let of_members = all.iter().filter(|it| it.1.user != holder).count();
+        if all.len() == LOCKS_MAX
+            || (user != holder && of_members == MEMBER_LOCKS_MAX)
             || lock.owner.len() > LOCK_OWNER_BYTES_MAX
         {
             return Err(DriveError::Full);

@@ -4,7 +4,7 @@ use entity::refusals;
 
 use crate::drive::api::{
     BLOCK_BYTES_MIN, DEPTH_MAX, FILE_BYTES_MAX, LINKS_MAX, LIST_HASHES_MAX, LISTED_MAX, LOCKS_MAX,
-    MEMBERS_MAX, PATH_BYTES_MAX, PROPERTIES_BYTES_MAX,
+    MEMBER_LOCKS_MAX, MEMBERS_MAX, PATH_BYTES_MAX, PROPERTIES_BYTES_MAX,
 };
 
 refusals! {
@@ -17,7 +17,8 @@ refusals! {
         Unknown => 404 "drive_path_unknown" "There is nothing at this path.",
         Root => 403 "drive_root" "The root cannot be changed or shared; name something in it.",
         Exists => 409 "drive_path_taken" "There is something at this path already; letter case makes no difference.",
-        NotFolder => 409 "drive_not_folder" "The path leads through a file or a missing folder.",
+        LetterCase => 409 "drive_letter_case" "A name of the path is stored in another letter case; spell it so, or rename it first.",
+        NotFolder => 409 "drive_not_folder" "The path needs a folder where there is a file, or nothing.",
         NotFile => 409 "drive_not_file" "The path names a folder; name a file.",
         IntoItself => 409 "drive_into_itself" "Source and destination must not contain each other.",
         PathSize => 422 "drive_path_size" "A path would have more than {PATH_BYTES_MAX} bytes or {DEPTH_MAX} names.",
@@ -31,10 +32,10 @@ refusals! {
         Limit => 422 "drive_page_size" "A page has 1 to {LISTED_MAX} items.",
         List => 422 "drive_list" "A list has 1 to {LIST_HASHES_MAX} hashes, all but the last of {BLOCK_BYTES_MIN} bytes or more, and {FILE_BYTES_MAX} bytes at most.",
         Batch { most: u64 } => 422 "drive_batch_size" "There are too many items; send at most {most} at once.",
-        Member => 422 "drive_member" "A folder has at most {MEMBERS_MAX} members, viewers or editors, beside its owner.",
+        Member => 422 "drive_member" "A member is a viewer or an editor, and not the owner; a folder has at most {MEMBERS_MAX}.",
         LinksFull => 409 "drive_links_full" "A file or folder has at most {LINKS_MAX} links; delete one.",
         Expiry => 422 "drive_link_expiry" "The link would have expired already; give a time in the future.",
         LockUnknown => 409 "drive_lock_unknown" "The path has no lock with this token.",
-        Full => 507 "drive_webdav_full" "A drive has at most {LOCKS_MAX} locks, and an entry {PROPERTIES_BYTES_MAX} bytes of properties.",
+        Full => 507 "drive_webdav_full" "A drive has at most {LOCKS_MAX} locks, {MEMBER_LOCKS_MAX} of them of members, and an entry {PROPERTIES_BYTES_MAX} bytes of properties.",
     }
 }

@@ -239,6 +239,9 @@ impl Handle<ShareDriveFolder> for Drive {
             return Err(DriveError::Member);
         }
 
+        if role == Role::Viewer {
+            self.unlock_member(folder.id, user, cx);
+        }
         let since = before.map_or_else(|| cx.last::<ChangeLog>(), |it| it.since);
         cx.put::<Members>(&(folder.id, user.0), &Member { role, since });
         mark_shared(folder.id, cx);
@@ -263,6 +266,7 @@ impl Handle<ForgetMember> for Drive {
     ) -> Result<(), Never> {
         if cx.get::<Members>(&(entry, user.0)).is_some() {
             cx.remove::<Members>(&(entry, user.0));
+            self.unlock_member(entry, user, cx);
             mark_shared(entry, cx);
             cx.send(&DriveId(user), &NoteShare { entry, owner: None });
         }

@@ -75,6 +75,15 @@ pub(super) struct Entry {
     pub(super) below_bytes: u64,
     pub(super) is_shared: bool,
     pub(super) has_properties: bool,
+    /// Set if a file has got its name by a rename of `WebDAV`.
+    pub(super) renamed: Option<Renamed>,
+}
+
+/// A rename within a folder.
+#[data]
+pub(super) struct Renamed {
+    pub(super) from: String,
+    pub(super) at: Time,
 }
 
 /// The entries of each folder, by their folded names. A move changes one row of it.

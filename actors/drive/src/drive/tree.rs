@@ -112,6 +112,7 @@ impl Node {
     /// Gives it a name in a folder, unless a path to it or below it would be too long.
     fn place(&mut self, folder: EntryId, name: &str, cx: &mut Cx<'_>) -> Result<(), DriveError> {
         (self.entry.parent, self.entry.name) = (Some(folder), name.to_owned());
+        self.entry.renamed = None;
         cx.put::<Names>(&(folder, fold(name)), &self.id);
 
         let mut names = self.entry.below_names + 1;

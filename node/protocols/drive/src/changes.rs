@@ -15,7 +15,6 @@ use gateway::problem::INVALID_INPUT;
 use runtime::follow::Event;
 use tokio::time::{Instant, sleep_until};
 
-use crate::parameters::Parameters;
 use crate::part::Stores;
 use crate::session::{Session, json};
 
@@ -30,10 +29,9 @@ pub(crate) async fn poll(
     request: AdapterRequest,
     _: Body,
 ) -> Result<Response, Problem> {
-    let given = Parameters::of(&request, &["cursor", "limit", "path", "share", "wait_seconds"])?;
-    // A missing token is refused before a malformed share.
-    let session = Session::enter(&stores, &request, given.get("share").unwrap_or(None)).await?;
-    let (share, path) = (given.get("share")?, given.get("path")?.unwrap_or_default());
+    let names = ["cursor", "limit", "path", "share", "wait_seconds"];
+    let (session, given) = Session::enter_account(&stores, &request, &names).await?;
+    let (share, path) = (session.share, given.get("path")?.unwrap_or_default());
     let mut list =
         ListDriveChanges { share, path, cursor: given.need("cursor")?, limit: given.get("limit")? };
     let wait = given.get("wait_seconds")?.unwrap_or(0);

@@ -38,13 +38,9 @@ pub(crate) async fn upload(
     request: AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
-    let (given, headers) = (
-        Parameters::of(&request, &["base", "modified_at", "path", "share"])?,
-        &request.head.headers,
-    );
-    // A missing token is refused before a malformed share.
-    let session = Session::enter(&stores, &request, given.get("share").unwrap_or(None)).await?;
-    let share = given.get("share")?;
+    let names = ["base", "modified_at", "path", "share"];
+    let (session, given) = Session::enter_account(&stores, &request, &names).await?;
+    let (share, headers) = (session.share, &request.head.headers);
     let path: DrivePath = given.need("path")?;
     let (base, modified_at) = (given.get("base")?, given.get("modified_at")?);
     check_whole(headers)?;
@@ -57,7 +53,7 @@ pub(crate) async fn upload(
         return Err(DriveError::Role.problem());
     }
 
-    let (content, _) = session.receive(body).await?;
+    let (content, _) = session.receive(headers, body).await?;
     session.pass.authenticate_anew(headers).await?;
     let entry = session
         .call(&PutFile { share, file: NewFile { path, content, base, modified_at } })

@@ -9,6 +9,7 @@
 
 mod blocks;
 mod changes;
+mod checksums;
 mod content;
 mod description;
 mod parameters;

@@ -14,6 +14,7 @@ use gateway::adapter::AdapterRequest;
 use gateway::door::{Credentials, Pass};
 use serde::Serialize;
 
+use crate::parameters::Parameters;
 use crate::part::Stores;
 
 /// A request that was let in. Each of its steps passes the access rule again, and has a deadline of its own.
@@ -35,6 +36,18 @@ impl Session {
         let pass =
             request.enter(Access::Anyone, Credentials::Headers(&request.head.headers)).await?;
         Self::open(stores, pass, share).await
+    }
+
+    /// Lets in a request that needs an account, and only then reads its parameters, among them `share`.
+    pub(crate) async fn enter_account(
+        stores: &Stores,
+        request: &AdapterRequest,
+        names: &[&str],
+    ) -> Result<(Arc<Self>, Parameters), Problem> {
+        let pass =
+            request.enter(Access::Account, Credentials::Headers(&request.head.headers)).await?;
+        let given = Parameters::of(request, names)?;
+        Ok((Self::open(stores, pass, given.get("share")?).await?, given))
     }
 
     pub(crate) async fn open(

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 use axum::body::Body;
+use axum::http::HeaderMap;
 use blobs::client::CONTENT_INCOMPLETE;
 use bytes::{Bytes, BytesMut};
 use drive::drive::api::{
@@ -14,6 +15,7 @@ use entity::{Problem, Refusal};
 use files::objects::api::{NewPack, PackedBlock};
 use futures::{Stream, StreamExt, TryStreamExt, stream};
 
+use crate::checksums::Checksums;
 use crate::session::Session;
 
 /// Small blocks of one request share a blob of at most so many bytes, because each blob costs a sync on every disk. Its
@@ -31,11 +33,17 @@ const WRITES_AHEAD: usize = 8;
 
 impl Session {
     /// Stores a body, and yields its content hash and its size. A file has to name it within two days.
-    pub(crate) async fn receive(&self, body: Body) -> Result<(BlockHash, u64), Problem> {
-        let blocks = cut(uploads::pieces(body, FILE_BYTES_MAX)).try_chunks(BATCH_BLOCKS);
-        let blocks = blocks.map_err(|it| incomplete(&it.1));
+    pub(crate) async fn receive(
+        &self,
+        headers: &HeaderMap,
+        body: Body,
+    ) -> Result<(BlockHash, u64), Problem> {
+        let mut checksums = Checksums::of(headers)?;
+        let pieces = uploads::pieces(body, FILE_BYTES_MAX).inspect_ok(|it| checksums.update(it));
+        let blocks = cut(pieces).try_chunks(BATCH_BLOCKS).map_err(|it| incomplete(&it.1));
         let stored = blocks.map_ok(|it| self.store(it)).try_buffered(BATCHES_AHEAD);
         let stored: Vec<_> = stored.try_concat().await?;
+        checksums.verify()?;
         let (content, lists) = content_of(&stored.iter().map(|it| it.0).collect::<Vec<_>>());
         for lists in lists.chunks(HASHES_MAX / LIST_HASHES_MAX) {
             self.call(&AddDriveLists { lists: lists.to_vec() }).await?;

@@ -165,3 +165,21 @@ async fn links_need_their_password_and_end() {
     sleep((began + lasting).since(world::now()) + Duration::from_millis(100)).await;
     assert_eq!(visit(&short, "").await.code(), "drive_link_expired");
 }
+
+#[tokio::test]
+async fn locks_end_with_the_right_to_write() {
+    let rig = rig().await;
+    let [ann, ben, _] = three(&rig).await;
+    let demotion = json!({ "path": "/private/team", "user": ben.id, "role": "viewer" });
+    let removal = format!("DELETE /v1/drive/members?path=/private/team&user={}", ben.id);
+    for (line, body) in [("PUT /v1/drive/members", demotion), (&removal, NONE)] {
+        let lock = format!("LOCK /dav-shared/{}/a.txt", share(&rig, &ann, &ben, "editor").await);
+        assert_eq!(
+            rig.send(ask(&lock).token(&ben.token).bytes(super::webdav::LOCK)).await.status,
+            200
+        );
+        ann.cannot("DELETE /v1/drive/entry?path=/private/team/a.txt", NONE, "drive_locked").await;
+        ann.does(line, body).await;
+        ann.does("DELETE /v1/drive/entry?path=/private/team/a.txt", NONE).await;
+    }
+}

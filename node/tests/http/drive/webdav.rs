@@ -14,6 +14,8 @@ use super::files::{noise, put, read, text};
 use crate::chat::person::{NONE, Person, column};
 use crate::rig::{ask, folder, rig};
 
+pub(super) const LOCK: &str = "<lockinfo xmlns='DAV:'><lockscope><exclusive/></lockscope><locktype><write/></locktype></lockinfo>";
+
 async fn key(user: &Person<'_>, body: Value) -> [String; 2] {
     let key = user.does("POST /v1/me/access-keys", body).await;
     ["access_key_id", "secret_access_key"].map(|it| text(&key[it]))
@@ -67,6 +69,8 @@ async fn rclone_synchronizes_and_checks() {
     rclone(&["move", ":webdav:today", ":webdav:old/day"]).await;
     let said = rclone(&["check", "--download", "files", ":webdav:old/day"]).await;
     assert!(said.contains("0 differences") && said.contains("4 matching"), "{said}");
+    rclone(&["moveto", ":webdav:old/day/b.txt", ":webdav:old/day/B.txt"]).await;
+    assert_eq!(ann.get("/v1/drive/entry?path=/old/day/b.txt").await["name"], "B.txt");
 }
 
 #[tokio::test]
@@ -101,8 +105,7 @@ async fn an_upload_that_is_overtaken_short_or_locked_out_stores_nothing() {
     let send = async |line: &str, header: &str, body: &str| {
         rig.send(ask(line).token(&ann.token).header(header).bytes(body)).await
     };
-    let info = "<lockinfo xmlns='DAV:'><lockscope><exclusive/></lockscope><locktype><write/></locktype></lockinfo>";
-    let lock = send("LOCK /dav/a", "Depth: 0", info).await;
+    let lock = send("LOCK /dav/a", "Depth: 0", LOCK).await;
     let token = lock.header("lock-token").expect("it is locked");
     assert_eq!(put(&rig, &ann, "path=/A", "other").await.code(), "drive_locked");
     let first = send("PUT /dav/a", &format!("If: ({token})"), "one").await;
@@ -127,6 +130,9 @@ async fn an_upload_that_is_overtaken_short_or_locked_out_stores_nothing() {
     for (header, status) in [
         ("X-Expected-Entity-Length: 9", 400),
         ("Content-Range: bytes 0-4/9", 400),
+        ("Content-MD5: 1B2M2Y8AsgTpgAmY7PhCfg==", 400),
+        ("OC-Checksum: SHA1:00", 400),
+        ("OC-Checksum: CRC:00", 400),
         ("If-None-Match: *", 412),
     ] {
         assert_eq!(send("PUT /dav/a", header, "short").await.status, status, "{header}");
@@ -176,4 +182,36 @@ async fn a_report_has_the_changes_and_a_listing_is_whole_or_an_error() {
     let listed = rig.send(ask("PROPFIND /dav/many").token(&ann.token).header("Depth: 1")).await;
     assert_eq!(listed.text().matches("<D:response>").count(), 1_101);
     ann.cannot("PROPFIND /dav/none", NONE, "drive_path_unknown").await;
+}
+
+#[tokio::test]
+async fn a_save_by_way_of_a_backup_keeps_the_file_and_another_case_is_another_name() {
+    let rig = rig().await;
+    let ann = Person::new(&rig, "ann").await;
+    let entry = put(&rig, &ann, "path=/d/doc", "one").await.json()["entry"].take();
+    let time = "<propertyupdate xmlns='DAV:'><set><prop><Win32LastModifiedTime xmlns='urn:schemas-microsoft-com:'>\
+        Thu, 01 Jan 2015 00:00:00 GMT</Win32LastModifiedTime></prop></set></propertyupdate>";
+    for (line, header, body, status) in [
+        ("PUT /dav/d/new", "Content-MD5: uKn3Fdu2T9XFbneDxoIKYQ==", "two", 201),
+        ("PUT /dav/d/new", "X-OC-Mtime: -1.5", "two", 204),
+        ("MOVE /dav/d/doc", "Destination: /dav/d/old", "", 201),
+        ("MOVE /dav/d/new", "Destination: /dav/d/doc", "", 201),
+        ("DELETE /dav/d/old", "Depth: 0", "", 204),
+        ("PROPPATCH /dav/d/doc", "Depth: 0", time, 207),
+        ("PUT /dav/d/DOC", "Depth: 0", "three", 409),
+        ("PUT /dav/D/other", "Depth: 0", "three", 409),
+        ("PUT /dav/d/other/", "Depth: 0", "three", 405),
+        ("DELETE /dav/D/doc", "Depth: 0", "", 404),
+    ] {
+        let answer = rig.send(ask(line).token(&ann.token).header(header).bytes(body)).await;
+        assert_eq!(answer.status, status, "{line}: {answer:?}");
+    }
+    let entries = ann.get("/v1/drive/entries?path=/d").await["entries"].take();
+    assert_eq!(column(&entries, "/entry"), json!([entry]));
+    assert!(text(&entries[0]["file"]["modified_at"]).starts_with("2015-01-01"), "{entries}");
+    let revisions = ann.get("/v1/drive/revisions?path=/d/doc").await["revisions"].take();
+    assert_eq!(
+        (read(&ann, "/d/doc").await, column(&revisions, "/size")),
+        ("two".into(), json!([3, 3]))
+    );
 }

@@ -77,7 +77,8 @@ impl Dav {
 
     pub(super) async fn patch_properties(self, body: Body) -> Result<Response, Problem> {
         let (body, entry) = (self.request.read(body).await?, self.entry()?);
-        let changes = changes(xml::parse(&body, "propertyupdate")?.root_element())?;
+        let document = xml::parse(&body, "propertyupdate")?;
+        let (changes, modified_at) = (changes(document.root_element())?, windows_time(&document));
         let is_live = |it: &&Property| {
             it.namespace == DAV && is_computed(&it.name) && it.name != "displayname"
         };
@@ -90,7 +91,7 @@ impl Dav {
         let (live, dead) = changes.iter().partition(is_live);
         let (live, dead) = (names(live), names(dead));
         let result = if live.is_empty() {
-            self.change(Change::Describe(changes)).await?;
+            self.change(Change::Describe { changes, modified_at }).await?;
             propstat(&dead, StatusCode::OK)
         } else {
             propstat(&live, StatusCode::FORBIDDEN) + &propstat(&dead, StatusCode::FAILED_DEPENDENCY)
@@ -258,6 +259,16 @@ pub(super) fn wanted(root: Node<'_, '_>) -> Result<Wanted, Problem> {
         [false, false, true] => Ok(Wanted::Names),
         _ => Err(BAD_REQUEST.because("The body needs one of `prop`, `allprop` and `propname`.")),
     }
+}
+
+/// The time of a file, as Windows sets it after an upload.
+fn windows_time(document: &roxmltree::Document<'_>) -> Option<Time> {
+    let name = ("urn:schemas-microsoft-com:", "Win32LastModifiedTime");
+    let text = document.descendants().find(|it| it.has_tag_name(name))?.text()?;
+    Some(
+        Time(0)
+            + httpdate::parse_http_date(text).ok()?.duration_since(std::time::UNIX_EPOCH).ok()?,
+    )
 }
 
 fn changes(root: Node<'_, '_>) -> Result<Vec<Property>, Problem> {

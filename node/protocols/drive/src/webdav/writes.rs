@@ -41,18 +41,21 @@ impl Dav {
 
     pub(super) async fn put(self, body: Body) -> Result<Response, Problem> {
         check_whole(&self.request.head.headers)?;
-        if self.found.entry.as_ref().is_some_and(|it| it.file.is_none()) {
+        let is_folder = self.found.entry.as_ref().is_some_and(|it| it.file.is_none());
+        if is_folder || self.request.head.uri.path().ends_with('/') {
             return Err(METHOD.because("The path names a folder; name a file."));
         }
+        // A fraction is cut off, and a time before 1970 is its beginning.
         let number = |name| {
-            self.header(name)?
-                .map(|it| it.parse().map_err(|_no_number| malformed(name)))
-                .transpose()
+            let whole = |it: &str| it.split('.').next()?.parse::<i64>().ok();
+            let read =
+                |it| whole(it).map(|it| it.max(0).unsigned_abs()).ok_or_else(|| malformed(name));
+            self.header(name)?.map(read).transpose()
         };
         // Finder sends chunks, and names the length so. The time is an extension of ownCloud, which rclone can send.
         let (length, seconds) = (number("x-expected-entity-length")?, number("x-oc-mtime")?);
 
-        let (content, size) = self.session.receive(body).await?;
+        let (content, size) = self.session.receive(&self.request.head.headers, body).await?;
         if let Some(length) = length.filter(|it| *it != size) {
             return Err(incomplete(&format!("it has {size} bytes, not {length}")));
         }
