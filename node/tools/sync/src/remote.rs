@@ -142,8 +142,11 @@ impl Remote {
             }
             why = match self.attempt(request, body.as_ref().map_or(0, |it| it.1.len())).await {
                 Ok((200..300, answer)) => return Ok(answer),
-                Ok((status @ (429 | 502..=504), _)) => {
-                    format!("{} answers with status {status}", self.nodes[node])
+                Ok((status @ (429 | 502..=504), answer)) => {
+                    // A proxy answers in a form of its own.
+                    let code = decode(&answer).map(|it: Problem| format!(" ({})", it.code));
+                    let code = code.unwrap_or_default();
+                    format!("{} answers with status {status}{code}", self.nodes[node])
                 }
                 Ok((status, answer)) => {
                     let Problem { code, detail } = decode(&answer)?;
