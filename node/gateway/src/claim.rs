@@ -28,9 +28,11 @@ pub(crate) struct Claim {
 /// An adapter for all requests to other hosts than this site.
 pub(crate) struct HostClaim {
     pub(crate) name: &'static str,
-    pub(crate) is_claimed: Box<dyn Fn(&str) -> bool + Send + Sync>,
+    pub(crate) is_claimed: Box<IsClaimed>,
     pub(crate) handler: Handler,
 }
+
+type IsClaimed = dyn Fn(&str, &Request) -> bool + Send + Sync;
 
 /// Middleware that gives a request to the first claim that recognises it, and others to the routes.
 pub(crate) async fn divert(
@@ -64,7 +66,7 @@ async fn divert_host(
 ) -> Response {
     let (gateway, claim) = &*state;
     let peer = Peer::of(remote, &gateway.trusted_proxies, &request);
-    let Some(host) = peer.host.clone().filter(|it| (claim.is_claimed)(it)) else {
+    let Some(host) = peer.host.clone().filter(|it| (claim.is_claimed)(it, &request)) else {
         return next.run(request).await;
     };
     let arrival = Arrival::new(gateway, Some(request.headers()));

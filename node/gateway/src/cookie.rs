@@ -24,7 +24,8 @@ use crate::problem::{ORIGIN_FORBIDDEN, UNAUTHENTICATED, respond};
 /// Where browsers have their cookie set.
 pub(crate) const PATH: &str = "/session";
 
-const NAME: &str = "roost_session";
+/// The name of the cookie.
+pub const NAME: &str = "roost_session";
 
 /// Adds both routes to the `OpenAPI` document.
 pub(crate) fn describe(description: &mut Description) {

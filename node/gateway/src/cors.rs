@@ -123,7 +123,7 @@ pub(crate) fn is_own(headers: &HeaderMap, peer: &Peer) -> bool {
 }
 
 /// Whether the cookies of a request count: only for pages of this site, whatever others are allowed.
-pub(crate) fn is_cookie_valid(headers: &HeaderMap, peer: &Peer) -> bool {
+pub fn is_cookie_valid(headers: &HeaderMap, peer: &Peer) -> bool {
     headers.get(FETCH_SITE).is_none_or(|it| it == "same-origin") && is_own(headers, peer)
 }
 

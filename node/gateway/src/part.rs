@@ -137,11 +137,11 @@ impl Mount<'_> {
         self.claims.push(Claim { name, recognises, handler: handler(state, serve) });
     }
 
-    /// Adds an adapter for all requests to some hosts. Their responses get none of the headers of this site.
+    /// Adds an adapter for the requests to other sites, which `is_claimed` picks by their host and the rest. Their responses get none of the headers of this site.
     pub fn claim_hosts<S, F>(
         &mut self,
         name: &'static str,
-        is_claimed: fn(&S, &str) -> bool,
+        is_claimed: fn(&S, &str, &Request) -> bool,
         state: &Arc<S>,
         serve: Serve<S, F>,
     ) where
@@ -149,7 +149,8 @@ impl Mount<'_> {
         F: Future<Output = Result<Response, Problem>> + Send + 'static,
     {
         let (handler, state) = (handler(state, serve), Arc::clone(state));
-        let is_claimed = Box::new(move |host: &str| is_claimed(&state, host));
+        let is_claimed =
+            Box::new(move |host: &str, request: &Request| is_claimed(&state, host, request));
         self.host_claims.push(HostClaim { name, is_claimed, handler });
     }
 

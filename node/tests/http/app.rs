@@ -3,9 +3,8 @@
 //! Covers: `operator`, `web`.
 
 use config::Config;
+use rig::{Rig, ask, browse, quick, rig};
 use serde_json::json;
-
-use crate::rig::{Rig, ask, browse, quick, rig};
 
 #[tokio::test]
 async fn browsers_get_the_app_at_every_address_without_a_route() {

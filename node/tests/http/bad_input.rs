@@ -2,7 +2,7 @@
 //!
 //! Covers: `gateway`.
 
-use crate::rig::{Ask, ask, rig};
+use rig::{Ask, ask, rig};
 
 /// What is wrong, the request, and the status and code of its answer.
 type Case = (&'static str, Ask, u16, &'static str);

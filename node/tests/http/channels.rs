@@ -4,13 +4,13 @@
 
 use config::Config;
 use futures::future::join_all;
+use rig::{Rig, User, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
 use tokio::sync::{Barrier, Semaphore};
 use tokio::task::unconstrained;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::rig::{Rig, User, ask, quick, rig};
 use crate::socket::Socket;
 
 /// A user who follows another, and a connection of hers that follows her feed.

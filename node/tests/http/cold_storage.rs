@@ -9,13 +9,13 @@ use std::time::{Duration, SystemTime};
 use actors::accounts::api::UserId;
 use actors::objects::api::{BlobId, FindReads, ForgetReads, StorageId};
 use entity::Id;
+use rig::{Rig, ask, folder, quick};
 use runtime::calls;
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, TIMEOUT};
 use tokio::time::{sleep, timeout};
 
 use crate::files::processed;
-use crate::rig::{Rig, ask, folder, quick};
 
 const MONTH: Duration = Duration::from_hours(30 * 24);
 

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use clap::CommandFactory;
 use node::cli::Cli;
 use rcgen::generate_simple_self_signed;
+use rig::{ask, folder};
 use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
@@ -18,8 +19,6 @@ use rustls::{ClientConfig, RootCertStore};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_rustls::TlsConnector;
-
-use crate::rig::{ask, folder};
 
 pub(crate) fn roost(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));

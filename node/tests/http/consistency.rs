@@ -2,7 +2,7 @@
 //!
 //! Covers: `gateway`.
 
-use crate::rig::{Rig, ask, quick, rig};
+use rig::{Rig, ask, quick, rig};
 
 const SESSION: &str = "Roost-Consistency: session";
 

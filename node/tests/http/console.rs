@@ -5,11 +5,11 @@
 use std::time::Duration;
 
 use cluster::slots::META;
+use rig::{Rig, rig};
 use serde_json::{Value, json};
 use testkit::POLL_INTERVAL;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::rig::{Rig, rig};
 use crate::socket::Socket;
 
 const CHANNEL: &str = "cluster:status";

@@ -4,13 +4,12 @@
 
 use std::sync::Arc;
 
+use rig::{Rig, User, ask, folder, quick, rig};
 use senders::sink::{Received, Reply, Sink};
 use serde_json::{Value, json};
 use tasks::{Drift, NodeContext, Shared};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
-
-use crate::rig::{Rig, User, ask, folder, quick, rig};
 
 /// The keys of the browser in the example of RFC 8291, 5.
 const P256DH: &str =

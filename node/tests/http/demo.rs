@@ -11,12 +11,12 @@ use std::time::Duration;
 
 use boot::world;
 use entity::Time;
+use rig::{ask, folder};
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 
 use crate::command_line::{roost, signal};
 use crate::media_worker::media_worker;
-use crate::rig::{ask, folder};
 
 /// A running demo, with the session of ann.
 struct Demo {

@@ -4,9 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use rig::{ask, browse, rig};
 use serde_json::{Value, json};
-
-use crate::rig::{ask, browse, rig};
 
 /// Names of all routes and channels of a document, as the page has them.
 fn names(document: &Value) -> BTreeSet<String> {

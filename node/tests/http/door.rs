@@ -15,12 +15,12 @@ use gateway::limiter::{Scope, Visitor};
 use gateway::middleware::Arrival;
 use gateway::own_port::{Accepted, Port};
 use gateway::part::{Mount, OpenError, Part};
+use rig::{Rig, ask, curl_signed, folder, quick};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
-use crate::rig::{Rig, ask, curl_signed, folder, quick};
 use crate::socket::Socket;
 
 /// Requests that the rule allows in an hour. Making an access key may take one.

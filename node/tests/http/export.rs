@@ -4,9 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use rig::{Rig, User, ask, rig};
 use serde_json::{Value, json};
-
-use crate::rig::{Rig, User, ask, rig};
 
 /// More pages than there can be here.
 const PAGES_MAX: usize = 20;

@@ -8,13 +8,12 @@ use std::io::Cursor;
 
 use config::Config;
 use image::{DynamicImage, GenericImageView, ImageFormat, Rgb, RgbImage};
+use rig::{Answer, Rig, User, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
-
-use crate::rig::{Answer, Rig, User, ask, quick, rig};
 
 /// An answer whose body is no text.
 pub(crate) struct Served {

@@ -5,11 +5,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use rig::{Answer, Ask, Rig, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::TIMEOUT;
 use tokio::time::{Instant, sleep};
-
-use crate::rig::{Answer, Ask, Rig, User, ask, rig};
 
 /// How old a redirect may be.
 const CHANGED_MAX: Duration = Duration::from_secs(1);

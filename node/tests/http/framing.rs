@@ -4,11 +4,10 @@
 
 use std::time::Duration;
 
+use rig::{Answer, Rig, User, ask, quick, rig};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-
-use crate::rig::{Answer, Rig, User, ask, quick, rig};
 
 /// A request to count, with the headers that frame its body.
 fn count(user: &User, framing: &str, body: &str) -> String {

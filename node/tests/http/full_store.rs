@@ -8,10 +8,10 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use rig::{Rig, ask, folder, quick};
 use testkit::skip;
 
 use crate::files::{fetch, processed, upload};
-use crate::rig::{Rig, ask, folder, quick};
 use crate::videos::until;
 
 /// Name of the folder where the disk is mounted.

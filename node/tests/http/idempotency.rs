@@ -6,8 +6,7 @@ use cluster::request::{Answer, RequestId};
 use entity::digest::{hex, sha256};
 use entity::operation::Request;
 use entity::{Address, Caller, Command, Data, Id, Key, Kind, Release};
-
-use crate::rig::{Ask, Count, Probes, Rig, User, ask, rig};
+use rig::{Ask, Count, Probes, Rig, User, ask, rig};
 
 fn count(user: &User, key: &str) -> Ask {
     ask("POST /v1/test/count").token(&user.token).key(key).json("{\"what\": \"sheep\"}")

@@ -6,10 +6,9 @@ use std::path::{Path, PathBuf};
 
 use client::api::ApiError;
 use import::{Form, Import, ImportError};
+use rig::{Rig, ask, folder, quick, rig};
 use testkit::feeds::{Expected, Imported, next, real_data, tokens};
 use testkit::{POLL_INTERVAL, TIMEOUT, by_day_or_night, runs_at_night};
-
-use crate::rig::{Rig, ask, folder, quick, rig};
 
 fn import(rig: &Rig, folder: &Path, follows: &Path, posts: &Path) -> Import {
     Import {

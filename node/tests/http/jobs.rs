@@ -11,13 +11,12 @@ use actors::jobs::api::{
 };
 use entity::{Address, Key, Kind};
 use pool::{Failure, Job, JobHandle, Pool, Worker};
+use rig::{Answer, Rig, ask, browse, rig};
 use runtime::calls::call;
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
-
-use crate::rig::{Answer, Rig, ask, browse, rig};
 
 async fn get(rig: &Rig, path: &str) -> Value {
     let answer = rig.send(ask(&format!("GET /v1/operator/{path}")).token(&rig.operator)).await;

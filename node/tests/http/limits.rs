@@ -4,11 +4,11 @@
 
 use std::time::Duration;
 
+use rig::{Answer, Ask, Rig, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::{Instant, sleep};
 
-use crate::rig::{Answer, Ask, Rig, ask, quick, rig};
 use crate::socket::Socket;
 
 /// The headers that every response has.

@@ -4,9 +4,9 @@
 
 use config::Config;
 use rcgen::generate_simple_self_signed;
+use rig::{Rig, ask, curl, curl_signed, folder, quick, rig};
 use serde_json::json;
 
-use crate::rig::{Rig, ask, curl, curl_signed, folder, quick, rig};
 use crate::upstreams::Upstream;
 
 const HTTP2: &str = "--http2-prior-knowledge";

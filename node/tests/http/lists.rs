@@ -2,11 +2,10 @@
 //!
 //! Covers: `feeds`.
 
+use rig::{Answer, Rig, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
-
-use crate::rig::{Answer, Rig, User, ask, rig};
 
 async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> Answer {
     let request = ask(line).token(&user.token);

@@ -42,7 +42,7 @@ mod people;
 mod players;
 mod polls;
 mod posts;
-mod rig;
+mod proxy;
 mod schedules;
 mod schemathesis;
 mod search;

@@ -5,9 +5,8 @@
 use std::io::Write;
 use std::process::{Command, Stdio};
 
+use rig::{ask, rig};
 use testkit::tool;
-
-use crate::rig::{ask, rig};
 
 #[tokio::test]
 async fn figures_are_for_operators() {

@@ -4,10 +4,10 @@
 
 use data_encoding::BASE64URL_NOPAD;
 use entity::digest::sha256;
+use rig::{Answer, Rig, ask, folder, quick, rig};
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::rig::{Answer, Rig, ask, folder, quick, rig};
 use crate::socket::Socket;
 
 const KEY: &str = "the key of the server API, and of tokens";

@@ -15,11 +15,11 @@ use entity::{
     Caller, Command, Context, Data, Entity, Handle, Id, Key, Kind, Method, Never, Release, Route,
     Service, contract, data, event,
 };
+use rig::{Answer, Rig, User, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::TIMEOUT;
 use tokio::time::{Instant, sleep};
 
-use crate::rig::{Answer, Rig, User, ask, quick, rig};
 use crate::socket::Socket;
 
 contract! {

@@ -15,13 +15,13 @@ use actors::objects::api::{
 };
 use entity::Id;
 use futures::future::join_all;
+use rig::{Rig, ask, folder, quick, rig};
 use runtime::calls::call;
 use serde_json::{Value, json};
 use testkit::tool;
 use tokio::task::spawn_blocking;
 
 use crate::files::{address, fetch, processed};
-use crate::rig::{Rig, ask, folder, quick, rig};
 
 /// Runs a client, and yields what it says. It uses this storage and no other.
 async fn run(mut command: Command) -> String {

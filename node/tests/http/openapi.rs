@@ -4,9 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use rig::{Rig, ask, rig};
 use serde_json::{Value, json};
-
-use crate::rig::{Rig, ask, rig};
 
 /// Routes that answer with one thing, which has arrays among its fields.
 const NO_LISTS: &[&str] = &[
@@ -22,6 +21,7 @@ const NO_LISTS: &[&str] = &[
     "/v1/operator/search",
     "/v1/operator/shards/{shard}/placement",
     "/v1/operator/store-ports",
+    "/v1/operator/upstreams/{name}/health",
     "/v1/polls/{poll}",
     "/v1/site",
     "/v1/users/{user}",

@@ -4,12 +4,11 @@
 
 use std::time::Duration;
 
+use rig::{Answer, Rig, ask, quick, rig};
 use testkit::TIMEOUT;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-
-use crate::rig::{Answer, Rig, ask, quick, rig};
 
 #[tokio::test]
 async fn a_panic_tells_nothing_and_leaves_the_server_running() {

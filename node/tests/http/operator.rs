@@ -1,9 +1,8 @@
 //! Operator routes: visible to operators only.
 
 use entity::Release;
+use rig::{Answer, Ask, Rig, ask, rig};
 use serde_json::{Value, json};
-
-use crate::rig::{Answer, Ask, Rig, ask, rig};
 
 /// Sends a request with the operator's token.
 async fn operate(rig: &Rig, request: Ask) -> Answer {

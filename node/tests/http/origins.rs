@@ -6,11 +6,10 @@ use axum::Router;
 use axum::response::Html;
 use axum::routing::get;
 use config::Config;
+use rig::{Ask, Rig, ask, browse, quick};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
-
-use crate::rig::{Ask, Rig, ask, browse, quick};
 
 const FRIEND: &str = "https://friend.example";
 

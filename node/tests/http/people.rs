@@ -11,10 +11,10 @@ use cluster::request::Answer as Answered;
 use entity::operation::Request;
 use entity::registry::Outcome;
 use entity::{Caller, Command, Data, Key, Kind, Release};
+use rig::{Rig, User, rig};
 use serde_json::{Value, json};
 
 use crate::posts::{becomes, done, get, publish, refused};
-use crate::rig::{Rig, User, rig};
 
 fn id(user: &User) -> UserId {
     FromStr::from_str(&user.id).expect("an id")

@@ -3,12 +3,12 @@
 //! Covers: `streaming`, `videos`.
 
 use config::Config;
+use rig::{Rig, ask};
 use serde_json::json;
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
 use crate::files::fetch;
-use crate::rig::{Rig, ask};
 use crate::videos::{ended, with_worker};
 
 const FOR_EVER: &str = "public, max-age=31536000, immutable";

@@ -3,11 +3,11 @@
 use std::path::Path;
 use std::process::Command;
 
+use rig::{ask, browse, rig};
 use serde_json::{Value, json};
 use testkit::skip;
 use tokio::task::spawn_blocking;
 
-use crate::rig::{ask, browse, rig};
 use crate::socket::Socket;
 
 /// The commands of the tutorial, and what they print.

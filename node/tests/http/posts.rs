@@ -2,11 +2,11 @@
 //!
 //! Covers: `reactions`.
 
+use rig::{Answer, Rig, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
-use crate::rig::{Answer, Rig, User, ask, rig};
 use crate::socket::Socket;
 
 pub(crate) async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> Answer {

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use entity::Time;
+use rig::{Answer, Rig, ask, rig};
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
 use tokio::time::sleep;
-
-use crate::rig::{Answer, Rig, ask, rig};
 
 const PATH: &str = "/v1/operator/schedules/probe";
 

@@ -3,9 +3,8 @@
 use std::path::PathBuf;
 use std::process::Command;
 
+use rig::{Rig, folder, rig};
 use testkit::tool;
-
-use crate::rig::{Rig, folder, rig};
 
 /// Longest run, in seconds. There are two.
 const SECONDS_MAX: &str = "25";

@@ -20,6 +20,7 @@ use config::Config;
 use futures::{SinkExt, StreamExt};
 use gateway::part::Configured;
 use gateway::{ConnectionTracker, Gateway, Ports, Remote, Setup};
+use rig::{Answer, Rig, Wire, frame, quick, rig};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::task::JoinSet;
@@ -27,7 +28,6 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::client_async;
 use tokio_tungstenite::tungstenite::Message;
 
-use crate::rig::{Answer, Rig, Wire, frame, quick, rig};
 use crate::streams::Stream;
 
 /// Far above what the end of any connection takes.

@@ -4,11 +4,10 @@
 
 use std::process::Command;
 
+use rig::{Rig, ask, rig};
 use serde_json::json;
 use testkit::tool;
 use tokio::task::spawn_blocking;
-
-use crate::rig::{Rig, ask, rig};
 
 /// Runs one of our programs for clients in Python. Skips, with a reason, where there are none.
 async fn run(rig: &Rig, script: &str) {

@@ -3,13 +3,12 @@
 //! Covers: `centrifugo`.
 
 use config::Config;
+use rig::{Answer, Rig, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::TIMEOUT;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
-
-use crate::rig::{Answer, Rig, ask, quick, rig};
 
 const HTTP_STREAM: &str = "POST /connection/http_stream";
 

@@ -8,10 +8,10 @@ use config::{Config, SettingError};
 use entity::channel::{Audience, View};
 use entity::{Channel, Id, Operating, Service, Stop, Stream};
 use gateway::part::{Mount, OpenError, Part};
+use rig::{Probes, Rig, ask, quick};
 use serde_json::json;
 
 use crate::channels::{Reader, follow, publish};
-use crate::rig::{Probes, Rig, ask, quick};
 use crate::socket::Socket;
 use crate::videos::until;
 

@@ -6,13 +6,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use config::Config;
+use rig::{Rig, ask, browse, folder, quick};
 use serde_json::json;
 use testkit::{Scans, flat_jpeg, jpeg_segment};
 use tokio::process::Command;
 
 use crate::files::{address, fetch, photo, processed};
 use crate::media_worker::media_worker;
-use crate::rig::{Rig, ask, browse, folder, quick};
 
 /// What browsers send for a picture.
 const ACCEPT: &str = "Accept: image/avif,image/webp,*/*;q=0.8";

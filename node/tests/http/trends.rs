@@ -1,10 +1,9 @@
 //! Trends over HTTP: hashtags and posts that several accounts use.
 
+use rig::{Rig, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
-
-use crate::rig::{Rig, User, ask, rig};
 
 async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> Value {
     let answer = rig.send(ask(line).token(&user.token).json(body.to_string())).await;

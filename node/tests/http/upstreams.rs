@@ -8,14 +8,13 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::process::{Command, Stdio};
 
 use config::Config;
+use rig::{Answer, Ask, Rig, ask, quick};
 use serde_json::json;
 use testkit::{POLL_INTERVAL, TIMEOUT, tool};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{sleep, timeout};
-
-use crate::rig::{Answer, Ask, Rig, ask, quick};
 
 /// Tests that contradict the standard or our rule for cookies, each with the reason.
 const CONTRADICTING: [(&str, &str); 15] = [
@@ -154,6 +153,8 @@ async fn failures_of_upstreams_are_problems() {
     let node = upstream.node().await;
     let failed = node.send(to_upstream("GET /a")).await;
     assert_eq!((failed.status, &*failed.code()), (502, "upstream_unreachable"));
+    let posted = node.send(to_upstream("POST /a")).await;
+    assert_eq!((posted.status, posted.field("effect")), (502, "unknown".to_owned()));
     let mut looped = to_upstream("GET /a");
     for _ in 0..4 {
         looped = looped.header("CDN-Loop: roost");

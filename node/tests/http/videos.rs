@@ -14,13 +14,13 @@ use actors::objects::api::{
 use actors::videos::api::{TaskId, VideoId, VideoJob, Work, queue};
 use config::Config;
 use entity::Id;
+use rig::{Rig, User, ask, folder, quick};
 use runtime::calls;
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, TIMEOUT};
 use tokio::time::{sleep, timeout};
 
 use crate::files::processed;
-use crate::rig::{Rig, User, ask, folder, quick};
 
 /// The program; its first lines say what it does.
 const WORKER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/workers/video/tests/media-worker.sh");

@@ -12,7 +12,7 @@ const RUNTIME: &str = "cluster config entity probe runtime tasks";
 
 /// Folders of crates, and which of our crates those are built with: names, or folders. `a/*` stands for the crates
 /// directly in `a`. The first row that fits counts. A new edge is a decision; what tests use is free.
-const LAYERS: [(&str, &[&str]); 37] = [
+const LAYERS: [(&str, &[&str]); 38] = [
     ("cluster/entity", &["entity-derive"]),
     ("cluster", &["entity probe"]),
     ("cluster/wal", &["probe"]),
@@ -59,6 +59,7 @@ const LAYERS: [(&str, &[&str]); 37] = [
             "actors actors/* cluster/* engine-fjall fdb-client node/* node/libs/* node/protocols/* node/workers/*",
         ],
     ),
+    ("node/tests/rig", &[RUNTIME, "actors boot gateway server testkit"]),
     ("node", &["client node/tools/* probe server"]),
     (
         "simulations",

@@ -1,31 +1,22 @@
-//! The edge cache of a node with its upstreams.
+//! The edge cache of a node.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
 use axum::body::Body as AxumBody;
 use axum::extract::Request;
-use axum::http::HeaderValue;
-use axum::http::header::{EXPECT, HOST, HeaderName};
 use axum::response::Response;
 use boot::world;
 use config::Config;
 use futures::FutureExt;
 use gateway::part::OpenError;
-use gateway::peer::Peer;
 use http_body_util::BodyExt;
 use http_cache::{Body, Cache, Counts, Disk, Origin, OriginError, SecondTier, Setup};
 use runtime::client::Client;
 
-use crate::client::UpstreamClient;
 use crate::disk_space::keep_free;
 use crate::purges::follow;
 use crate::shared::{SharedCache, SharedCounts};
-use crate::upstreams::Upstreams;
-
-const FORWARDED: HeaderName = HeaderName::from_static("forwarded");
-const FORWARDED_PORT: HeaderName = HeaderName::from_static("x-forwarded-port");
 
 /// The folder within the data folder that has large bodies.
 const FOLDER: &str = "cache";
@@ -34,9 +25,6 @@ const FOLDER: &str = "cache";
 pub struct EdgeCache {
     cache: Cache,
     shared: Option<Arc<SharedCache>>,
-    upstreams: Upstreams,
-    /// The way to each upstream, by its host.
-    origins: BTreeMap<String, Origin>,
 }
 
 impl EdgeCache {
@@ -44,11 +32,9 @@ impl EdgeCache {
     pub(crate) fn open(
         config: &Config,
         client: &Client,
-        upstreams: Upstreams,
         shared: Option<Arc<SharedCache>>,
     ) -> Result<Self, OpenError> {
         let context = client.router().peers().context().clone();
-        let origins = UpstreamClient::new(&context).origins(&upstreams);
         let disk =
             Disk { folder: config.data.join(FOLDER), bytes_max: config.cache_disk_mib << 20 };
         let supervisor = client.supervisor().clone();
@@ -66,11 +52,11 @@ impl EdgeCache {
         client.supervisor().keep("cache.disk", move || {
             keep_free(context.clone(), folder.clone(), free_bytes_min, freed.clone())
         });
-        let (follower, purged, sites) = (client.clone(), cache.clone(), upstreams.clone());
+        let (follower, purged) = (client.clone(), cache.clone());
         let tier = shared.clone();
-        let follow = move || follow(follower.clone(), purged.clone(), tier.clone(), sites.clone());
+        let follow = move || follow(follower.clone(), purged.clone(), tier.clone());
         client.supervisor().keep("cache.purges", follow);
-        Ok(Self { cache, shared, upstreams, origins })
+        Ok(Self { cache, shared })
     }
 
     /// What it has done, and has.
@@ -81,11 +67,6 @@ impl EdgeCache {
     /// What it has done with the shared cache, if there is one.
     pub(crate) fn shared_counts(&self) -> Option<SharedCounts> {
         self.shared.as_ref().map(|it| it.counts())
-    }
-
-    /// Whether requests to a host are for an upstream.
-    pub(crate) fn is_upstream(&self, host: &str) -> bool {
-        self.upstreams.find(host).is_some()
     }
 
     /// Serves a request out of the cache, with responses of an origin inside the node: an async function that gets the
@@ -121,40 +102,14 @@ impl EdgeCache {
         within(&self.cache, self.second_tier(), request, origin).await
     }
 
-    /// Serves a request to the host of an upstream.
-    ///
-    /// # Errors
-    ///
-    /// When the upstream fails, and no stored response may be served instead.
-    pub(crate) async fn forward(
+    /// Serves a request to the [`site`] of an upstream.
+    pub(crate) async fn serve_site(
         &self,
-        mut request: Request,
-        peer: &Peer,
-    ) -> Result<Response, OriginError> {
-        let unknown = || OriginError::Unreachable("there is no such upstream".to_owned());
-        let host = peer.host.as_deref().unwrap_or_default();
-        let name = self.upstreams.find(host).ok_or_else(unknown)?.0;
-        let headers = request.headers_mut();
-        // Its own host belongs to its address, and the server has said already that the body may come. What clients say of
-        // the way must not get into responses that others receive.
-        for name in [HOST, EXPECT, FORWARDED, FORWARDED_PORT] {
-            headers.remove(name);
-        }
-        let scheme = if peer.is_secure { "https" } else { "http" };
-        let forwarded = [
-            ("x-forwarded-for", peer.address.to_string()),
-            ("x-forwarded-host", name.to_owned()),
-            ("x-forwarded-proto", scheme.to_owned()),
-        ];
-        for (header, value) in forwarded {
-            if let Ok(value) = HeaderValue::try_from(value) {
-                headers.insert(header, value);
-            }
-        }
-        let (site, origin) = (site(scheme, name), &self.origins[name]);
-        let served =
-            self.cache.serve_with(self.second_tier(), &site, request.map(streaming), origin);
-        Ok(served.await?.map(AxumBody::new))
+        site: &str,
+        request: Request<Body>,
+        origin: &Origin,
+    ) -> Result<Response<Body>, OriginError> {
+        self.cache.serve_with(self.second_tier(), site, request, origin).await
     }
 
     fn second_tier(&self) -> Option<Arc<dyn SecondTier>> {
@@ -185,7 +140,7 @@ where
     Ok(response.map(AxumBody::new))
 }
 
-fn streaming(body: AxumBody) -> Body {
+pub(crate) fn streaming(body: AxumBody) -> Body {
     body.map_err(Into::into).boxed_unsync()
 }
 

@@ -1,24 +1,43 @@
-//! Edge cache of the node: in front of upstreams, chosen by the `Host` of a request, and of origins inside the node.
+//! Reverse proxy in front of upstreams, and the edge cache of the node, which also serves origins inside it.
+//!
+//! In reading order, which is the way of a request:
 //!
 //! | module         | is                                                          |
 //! |----------------|-------------------------------------------------------------|
-//! | `edge_cache`   | the cache with its upstreams                                |
-//! | `upstreams`    | the tables `[[upstreams]]` of the configuration             |
-//! | `client`       | HTTP client for upstreams                                   |
 //! | `part`         | the part: requests for upstreams do not reach the API       |
+//! | `settings`     | the tables `[[upstreams]]` of the configuration             |
+//! | `follower`     | follower of the upstreams that operators set                |
+//! | `routes`       | routing table: host, path and header to an upstream         |
+//! | `forward`      | request handler: session, cache, mirror, access log         |
+//! | `headers`      | headers that the proxy removes and adds                     |
+//! | `release`      | choice between stable version, canary and mirror            |
+//! | `backend`      | an upstream on this node: servers, retries, health checks   |
+//! | `client`       | HTTP client for upstreams                                   |
+//! | `bodies`       | bodies that stream, with their timeouts                     |
+//! | `tunnel`       | upgraded connections                                        |
+//! | `edge_cache`   | the cache                                                   |
 //! | `purges`       | follower of the purges that operators order                 |
 //! | `shared`       | the shared cache: Redis or Valkey as a second tier          |
 //! | `disk_space`   | disk space monitor                                          |
-//! | `figures`      | metrics                                                     |
+//! | `figures`, `traffic` | metrics of the cache; of routes and servers           |
 
+mod backend;
+mod bodies;
 mod client;
 mod disk_space;
 mod edge_cache;
 mod figures;
+mod follower;
+mod forward;
+mod headers;
 mod part;
 mod purges;
+mod release;
+mod routes;
+mod settings;
 mod shared;
-mod upstreams;
+mod traffic;
+mod tunnel;
 
 pub use edge_cache::EdgeCache;
 pub use http_cache::LocalOnly;

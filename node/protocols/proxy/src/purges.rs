@@ -13,8 +13,8 @@ use runtime::client::Client;
 use runtime::follow::Event;
 
 use crate::edge_cache::site;
+use crate::routes::host_name;
 use crate::shared::SharedCache;
-use crate::upstreams::Upstreams;
 
 /// Before the stream is followed again.
 const RETRY: Duration = Duration::from_millis(200);
@@ -22,12 +22,7 @@ const RETRY: Duration = Duration::from_millis(200);
 /// Drops what operators purge, until the node ends.
 ///
 /// The shared cache learns of a purge first, or a request in between would bring the response back from there.
-pub(crate) async fn follow(
-    client: Client,
-    cache: Cache,
-    shared: Option<Arc<SharedCache>>,
-    upstreams: Upstreams,
-) {
+pub(crate) async fn follow(client: Client, cache: Cache, shared: Option<Arc<SharedCache>>) {
     let context = client.router().peers().context().clone();
     let entity = Address { kind: PurgeLogs::TAG, key: PurgeLogId::ONLY.to_bytes() };
     let stream = StreamId { entity, stream: Purges::TAG };
@@ -39,7 +34,7 @@ pub(crate) async fn follow(
                 match event {
                     Event::Item(at, item) => {
                         known = Some(at);
-                        let purges = purges(&item, &upstreams);
+                        let purges = purges(&item);
                         if let Some(shared) = &shared {
                             shared.invalidations.with(|it| it.purge(at, &purges));
                         }
@@ -51,7 +46,7 @@ pub(crate) async fn follow(
                     Event::Begin(at) | Event::Gap(at) => {
                         if known != Some(at) {
                             if let Some(shared) = &shared {
-                                let history = history(&client, &stream, at, &upstreams).await;
+                                let history = history(&client, &stream, at).await;
                                 shared.invalidations.with(|it| it.resume(at, &history));
                             }
                             cache.purge(Purge::All);
@@ -67,12 +62,7 @@ pub(crate) async fn follow(
 }
 
 /// The purges up to `last` that the log still has. With them a node can use shared entries from before its start.
-async fn history(
-    client: &Client,
-    stream: &StreamId,
-    last: Offset,
-    upstreams: &Upstreams,
-) -> Vec<(Offset, Vec<Purge>)> {
+async fn history(client: &Client, stream: &StreamId, last: Offset) -> Vec<(Offset, Vec<Purge>)> {
     let (mut history, mut from) = (Vec::new(), Offset(last.0.saturating_sub(PURGES_MAX) + 1));
     while from <= last {
         let page = client.follower().page(stream, from, PAGE_ITEMS_MAX).await;
@@ -83,17 +73,15 @@ async fn history(
         let Some((end, _)) = items.last() else { break };
         from = Offset(end.0 + 1);
         let items = items.iter().filter(|(at, _)| *at <= last);
-        history.extend(items.map(|(at, item)| (*at, purges(item, upstreams))));
+        history.extend(items.map(|(at, item)| (*at, purges(item))));
     }
     history
 }
 
 /// What an item of the log drops.
-fn purges(item: &[u8], upstreams: &Upstreams) -> Vec<Purge> {
+fn purges(item: &[u8]) -> Vec<Purge> {
     match Ordered::decode(item).map(|it| it.target) {
-        Ok(Target::Url(url)) => {
-            addresses(&url, upstreams).into_iter().map(Purge::Address).collect()
-        }
+        Ok(Target::Url(url)) => addresses(&url).into_iter().map(Purge::Address).collect(),
         Ok(Target::Tag(tag)) => vec![Purge::Tag(tag)],
         // What a later release has written may mean anything.
         Ok(Target::All) | Err(_) => vec![Purge::All],
@@ -102,15 +90,14 @@ fn purges(item: &[u8], upstreams: &Upstreams) -> Vec<Purge> {
 
 /// The addresses by which the cache stores responses of a URL: those of an upstream begin with its site, others with
 /// their paths.
-fn addresses(url: &str, upstreams: &Upstreams) -> Vec<String> {
+fn addresses(url: &str) -> Vec<String> {
     let url = url.split('#').next().unwrap_or_default();
     // Nothing is stored for what is no URL.
     let Ok(uri) = url.parse::<Uri>() else { return Vec::new() };
     let path = uri.path_and_query().map_or("/", |it| it.as_str());
-    match uri.authority().and_then(|it| upstreams.find(it.as_str())) {
-        Some((host, _)) => ["http", "https"].map(|it| site(it, host) + path).into(),
-        None => vec![path.to_owned()],
-    }
+    let host = uri.authority().map(|it| host_name(it.as_str()));
+    let sites = host.iter().flat_map(|host| ["http", "https"].map(|it| site(it, host)));
+    sites.chain([String::new()]).map(|it| it + path).collect()
 }
 
 #[cfg(test)]
@@ -119,21 +106,17 @@ mod tests {
 
     #[test]
     fn urls_are_addresses_of_the_cache() {
-        let table = "host = \"img.example\"\nurl = \"http://10.0.0.7\"";
-        let upstreams =
-            Upstreams::read(&config::Config::default().with_table("upstreams", table)).unwrap();
         let cases = [
             (
                 "https://IMG.example:8080/a?b=c#d",
-                &["http://img.example/a?b=c", "https://img.example/a?b=c"][..],
+                &["http://img.example/a?b=c", "https://img.example/a?b=c", "/a?b=c"][..],
             ),
-            ("http://img.example", &["http://img.example/", "https://img.example/"]),
-            ("https://example.com/media/a", &["/media/a"]),
+            ("http://img.example", &["http://img.example/", "https://img.example/", "/"]),
             ("/media/a", &["/media/a"]),
             ("/a b", &[]),
         ];
         for (url, expected) in cases {
-            assert_eq!(addresses(url, &upstreams), expected, "{url}");
+            assert_eq!(addresses(url), expected, "{url}");
         }
     }
 }

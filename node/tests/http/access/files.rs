@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use actors::accounts::api::UserId;
 use actors::media::api::{FileId, LibraryId, RestoreFile, TakeDownFile};
+use rig::{Answer, Rig, User, ask, rig};
 use runtime::calls::call;
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -13,7 +14,6 @@ use tokio::net::TcpStream;
 use tokio::time::sleep;
 
 use crate::files::{Served, fetch, photo, processed};
-use crate::rig::{Answer, Rig, User, ask, rig};
 use crate::socket::Socket;
 use crate::videos::{ended, until, with_worker};
 

@@ -5,9 +5,9 @@
 use std::io::Cursor;
 
 use image::{DynamicImage, ImageFormat, RgbImage};
+use rig::{Rig, ask, rig};
 
 use crate::files::{address, fetch, photo, processed};
-use crate::rig::{Rig, ask, rig};
 use crate::videos::{ended, with_worker};
 
 const PLACE: &[u8] = b"+48.8584+002.2945";

@@ -2,10 +2,10 @@
 //!
 //! Covers: `feeds`, `polls`, `posts`, `reactions`.
 
+use rig::{Rig, ask, rig};
 use serde_json::{Value, json};
 
 use crate::chat::person::{NONE, Person, column, three};
-use crate::rig::{Rig, ask, rig};
 use crate::socket::Socket;
 
 /// A post: how it is referred to, and its path.

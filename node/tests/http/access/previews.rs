@@ -2,10 +2,10 @@
 //!
 //! Covers: `operator`, `posts`.
 
+use rig::{Rig, User, ask, quick, rig};
 use serde_json::{Value, json};
 
 use crate::files::{address, fetch, photo, processed};
-use crate::rig::{Rig, User, ask, quick, rig};
 
 /// A page as a crawler gets it, which does not ask for HTML.
 async fn page(rig: &Rig, path: &str, headers: &[&str]) -> String {

@@ -2,10 +2,10 @@
 //!
 //! Covers: `chat`, `follows`, `polls`, `posts`, `reactions`.
 
+use rig::{ask, rig};
 use serde_json::{Value, json};
 
 use crate::chat::person::{NONE, three};
-use crate::rig::{ask, rig};
 
 /// Who gets an answer from a route.
 #[derive(Clone, Copy, Debug)]

@@ -12,13 +12,13 @@ use actors::posts::api::{AuthorId, Publish};
 use cluster::slots::{META, Slot};
 use config::Config;
 use entity::{Caller, Id, Key, Release};
+use rig::{Rig, User, ask, quick};
 use runtime::calls::{self, call, call_as};
 use serde_json::{Value, json};
 
 use super::files::{PRIVATE, PUBLIC, addresses, becomes, does, get, picture, publish, send};
 use super::files::{three, video};
 use crate::files::{address, fetch, processed};
-use crate::rig::{Rig, User, ask, quick};
 use crate::videos::{until, with_worker};
 
 /// As many posts or messages as the backfill examines at once.

@@ -5,6 +5,7 @@
 use std::process::Stdio;
 
 use actors::accounts::api::Standing;
+use rig::{Answer, Rig, User, browse, quick, rig};
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, tool};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
@@ -16,7 +17,6 @@ use crate::accounts::sessions::{answered, log_in, send};
 use crate::accounts::standing::{problem, set};
 use crate::objects::create_key;
 use crate::posts::{becomes, done, get, refused};
-use crate::rig::{Answer, Rig, User, browse, quick, rig};
 
 const ADDRESS: &str = "/v1/me/mail-address";
 const TARGETS: &str = "/v1/me/notifications/targets";

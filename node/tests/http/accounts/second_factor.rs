@@ -4,12 +4,12 @@
 
 use actors::accounts::totp::{TotpKey, step};
 use data_encoding::BASE32_NOPAD;
+use rig::{Answer, Rig, User, ask, rig};
 use serde_json::{Value, json};
 
 use crate::accounts::sessions::{log_in, send};
 use crate::accounts::standing::problem;
 use crate::posts::{done, get, refused};
-use crate::rig::{Answer, Rig, User, ask, rig};
 
 const FACTOR: &str = "/v1/me/second-factor";
 

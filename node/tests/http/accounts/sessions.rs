@@ -15,12 +15,12 @@ use cluster::request::Answer as Answered;
 use entity::operation::Request;
 use entity::registry::Outcome;
 use entity::{Address, Caller, Command, Data, Key, Kind, Query, Release};
+use rig::{Answer, Rig, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
 use crate::posts::{becomes, done, get, publish};
-use crate::rig::{Answer, Rig, User, ask, rig};
 
 pub(crate) async fn send(rig: &Rig, line: &str, token: &str, body: &Value) -> Answer {
     let request = ask(line).json(body.to_string());

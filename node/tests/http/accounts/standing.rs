@@ -3,6 +3,7 @@
 //! Covers: `accounts`, `gateway`, `links`, `objects`.
 
 use actors::accounts::api::{SetStanding, Standing, UserId};
+use rig::{Answer, Rig, User, curl_signed, rig};
 use runtime::calls::call;
 use serde_json::json;
 use testkit::{POLL_INTERVAL, POLLS_MAX};
@@ -11,7 +12,6 @@ use tokio::time::sleep;
 use crate::accounts::sessions::{answered, log_in, send};
 use crate::objects::create_key;
 use crate::posts::{becomes, get};
-use crate::rig::{Answer, Rig, User, curl_signed, rig};
 use crate::socket::Socket;
 
 /// What S3 answers to a key that works, and to one that does not.

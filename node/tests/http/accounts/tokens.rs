@@ -2,9 +2,8 @@
 //!
 //! Covers: `accounts`, `gateway`.
 
+use rig::{Rig, ask, rig};
 use serde_json::json;
-
-use crate::rig::{Rig, ask, rig};
 
 async fn status(rig: &Rig, token: &str) -> (u16, String) {
     let answer = rig.send(ask("GET /v1/me").token(token)).await;

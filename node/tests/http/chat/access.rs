@@ -1,11 +1,11 @@
 //! Former members and blocked users learn nothing more, and what was pending ends.
 
 use actors::accounts::api::{SetStanding, Standing, UserId};
+use rig::rig;
 use runtime::calls::call;
 use serde_json::json;
 
 use super::person::{NONE, channel, column, three};
-use crate::rig::rig;
 
 #[tokio::test]
 async fn a_former_member_reads_no_edit() {

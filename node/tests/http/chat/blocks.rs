@@ -1,10 +1,10 @@
 //! Blocks and mutes hide the same on every way out.
 
 use config::Config;
+use rig::{Rig, quick, rig};
 use serde_json::json;
 
 use super::person::{NONE, Person, channel, column, three};
-use crate::rig::{Rig, quick, rig};
 
 /// Ben blocks Ann, and Cho mutes her.
 async fn bar([ann, ben, cho]: [&Person<'_>; 3]) {

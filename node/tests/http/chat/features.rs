@@ -1,9 +1,9 @@
 //! Reactions, `@everyone`, pins, and the list of public channels.
 
+use rig::rig;
 use serde_json::json;
 
 use super::person::{NONE, column, three};
-use crate::rig::rig;
 
 #[tokio::test]
 async fn a_reaction_is_one_emoji() {

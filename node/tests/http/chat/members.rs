@@ -1,10 +1,10 @@
 //! Members: roles, bans, blocks, and large conversations.
 
 use futures::future::join_all;
+use rig::rig;
 use serde_json::json;
 
 use super::person::{NONE, Person, channel, column, three};
-use crate::rig::rig;
 
 #[tokio::test]
 async fn roles_say_who_may_do_what() {

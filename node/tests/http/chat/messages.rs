@@ -1,10 +1,10 @@
 //! Messages, their history and unread counts.
 
 use futures::future::join_all;
+use rig::{ask, rig};
 use serde_json::{Value, json};
 
 use super::person::{NONE, Person, channel, column, three};
-use crate::rig::{ask, rig};
 
 const MINE: &str = "/v1/me/conversations";
 

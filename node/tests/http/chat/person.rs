@@ -1,10 +1,10 @@
 //! A user who chats, and the devices that follow it.
 
+use rig::{Answer, Rig, ask};
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
-use crate::rig::{Answer, Rig, ask};
 use crate::socket::Socket;
 
 /// A request without a body.

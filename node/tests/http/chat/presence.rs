@@ -1,9 +1,9 @@
 //! Presence is for those who may see it.
 
+use rig::rig;
 use serde_json::json;
 
 use super::person::{NONE, three};
-use crate::rig::rig;
 
 #[tokio::test]
 async fn presence_is_told_to_its_audience_until_a_block() {

@@ -1,10 +1,10 @@
 //! Message requests, and the limits of what strangers put into an inbox.
 
 use futures::future::join_all;
+use rig::rig;
 use serde_json::json;
 
 use super::person::{NONE, Person, channel, three};
-use crate::rig::rig;
 
 const MINE: &str = "/v1/me/conversations";
 

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use actors::drive::api::BlockHash;
 use config::Config;
+use rig::{Answer, Rig, ask, folder, quick, rig};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::chat::person::{NONE, Person, column};
 use crate::cold_storage::{age, files_in, run};
-use crate::rig::{Answer, Rig, ask, folder, quick, rig};
 
 /// Uploads a text with these parameters.
 pub(crate) async fn put(rig: &Rig, user: &Person<'_>, parameters: &str, text: &str) -> Answer {

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use boot::world;
+use rig::{Rig, ask, rig};
 use serde_json::json;
 use tokio::time::sleep;
 
 use super::files::{put, read, text};
 use crate::chat::person::{NONE, Person, column, three};
-use crate::rig::{Rig, ask, rig};
 
 /// Shares a folder with a file, and yields its key.
 async fn share(rig: &Rig, owner: &Person<'_>, member: &Person<'_>, role: &str) -> String {

@@ -7,6 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use axum::Router;
 use config::Config;
+use rig::{Rig, folder, quick, rig};
 use serde_json::json;
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::net::TcpListener;
@@ -16,7 +17,6 @@ use tokio::time::sleep;
 use super::files::{noise, paths, put, read};
 use crate::chat::person::{NONE, Person};
 use crate::cold_storage::files_in;
-use crate::rig::{Rig, folder, quick, rig};
 
 struct Device {
     folder: PathBuf,
@@ -156,7 +156,9 @@ async fn patterns_hold_from_their_download_on_and_delete_nothing() {
     {
         put(&rig, &ann, &format!("path={path}"), text).await;
     }
-    ["a.log", "b", "d/a.log"].iter().for_each(|it| device.write(it, "0"));
+    for path in ["a.log", "b", "d/a.log"] {
+        device.write(path, "0");
+    }
     assert!(device.run(&["--ignore", "["], false).await.contains("unclosed"));
     device.sync().await;
     assert_eq!(

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use data_encoding::BASE64;
+use rig::{ask, folder, rig};
 use serde_json::{Value, json};
 use testkit::tool;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -12,7 +13,6 @@ use tokio::process::Command;
 
 use super::files::{noise, put, read, text};
 use crate::chat::person::{NONE, Person, column};
-use crate::rig::{ask, folder, rig};
 
 pub(super) const LOCK: &str = "<lockinfo xmlns='DAV:'><lockscope><exclusive/></lockscope><locktype><write/></locktype></lockinfo>";
 

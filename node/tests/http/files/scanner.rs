@@ -4,6 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
 use std::time::Duration;
 
+use rig::{Rig, ask, folder, quick};
 use serde_json::json;
 use testkit::{POLL_INTERVAL, POLLS_MAX, tool};
 use tokio::net::TcpStream;
@@ -13,7 +14,6 @@ use tokio::time::sleep;
 use crate::chat::person::{NONE, Person};
 use crate::drive::put;
 use crate::files::{processed, upload};
-use crate::rig::{Rig, ask, folder, quick};
 
 /// MD5, length and name. Source: the format of `.hdb` files.
 const SIGNATURE: &str = "44d88612fea8a8f36de82e1278abb02f:68:Test-File\n";

@@ -3,10 +3,10 @@
 //! Covers: `accounts`, `gateway`, `moderation`.
 
 use futures::future::join_all;
+use rig::{Rig, ask, browse, quick};
 use serde_json::{Value, json};
 
 use crate::moderation::reports::{action, done, lists, refused, send};
-use crate::rig::{Rig, ask, browse, quick};
 use crate::socket::Socket;
 
 const REGISTER: &str = "POST /v1/accounts";

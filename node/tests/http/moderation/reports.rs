@@ -4,13 +4,13 @@
 
 use actors::moderation::api::{AccountListId, RemoveAccount};
 use cluster::slots::ShardId;
+use rig::{Answer, Rig, User, ask, quick, rig};
 use runtime::calls::call;
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
 use crate::files::{fetch, photo, processed};
-use crate::rig::{Answer, Rig, User, ask, quick, rig};
 
 const ACTIONS: &str = "POST /v1/moderation/actions";
 const CASES: &str = "GET /v1/moderation/cases";

@@ -5,9 +5,8 @@
 use std::path::Path;
 
 use gateway::site::Site;
+use rig::{Rig, ask, quick};
 use serde_json::json;
-
-use crate::rig::{Rig, ask, quick};
 
 #[tokio::test]
 async fn site_is_described_without_an_account() {

@@ -2,12 +2,12 @@
 
 use actors::accounts::api::UserId;
 use actors::objects::api::{ListParts, StorageId};
+use rig::{Answer, Rig, User, ask, rig};
 use runtime::calls;
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
 use crate::files::fetch;
-use crate::rig::{Answer, Rig, User, ask, rig};
 
 /// A client of one account.
 struct Tus {

@@ -1,10 +1,10 @@
 //! Users find and count only what they may see.
 
+use rig::{Rig, ask, rig};
 use serde_json::{Value, json};
 
 use super::asking::path;
 use crate::chat::person::{NONE, Person, column, three};
-use crate::rig::{Rig, ask, rig};
 
 /// The counts of the index itself: the one hit that is loaded is the oldest, which everybody may see.
 async fn counts(user: &Person<'_>, total: u64, kinds: Value) {

@@ -6,6 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 use std::{env, fs, process};
 
+use rig::{Rig, ask, quick};
 use serde_json::json;
 use testkit::tool;
 use tokio::net::TcpStream;
@@ -14,7 +15,6 @@ use tokio::time::sleep;
 use super::asking::path;
 use super::{access, queries, suggestions};
 use crate::chat::person::{NONE, Person};
-use crate::rig::{Rig, ask, quick};
 use crate::videos::until;
 
 /// Seconds that it may take to start.

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use rig::{Rig, ask, quick, rig};
 use serde_json::{Value, json};
 
 use super::asking::{path, snippets};
 use crate::chat::person::{NONE, Person, column, three};
-use crate::rig::{Rig, ask, quick, rig};
 use crate::videos::until;
 
 const POSTS: [&str; 9] = [

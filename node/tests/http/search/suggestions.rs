@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use rig::{Rig, ask, rig};
 use serde_json::{Value, json};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
 use super::asking::{encoded, path};
 use crate::chat::person::{NONE, Person, column, three};
-use crate::rig::{Rig, ask, rig};
 
 async fn suggests(user: &Person<'_>, typed: &str, expected: &[&str]) {
     let mut found = Value::Null;

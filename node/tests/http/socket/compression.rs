@@ -4,12 +4,11 @@
 
 use std::process::Command;
 
+use rig::{Rig, quick, rig};
 use testkit::tool;
 use tokio::task::spawn_blocking;
 use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
-
-use crate::rig::{Rig, quick, rig};
 
 const EXTENSIONS: &str = "sec-websocket-extensions";
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use axum::http::header::{HeaderValue, ORIGIN, SEC_WEBSOCKET_PROTOCOL};
 use config::Config;
 use futures::{SinkExt, StreamExt};
+use rig::{Rig, Wire, ask, frame, quick, rig};
 use serde_json::json;
 use testkit::TIMEOUT;
 use tokio::net::TcpStream;
@@ -16,7 +17,6 @@ use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
 
-use crate::rig::{Rig, Wire, ask, frame, quick, rig};
 use crate::socket::Socket;
 
 /// How long a client may take to send `connect`.

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use futures::{SinkExt, StreamExt};
+use rig::{Rig, ask, quick, rig};
 use serde_json::{Value, json};
 use testkit::TIMEOUT;
 use tokio::net::{TcpSocket, TcpStream};
@@ -12,8 +13,6 @@ use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, client_async, connect_async_with_config};
-
-use crate::rig::{Rig, ask, quick, rig};
 
 /// What the system keeps for a narrow connection that does not read, in bytes: next to nothing.
 const NARROW_BYTES: u32 = 16 * 1024;

@@ -1,9 +1,9 @@
 //! Operators manage stores; an access key opens one of them, and nothing once it is deleted.
 
+use rig::{Rig, ask, quick};
 use serde_json::{Value, json};
 
 use super::site::{CLOSED, Site};
-use crate::rig::{Rig, ask, quick};
 
 #[tokio::test]
 async fn operators_create_list_change_and_delete_stores() {

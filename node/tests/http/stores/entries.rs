@@ -1,10 +1,10 @@
 //! Keys over HTTP: conditions, lists, watches, transactions over several shards, and leases.
 
 use futures::future::join_all;
+use rig::{Answer, ask};
 use serde_json::{Value, json};
 
 use super::site::Site;
-use crate::rig::{Answer, ask};
 
 /// Sends a request below the store, with an access key.
 async fn send(site: &Site, secret: &str, line: &str, body: Value) -> Answer {

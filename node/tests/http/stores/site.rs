@@ -4,13 +4,12 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use gateway::own_port::Stream;
+use rig::{Answer, Rig, ask, quick};
 use serde_json::{Value, json};
 use testkit::TIMEOUT;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
-
-use crate::rig::{Answer, Rig, ask, quick};
 
 /// What [`Client::read`] yields when the server has closed the connection.
 pub(super) const CLOSED: &str = "closed";

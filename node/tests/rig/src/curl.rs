@@ -5,7 +5,7 @@ use std::process::Command;
 use tokio::task::spawn_blocking;
 
 /// Runs curl, and yields the heads and bodies of its responses.
-pub(crate) async fn curl(arguments: &[&str]) -> String {
+pub async fn curl(arguments: &[&str]) -> String {
     let mut command = Command::new("curl");
     command
         .args(["--disable", "--silent", "--show-error", "--include", "--noproxy", "*"])
@@ -17,7 +17,7 @@ pub(crate) async fn curl(arguments: &[&str]) -> String {
 }
 
 /// Runs curl with a request to a service of Amazon's, signed with a key id and its secret.
-pub(crate) async fn curl_signed(service: &str, key: [&str; 2], arguments: &[&str]) -> String {
+pub async fn curl_signed(service: &str, key: [&str; 2], arguments: &[&str]) -> String {
     let (provider, user) = (format!("aws:amz:us-east-1:{service}"), key.join(":"));
     let signing = ["--aws-sigv4", &provider, "--user", &user];
     // S3 demands this header, and older versions of curl do not send it.

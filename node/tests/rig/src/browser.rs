@@ -8,9 +8,9 @@ use testkit::tool;
 use tokio::task::spawn_blocking;
 
 /// Runs a script, and returns what it has found. Skips the test where there is no browser.
-pub(crate) async fn browse(script: &str, arguments: &[&str]) -> Option<Value> {
+pub async fn browse(script: &str, arguments: &[&str]) -> Option<Value> {
     let (modules, browser) = (tool("ROOST_TEST_CENTRIFUGE_JS")?, tool("ROOST_TEST_CHROMIUM")?);
-    let scripts = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("web/test");
+    let scripts = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../web/test");
     let mut command = Command::new("node");
     command.arg(scripts.join(script)).args([modules, browser]).args(arguments);
     let ran = spawn_blocking(move || command.output()).await.expect("no panic");

@@ -13,13 +13,13 @@ const HELLO: &[u8] = b"GET /connection/websocket HTTP/1.1\r\nhost: test\r\nconne
 const CLOSE: u8 = 0x88;
 
 /// A WebSocket that is open.
-pub(crate) struct Wire<S> {
+pub struct Wire<S> {
     stream: S,
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Wire<S> {
     /// Shakes hands.
-    pub(crate) async fn open(mut stream: S) -> Self {
+    pub async fn open(mut stream: S) -> Self {
         stream.write_all(HELLO).await.expect("it reads");
         let mut head = Vec::new();
         while !head.ends_with(b"\r\n\r\n") {
@@ -31,7 +31,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Wire<S> {
 
     /// Says pieces, with a pause behind each, until nobody listens any more. Yields the code with which
     /// the server ends it; none if it does so without one.
-    pub(crate) async fn drip(
+    pub async fn drip(
         self,
         pieces: impl IntoIterator<Item = Vec<u8>>,
         pause: Duration,
@@ -52,7 +52,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Wire<S> {
     }
 
     /// Says something, and reads nothing of the answers for so long. Yields as [`Wire::drip`].
-    pub(crate) async fn read_late(mut self, said: &[u8], pause: Duration) -> Option<u16> {
+    pub async fn read_late(mut self, said: &[u8], pause: Duration) -> Option<u16> {
         let until = Instant::now() + pause;
         // A server whose answers are not read stops to read as well.
         timeout_at(until, self.stream.write_all(said)).await.map(drop).ok();
@@ -64,7 +64,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Wire<S> {
 }
 
 /// A frame of a client.
-pub(crate) fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
+pub fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
     let length = u16::try_from(payload.len()).expect("it is short");
     let mask = [0; 4];
     match u8::try_from(length) {

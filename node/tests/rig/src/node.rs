@@ -32,12 +32,15 @@ const TIMED_OUT: [&str; 3] = ["body_timeout", "outcome_unknown", "timeout"];
 static STARTED: AtomicU32 = AtomicU32::new(0);
 
 /// A node under test. It ends with the test.
-pub(crate) struct Rig {
-    pub(crate) address: SocketAddr,
-    pub(crate) operator: String,
+pub struct Rig {
+    /// Where it listens.
+    pub address: SocketAddr,
+    /// The operator token.
+    pub operator: String,
     /// Calls entities without the gateway.
-    pub(crate) client: Client,
-    pub(crate) data: PathBuf,
+    pub client: Client,
+    /// Its data folder.
+    pub data: PathBuf,
     /// Dropped, it stops the node.
     stop: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
@@ -45,13 +48,15 @@ pub(crate) struct Rig {
 
 /// Somebody with an account.
 #[derive(Clone, Debug)]
-pub(crate) struct User {
-    pub(crate) id: String,
-    pub(crate) token: String,
+pub struct User {
+    /// Of the account.
+    pub id: String,
+    /// Of its session.
+    pub token: String,
 }
 
 /// Settings for tests: any free port, and passwords that cost next to nothing.
-pub(crate) fn quick() -> Config {
+pub fn quick() -> Config {
     Config {
         listen: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
         bind: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
@@ -67,30 +72,30 @@ pub(crate) fn quick() -> Config {
 }
 
 /// A node with the services and the probe.
-pub(crate) async fn rig() -> Rig {
+pub async fn rig() -> Rig {
     Rig::start(&quick()).await
 }
 
 impl Rig {
     /// A node with the services and the probe, configured otherwise.
-    pub(crate) async fn start(config: &Config) -> Self {
+    pub async fn start(config: &Config) -> Self {
         Self::serving(config, actors::services().into_iter().chain([probe::service()]).collect())
             .await
     }
 
     /// A node with other services.
-    pub(crate) async fn serving(config: &Config, services: Vec<Service>) -> Self {
+    pub async fn serving(config: &Config, services: Vec<Service>) -> Self {
         Self::assembled(config, services, PARTS.to_vec()).await
     }
 
     /// A node with the services, the probe, and one more protocol or worker.
-    pub(crate) async fn with_part<P: Part>(config: &Config) -> Self {
+    pub async fn with_part<P: Part>(config: &Config) -> Self {
         let services = actors::services().into_iter().chain([probe::service()]).collect();
         Self::assembled(config, services, [PARTS, &[PartType::of::<P>()]].concat()).await
     }
 
     /// An upgraded node of a cluster that release 2 has founded. It stores what that release does, until it is finalized.
-    pub(crate) async fn of_release_2(config: &Config) -> Self {
+    pub async fn of_release_2(config: &Config) -> Self {
         let bind = UdpSocket::bind(config.bind).and_then(|it| it.local_addr());
         let config = Config { bind: bind.expect("a port is free"), ..with_folder(config) };
         let Config { data, cluster, name, zone, weight, shards, copies, .. } = config.clone();
@@ -121,29 +126,29 @@ impl Rig {
     }
 
     /// Tells the node to stop, and waits until it has.
-    pub(crate) async fn stop(mut self) {
+    pub async fn stop(mut self) {
         let (stop, thread) = (self.stop.take(), self.thread.take().expect("it runs"));
         drop(stop);
         spawn_blocking(|| thread.join()).await.expect("no panic").expect("it ends in order");
     }
 
     /// Where it is, as a URL.
-    pub(crate) fn url(&self) -> String {
+    pub fn url(&self) -> String {
         format!("http://{}", self.address)
     }
 
     /// Sends a request.
-    pub(crate) async fn send(&self, request: Ask) -> Answer {
+    pub async fn send(&self, request: Ask) -> Answer {
         request.send(self.address).await
     }
 
     /// Sends bytes and reads all that comes back.
-    pub(crate) async fn exchange(&self, bytes: impl AsRef<[u8]>) -> String {
+    pub async fn exchange(&self, bytes: impl AsRef<[u8]>) -> String {
         exchange(self.address, bytes.as_ref()).await
     }
 
     /// Sends a request until it ends with none of these codes.
-    pub(crate) async fn retry(&self, request: Ask, codes: &[&str]) -> Answer {
+    pub async fn retry(&self, request: Ask, codes: &[&str]) -> Answer {
         let attempts = async {
             loop {
                 let answer = self.send(request.clone()).await;
@@ -156,17 +161,17 @@ impl Rig {
     }
 
     /// Registers somebody.
-    pub(crate) async fn register(&self, handle: &str) -> User {
+    pub async fn register(&self, handle: &str) -> User {
         User::of(&self.send(registration(handle)).await)
     }
 
     /// Registers somebody at a node whose request timeout is so short that a slow machine may exceed it.
-    pub(crate) async fn register_with_retries(&self, handle: &str) -> User {
+    pub async fn register_with_retries(&self, handle: &str) -> User {
         User::of(&self.retry(registration(handle).key(handle), &TIMED_OUT).await)
     }
 
     /// How often the probe of a user was counted.
-    pub(crate) async fn count(&self, user: &User) -> u64 {
+    pub async fn count(&self, user: &User) -> u64 {
         let answer = self.retry(ask("GET /v1/test/count").token(&user.token), &TIMED_OUT).await;
         answer.json().as_u64().unwrap_or_else(|| panic!("{answer:?}"))
     }
@@ -184,7 +189,7 @@ impl User {
     }
 
     /// The token that a session of 1970 would have.
-    pub(crate) fn expired(&self) -> String {
+    pub fn expired(&self) -> String {
         let (user, session) = self.token.split_at("roost_".len() + 26);
         format!("{user}{}{}", "0".repeat(26), &session[26..])
     }

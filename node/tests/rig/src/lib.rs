@@ -14,10 +14,10 @@ mod node;
 mod probe;
 mod wire;
 
-pub(crate) use browser::browse;
-pub(crate) use curl::{curl, curl_signed};
-pub(crate) use machine::folder;
-pub(crate) use node::{Rig, User, quick, rig};
-pub(crate) use probe::{Count, Probes};
-pub(crate) use testkit::http::{Answer, Ask, ask};
-pub(crate) use wire::{Wire, frame};
+pub use browser::browse;
+pub use curl::{curl, curl_signed};
+pub use machine::folder;
+pub use node::{Rig, User, quick, rig};
+pub use probe::{Count, Probes};
+pub use testkit::http::{Answer, Ask, ask};
+pub use wire::{Wire, frame};

@@ -1,4 +1,5 @@
 //! A kind and operations made for tests: what the services should never do, or not yet.
+#![expect(unnameable_types, reason = "tests reach most of it by HTTP alone")]
 
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use entity::{
 
 contract! {
     /// The family of probes, one per account.
-    pub(crate) Probes(Id) "test.probe" = 65_000 {
+    pub Probes(Id) "test.probe" = 65_000 {
         commands {
             1: Count -> u64,
             2: Break -> (),
@@ -24,7 +25,7 @@ contract! {
 /// How often it was counted.
 #[data]
 #[derive(Default)]
-pub(crate) struct Probe {
+pub struct Probe {
     count: u64,
 }
 
@@ -35,12 +36,12 @@ impl Entity for Probe {
 
 /// Counts once more.
 #[data]
-pub(crate) struct Count {
+pub struct Count {
     /// What is counted.
-    pub(crate) what: String,
+    pub what: String,
     /// Whether it is loud.
     #[serde(default)]
-    pub(crate) is_loud: Option<bool>,
+    pub is_loud: Option<bool>,
 }
 
 impl Handle<Count> for Probe {
@@ -52,7 +53,7 @@ impl Handle<Count> for Probe {
 
 /// Panics in the handler.
 #[data]
-pub(crate) struct Break {}
+pub struct Break {}
 
 impl Handle<Break> for Probe {
     fn handle(&mut self, _: Break, _: &mut Context<'_, Self>) -> Result<(), Never> {
@@ -62,7 +63,7 @@ impl Handle<Break> for Probe {
 
 /// Asks how often it was counted.
 #[data]
-pub(crate) struct Counted {}
+pub struct Counted {}
 
 impl Answer<Counted> for Probe {
     fn answer(&self, _: Counted, _: &Context<'_, Self>) -> Result<u64, Never> {
@@ -88,45 +89,45 @@ macro_rules! operations {
 
 /// Says what it was told.
 #[data]
-pub(crate) struct Echo {
+pub struct Echo {
     /// A part of the path.
-    pub(crate) number: u64,
+    pub number: u64,
     /// A parameter.
     #[serde(default)]
-    pub(crate) is_loud: Option<bool>,
+    pub is_loud: Option<bool>,
     /// A parameter.
     #[serde(default)]
-    pub(crate) text: Option<String>,
+    pub text: Option<String>,
     /// A parameter.
     #[serde(default)]
-    pub(crate) offset: Option<entity::Offset>,
+    pub offset: Option<entity::Offset>,
 }
 
 /// Panics outside of any entity.
 #[data]
-pub(crate) struct Crash {}
+pub struct Crash {}
 
 /// Never comes to an end.
 #[data]
-pub(crate) struct Spin {}
+pub struct Spin {}
 
 /// Takes longer than any request may.
 #[data]
-pub(crate) struct Sleep {
+pub struct Sleep {
     /// Counts first.
-    pub(crate) counts: bool,
+    pub counts: bool,
 }
 
 /// Counts as two commands.
 #[data]
-pub(crate) struct CountTwice {
+pub struct CountTwice {
     /// What is counted.
-    pub(crate) what: String,
+    pub what: String,
 }
 
 /// Two secrets and an id.
 #[data]
-pub(crate) struct Secrets {}
+pub struct Secrets {}
 
 operations! {
     Echo -> Self { self, _cx => Ok(self.clone()) }

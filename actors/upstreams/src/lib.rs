@@ -1,0 +1,3 @@
+//! Upstreams: the operator's other services, and the routes that lead to them.
+
+pub mod upstreams;

@@ -1,0 +1,18 @@
+//! Upstreams: configuration of the reverse proxy, which every node follows.
+//!
+//! - [`api`]: contract, with all `refusals`
+//! - `definition`: fields of an upstream; `validation`: the values that they may have
+//! - `catalog`: entity with all upstreams
+//! - [`service`]: service definition
+//! - `workload`: simulation workload
+
+pub mod api;
+mod catalog;
+mod definition;
+mod refusals;
+mod service;
+mod validation;
+#[cfg(feature = "simulated")]
+pub mod workload;
+
+pub use service::service;

@@ -1,0 +1,25 @@
+//! Service definition of upstreams: entity and routes.
+
+use entity::route::Of;
+use entity::{Method, Route, Service};
+
+use crate::upstreams::api::{
+    DeleteUpstream, ListUpstreams, ReadUpstream, RollBackUpstream, SetUpstream, SetUpstreamRelease,
+};
+use crate::upstreams::catalog::Catalog;
+
+/// Entity and routes of upstreams.
+pub fn service() -> Service {
+    use Method::{Delete, Post, Put};
+    let (path, only) = ("/v1/operator/upstreams/{name}", Of::Only("0"));
+    let routes = [
+        Route::query::<ListUpstreams>("/v1/operator/upstreams", only),
+        Route::query::<ReadUpstream>(path, only),
+        Route::command::<SetUpstream>(Put, path, only),
+        Route::command::<DeleteUpstream>(Delete, path, only),
+        Route::command::<SetUpstreamRelease>(Put, "/v1/operator/upstreams/{name}/release", only),
+        Route::command::<RollBackUpstream>(Post, "/v1/operator/upstreams/{name}/rollback", only),
+    ];
+    let service = Service::new("upstreams").entity::<Catalog>();
+    routes.into_iter().map(Route::operator).fold(service, Service::route)
+}

@@ -1,0 +1,93 @@
+//! Canary analysis: compares the shares of failed and of slow requests, window by window.
+
+/// Requests of the canary in a window.
+const WINDOW_REQUESTS: u64 = 100;
+
+/// How a request went.
+#[derive(Clone, Copy, Debug)]
+pub struct Sample {
+    /// Whether the canary had it.
+    pub is_canary: bool,
+    /// Whether it has failed.
+    pub is_error: bool,
+    /// Whether it was slow.
+    pub is_slow: bool,
+}
+
+/// In what a canary is worse.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum Verdict {
+    /// More of its requests fail.
+    Errors,
+    /// More are slow.
+    Latency,
+}
+
+/// The counts of the current window.
+#[derive(Debug, Default)]
+pub struct Analysis {
+    stable: Counts,
+    canary: Counts,
+}
+
+#[derive(Debug, Default)]
+struct Counts {
+    requests: u64,
+    errors: u64,
+    slow: u64,
+}
+
+impl Analysis {
+    /// Counts a request. At the end of a window it says whether the canary is worse by more than so many percentage points.
+    pub fn observe(&mut self, sample: Sample, tolerance_percent: u32) -> Option<Verdict> {
+        let counts = if sample.is_canary { &mut self.canary } else { &mut self.stable };
+        counts.requests += 1;
+        counts.errors += u64::from(sample.is_error);
+        counts.slow += u64::from(sample.is_slow);
+        if self.canary.requests < WINDOW_REQUESTS {
+            return None;
+        }
+        let Self { stable, canary } = std::mem::take(self);
+        let is_worse = |own: u64, other: u64| {
+            let allowed =
+                (100 * other).div_ceil(stable.requests.max(1)) + u64::from(tolerance_percent);
+            100 * own / canary.requests > allowed
+        };
+        let errors = is_worse(canary.errors, stable.errors).then_some(Verdict::Errors);
+        errors.or(is_worse(canary.slow, stable.slow).then_some(Verdict::Latency))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_canary_is_compared_with_the_stable_version() {
+        // Requests, errors and slow requests of each.
+        let cases = [
+            ([900, 0, 0], [100, 5, 5], None),
+            ([900, 0, 0], [100, 6, 0], Some(Verdict::Errors)),
+            ([900, 0, 0], [100, 0, 6], Some(Verdict::Latency)),
+            ([900, 450, 450], [100, 55, 55], None),
+            ([0, 0, 0], [100, 6, 0], Some(Verdict::Errors)),
+            ([0, 0, 0], [99, 99, 99], None),
+        ];
+        for (stable, canary, expected) in cases {
+            let samples = |[requests, errors, slow]: [u32; 3], is_canary| {
+                (0..requests).map(move |it| Sample {
+                    is_canary,
+                    is_error: it < errors,
+                    is_slow: it < slow,
+                })
+            };
+            let (mut analysis, mut all) =
+                (Analysis::default(), samples(stable, false).chain(samples(canary, true)));
+            assert_eq!(
+                all.find_map(|it| analysis.observe(it, 5)),
+                expected,
+                "{stable:?} {canary:?}"
+            );
+        }
+    }
+}

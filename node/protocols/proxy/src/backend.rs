@@ -1,0 +1,272 @@
+//! An upstream on this node: sends a request to one of its servers, tries others, and checks their health.
+
+use std::error::Error;
+use std::io;
+use std::pin::pin;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use axum::http::header::{HOST, TRANSFER_ENCODING};
+use axum::http::request::Parts;
+use axum::http::{HeaderValue, Request, Response, StatusCode, Uri};
+use balancer::{
+    Analysis, BreakerPolicy, Lease, Member, NoServer, Outcome, Policy, Pool, RetryBudget,
+    Selection, ServerStatus,
+};
+use entity::Offset;
+use futures::future::join_all;
+use gateway::metrics::Metrics;
+use http_body_util::BodyExt;
+use http_cache::Body;
+use hyper::body::{Body as _, Incoming};
+use runtime::client::Client;
+use tasks::Shared;
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use upstreams::upstreams::api::{HealthCheck, SetUpstream, UpstreamProtocol, UpstreamServer};
+
+use crate::bodies::{Download, Upload};
+use crate::client::{UpstreamClient, client};
+use crate::traffic::Traffic;
+
+/// What all upstreams of a node share.
+pub(crate) struct Node {
+    pub(crate) client: Client,
+    pub(crate) traffic: Traffic,
+    /// By [`UpstreamProtocol`].
+    http: [UpstreamClient; 2],
+    began: Instant,
+}
+
+/// One revision of an upstream.
+pub(crate) struct Backend {
+    pub(crate) upstream: SetUpstream,
+    /// 0 for one of the settings.
+    pub(crate) revision: Offset,
+    pub(crate) node: Arc<Node>,
+    pub(crate) trial: Shared<Trial>,
+    /// It passes from revision to revision.
+    servers: Arc<Shared<(Pool, RetryBudget)>>,
+}
+
+/// What a node has seen of the release of one revision.
+#[derive(Default)]
+pub(crate) struct Trial {
+    pub(crate) analysis: Analysis,
+    pub(crate) requests: u64,
+    /// Whether it was replaced or deleted. Long requests may still hold it.
+    pub(crate) is_over: bool,
+}
+
+/// Counts a request for its server until it is dropped.
+pub(crate) struct InFlight {
+    backend: Arc<Backend>,
+    lease: Lease,
+}
+
+/// Why a request has no response.
+#[derive(Clone, Debug)]
+pub(crate) enum Failure {
+    /// Nothing was sent.
+    NoServer(NoServer),
+    /// The body of the client has broken off, or stalled.
+    Client,
+    /// The server has failed.
+    Server { why: String, is_sent: bool, is_timeout: bool },
+}
+
+impl Node {
+    pub(crate) fn new(cluster: Client, metrics: &Metrics) -> Arc<Self> {
+        let context = cluster.router().peers().context();
+        let http = [UpstreamProtocol::Http1, UpstreamProtocol::Http2].map(|it| client(context, it));
+        Arc::new(Self {
+            client: cluster,
+            traffic: Traffic::new(metrics),
+            http,
+            began: Instant::now(),
+        })
+    }
+}
+
+impl Backend {
+    /// Takes over the servers of the revision before, and starts the health checks.
+    pub(crate) fn new(
+        upstream: SetUpstream,
+        revision: Offset,
+        node: &Arc<Node>,
+        before: Option<&Self>,
+    ) -> Arc<Self> {
+        let policy = Policy {
+            breaker: BreakerPolicy {
+                failures: upstream.breaker.failures,
+                open: seconds(upstream.breaker.open_seconds),
+            },
+            slow_start: seconds(upstream.slow_start_seconds),
+            requests_max: upstream.requests_max,
+            is_checked: upstream.health_check.is_some(),
+        };
+        let member = |UpstreamServer { url, weight, version }: &UpstreamServer| Member {
+            url: url.trim_end_matches('/').into(),
+            version: version.clone(),
+            weight: *weight,
+        };
+        let servers = before.map(|it| Arc::clone(&it.servers)).unwrap_or_default();
+        let members = upstream.servers.iter().map(member).collect();
+        servers.with(|it| it.0.configure(policy, members, node.began.elapsed()));
+        let (node, trial) = (Arc::clone(node), Shared::default());
+        let backend = Arc::new(Self { upstream, revision, node, trial, servers });
+        if let Some(check) = backend.upstream.health_check.clone() {
+            backend
+                .node
+                .client
+                .supervisor()
+                .spawn("proxy.health", watch(Arc::downgrade(&backend), check));
+        }
+        backend
+    }
+
+    pub(crate) fn status(&self) -> Vec<ServerStatus> {
+        self.pool(|pool, now| pool.status(now))
+    }
+
+    pub(crate) fn has_server(&self, version: &str) -> bool {
+        self.pool(|pool, now| pool.has_server(version, now))
+    }
+
+    /// Sends a request to a server of a version. One that was not sent goes to the next; so does one that can be repeated,
+    /// within the budget, unless it has timed out.
+    pub(crate) async fn send(
+        self: &Arc<Self>,
+        request: Request<Body>,
+        version: &str,
+        selection: Selection,
+    ) -> Result<Response<Body>, Failure> {
+        let (head, body) = request.into_parts();
+        let (upload, mut tried) = (Upload::new(body), Vec::new());
+        let is_repeatable = head.method.is_idempotent() && upload.is_empty();
+        let lease = |tried: &[Arc<str>]| {
+            let lease = self.pool(|pool, now| pool.lease(version, selection, tried, now));
+            lease.map(|lease| InFlight { backend: Arc::clone(self), lease })
+        };
+        self.servers.with(|it| it.1.deposit());
+        let mut flight = lease(&[]).map_err(Failure::NoServer)?;
+        loop {
+            let result = self.attempt(&flight.lease.url, &head, &upload).await;
+            let outcome = match &result {
+                Ok(it) if !(502..=504).contains(&it.status().as_u16()) => Outcome::Success,
+                Ok(_) | Err(Failure::Server { .. }) => Outcome::Failure,
+                Err(Failure::Client | Failure::NoServer(_)) => Outcome::Abandoned,
+            };
+            self.pool(|pool, now| pool.report(&mut flight.lease, outcome, now));
+            let mut next = None;
+            if outcome == Outcome::Failure && tried.len() < self.upstream.retries as usize {
+                tried.push(Arc::clone(&flight.lease.url));
+                let is_allowed =
+                    |_: &InFlight| is_repeatable && self.servers.with(|it| it.1.withdraw());
+                next = match &result {
+                    Err(Failure::Server { is_sent: false, .. }) => lease(&tried).ok(),
+                    // It may only have closed a connection that was idle.
+                    Err(Failure::Server { is_timeout: false, .. }) => {
+                        lease(&tried).or_else(|_| lease(&[])).ok().filter(is_allowed)
+                    }
+                    Ok(_) => lease(&tried).ok().filter(is_allowed),
+                    Err(_) => None,
+                };
+            }
+            let Some(next) = next else { return result.map(|it| self.deliver(it, flight)) };
+            self.node.traffic.retried(&self.upstream.name);
+            flight = next;
+        }
+    }
+
+    fn deliver(&self, response: Response<Incoming>, flight: InFlight) -> Response<Body> {
+        response
+            .map(|it| Download::new(it, seconds(self.upstream.idle_seconds), flight).boxed_unsync())
+    }
+
+    async fn attempt(
+        &self,
+        url: &str,
+        head: &Parts,
+        upload: &Upload,
+    ) -> Result<Response<Incoming>, Failure> {
+        let mut request = Request::new(upload.clone());
+        let path = head.uri.path_and_query().map_or("/", |it| it.as_str());
+        let unsent = |why| Failure::Server { why, is_sent: false, is_timeout: false };
+        *request.uri_mut() =
+            Uri::try_from([url, path].concat()).map_err(|it| unsent(it.to_string()))?;
+        (*request.method_mut(), *request.headers_mut()) =
+            (head.method.clone(), head.headers.clone());
+        if self.upstream.protocol == UpstreamProtocol::Http2 {
+            // The authority is that of the server, and a `Host` must not contradict it.
+            request.headers_mut().remove(HOST);
+        } else if upload.size_hint().exact().is_none() {
+            // Without it hyper would drop the body of a GET.
+            request.headers_mut().insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
+        }
+        let mut response = pin!(self.node.http[self.upstream.protocol as usize].request(request));
+        let mut since = Instant::now();
+        loop {
+            let result =
+                timeout_at(since + seconds(self.upstream.timeout_seconds), &mut response).await;
+            let progress = upload.progress();
+            match (result, progress.at.filter(|it| *it > since)) {
+                (Ok(Ok(response)), _) => return Ok(response),
+                (Ok(Err(_)), _) if progress.is_broken => return Err(Failure::Client),
+                (Ok(Err(error)), _) => return Err(failure(&error, !error.is_connect())),
+                (Err(_), Some(moved)) => since = moved,
+                (Err(_), None) if progress.is_starved => return Err(Failure::Client),
+                (Err(late), None) => return Err(failure(&io::Error::from(late), true)),
+            }
+        }
+    }
+
+    async fn check(&self, url: &str, check: &HealthCheck) {
+        let host = Some(&self.upstream.routes[0].host).filter(|_| !self.upstream.rewrites_host);
+        let request =
+            host.into_iter().fold(Request::get(&check.path), |it, host| it.header(HOST, host));
+        let head = request.body(()).expect("the catalog has checked it").into_parts().0;
+        let response =
+            timeout(seconds(check.interval_seconds), self.attempt(url, &head, &Upload::default()))
+                .await;
+        let is_up =
+            response.is_ok_and(|it| it.is_ok_and(|it| it.status() < StatusCode::BAD_REQUEST));
+        if self.pool(|pool, now| pool.checked(url, is_up, now)) {
+            tracing::warn!(upstream = self.upstream.name, url, is_up, "health of a server changed");
+        }
+    }
+
+    fn pool<T>(&self, work: impl FnOnce(&mut Pool, Duration) -> T) -> T {
+        let now = self.node.began.elapsed();
+        self.servers.with(|it| work(&mut it.0, now))
+    }
+}
+
+impl Drop for InFlight {
+    fn drop(&mut self) {
+        self.backend.pool(|pool, now| pool.release(&mut self.lease, now));
+    }
+}
+
+/// Checks the servers of a revision until the next one has them.
+async fn watch(backend: Weak<Backend>, check: HealthCheck) {
+    while let Some(backend) = backend.upgrade().filter(|it| !it.trial.with(|it| it.is_over)) {
+        let (next, servers) = (Instant::now() + seconds(check.interval_seconds), backend.status());
+        join_all(servers.iter().map(|it| backend.check(&it.url, &check))).await;
+        drop(backend);
+        sleep_until(next).await;
+    }
+}
+
+pub(crate) fn seconds(count: u32) -> Duration {
+    Duration::from_secs(count.into())
+}
+
+/// The last cause is what a person wants to know.
+fn failure(error: &(dyn Error + 'static), is_sent: bool) -> Failure {
+    let is_timeout =
+        error.downcast_ref::<io::Error>().is_some_and(|it| it.kind() == io::ErrorKind::TimedOut);
+    match error.source().filter(|_| !is_timeout) {
+        Some(cause) => failure(cause, is_sent),
+        None => Failure::Server { why: error.to_string(), is_sent, is_timeout },
+    }
+}

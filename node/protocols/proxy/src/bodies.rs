@@ -1,0 +1,109 @@
+//! Bodies that stream through the proxy, for as long as they flow.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use http_cache::{Body, BodyError};
+use hyper::body::{Body as HttpBody, Bytes, Frame, Incoming, SizeHint};
+use tasks::Shared;
+use tokio::time::{Instant, Sleep, sleep};
+
+use crate::backend::InFlight;
+
+/// The body of a request. Clones share it, so an attempt that has read nothing leaves it to the next.
+#[derive(Clone, Default)]
+pub(crate) struct Upload(Option<Arc<Shared<(Body, Progress)>>>);
+
+/// How far an upload is.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Progress {
+    /// When the last piece was passed on, if any was.
+    pub(crate) at: Option<Instant>,
+    /// Whether the server wants more, and the client has not sent it.
+    pub(crate) is_starved: bool,
+    /// Whether the client has broken it off.
+    pub(crate) is_broken: bool,
+}
+
+/// The body of a response. It ends with an error when it is silent for too long.
+pub(crate) struct Download {
+    body: Incoming,
+    idle_max: Duration,
+    silence: Option<Pin<Box<Sleep>>>,
+    _counted: InFlight,
+}
+
+impl Upload {
+    pub(crate) fn new(body: Body) -> Self {
+        Self((!body.is_end_stream()).then(|| Arc::new(Shared::new((body, Progress::default())))))
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    pub(crate) fn progress(&self) -> Progress {
+        self.0.as_ref().map(|it| it.with(|it| it.1)).unwrap_or_default()
+    }
+}
+
+impl HttpBody for Upload {
+    type Data = Bytes;
+    type Error = BodyError;
+
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
+        let Some(shared) = &self.0 else { return Poll::Ready(None) };
+        shared.with(|(body, progress)| {
+            progress.is_starved = true;
+            let frame = ready!(Pin::new(body).poll_frame(cx));
+            let is_broken = matches!(frame, Some(Err(_)));
+            *progress = Progress { at: Some(Instant::now()), is_starved: false, is_broken };
+            Poll::Ready(frame)
+        })
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.0.as_ref().is_none_or(|it| it.with(|it| it.0.is_end_stream()))
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.0.as_ref().map_or(SizeHint::with_exact(0), |it| it.with(|it| it.0.size_hint()))
+    }
+}
+
+impl Download {
+    pub(crate) fn new(body: Incoming, idle_max: Duration, counted: InFlight) -> Self {
+        Self { body, idle_max, silence: None, _counted: counted }
+    }
+}
+
+impl HttpBody for Download {
+    type Data = Bytes;
+    type Error = BodyError;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
+        if let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) {
+            self.silence = None;
+            return Poll::Ready(frame.map(|it| it.map_err(Into::into)));
+        }
+        let idle_max = self.idle_max;
+        ready!(self.silence.get_or_insert_with(|| Box::pin(sleep(idle_max))).as_mut().poll(cx));
+        Poll::Ready(Some(Err("the upstream has been silent for too long".into())))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}

@@ -1,0 +1,99 @@
+//! Routing table: from host, path and headers of a request to a route and its upstream.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use axum::http::HeaderMap;
+use percent_encoding::percent_decode_str;
+use upstreams::upstreams::api::{HeaderMatch, ProxyRoute};
+
+use crate::backend::Backend;
+
+/// The routes of each host, in the order in which they are tried.
+#[derive(Default)]
+pub(crate) struct Routes(BTreeMap<String, Vec<Arc<Route>>>);
+
+/// A route with its upstream.
+pub(crate) struct Route {
+    pub(crate) rule: ProxyRoute,
+    pub(crate) backend: Arc<Backend>,
+    /// What metrics call it.
+    pub(crate) label: String,
+}
+
+/// Why a request has no route.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum NoRoute {
+    /// It is for roost itself.
+    Unknown,
+    /// A server might read its path as that of another route, which may need a session.
+    Ambiguous,
+}
+
+impl Routes {
+    /// Of equal routes the earlier one counts.
+    pub(crate) fn of<'a>(backends: impl Iterator<Item = &'a Arc<Backend>>) -> Self {
+        let mut hosts = BTreeMap::<_, Vec<_>>::new();
+        for backend in backends {
+            for rule in &backend.upstream.routes {
+                let label = format!("{}{}", rule.host, rule.prefix());
+                let route = Route { rule: rule.clone(), backend: Arc::clone(backend), label };
+                hosts.entry(rule.host.clone()).or_default().push(Arc::new(route));
+            }
+        }
+        for routes in hosts.values_mut() {
+            routes
+                .sort_by_key(|it| (usize::MAX - it.rule.prefix().len(), it.rule.header.is_none()));
+        }
+        Self(hosts)
+    }
+
+    pub(crate) fn find(
+        &self,
+        host: &str,
+        path: &str,
+        headers: &HeaderMap,
+    ) -> Result<&Arc<Route>, NoRoute> {
+        let routes = self.0.get(&host_name(host)).filter(|_| path.starts_with('/'));
+        let routes = routes.ok_or(NoRoute::Unknown)?;
+        let first = |path: &str, is_equal: fn(&str, &str) -> bool| {
+            routes.iter().position(|it| {
+                let (prefix, header) = (it.rule.prefix(), it.rule.header.as_ref());
+                let (start, rest) = path.split_at_checked(prefix.len()).unwrap_or(("", "-"));
+                is_equal(start, prefix)
+                    && (rest.is_empty() || rest.starts_with('/'))
+                    && header.is_none_or(|it| has(headers, it))
+            })
+        };
+        let found = first(path, str::eq).ok_or(NoRoute::Unknown)?;
+        // Only routes with paths can be got around.
+        if !routes[0].rule.prefix().is_empty() {
+            let normal = normalize(path).ok_or(NoRoute::Ambiguous)?;
+            let is_guarded = |at: usize| at != found && routes[at].rule.needs_session;
+            if first(&normal, str::eq_ignore_ascii_case).is_some_and(is_guarded) {
+                return Err(NoRoute::Ambiguous);
+            }
+        }
+        Ok(&routes[found])
+    }
+}
+
+pub(crate) fn has(headers: &HeaderMap, wanted: &HeaderMatch) -> bool {
+    headers.get_all(&wanted.name).iter().any(|it| *it == wanted.value)
+}
+
+/// A host in lower case, without its port.
+pub(crate) fn host_name(host: &str) -> String {
+    let is_port = |it: &(&str, &str)| it.1.bytes().all(|it| it.is_ascii_digit());
+    host.rsplit_once(':').filter(is_port).map_or(host, |it| it.0).to_ascii_lowercase()
+}
+
+/// A path as the most lenient server reads it: decoded, without empty segments and parameters. None if it has `.` or `..`.
+fn normalize(path: &str) -> Option<String> {
+    let decoded = percent_decode_str(path).decode_utf8_lossy();
+    let segments = decoded
+        .split(['/', '\\'])
+        .filter_map(|it| it.split(';').next())
+        .filter(|it| !it.is_empty());
+    segments.map(|it| (!matches!(it, "." | "..")).then(|| format!("/{it}"))).collect()
+}

@@ -1,0 +1,71 @@
+//! Upgraded connections: the bytes of a WebSocket pass both ways, unread.
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use axum::http::header::{CONNECTION, UPGRADE};
+use axum::http::{HeaderMap, HeaderValue};
+use futures::future::try_join;
+use gateway::connections::Connection;
+use hyper::upgrade::OnUpgrade;
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
+use tokio::time::sleep;
+
+/// The buffer of each direction, in bytes.
+const BUFFER_BYTES: usize = 8 * 1024;
+
+/// Whether headers ask for a WebSocket. No other upgrade passes: one to HTTP/2 would carry requests around the routes.
+pub(crate) fn is_websocket(headers: &HeaderMap) -> bool {
+    headers.get(UPGRADE).is_some_and(|it| it.as_bytes().eq_ignore_ascii_case(b"websocket"))
+}
+
+/// Adds the headers of the upgrade, which hold for one connection each.
+pub(crate) fn announce(headers: &mut HeaderMap) {
+    headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
+    headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
+}
+
+/// Joins both sides until both end, one breaks, the node stops, or a whole period is silent.
+pub(crate) async fn join(
+    client: OnUpgrade,
+    server: OnUpgrade,
+    idle_max: Duration,
+    connection: Arc<Connection>,
+) {
+    let is_active = AtomicBool::new(true);
+    let both = async {
+        let (client, server) = try_join(client, server).await.map_err(io::Error::other)?;
+        let (client, server) = (split(TokioIo::new(client)), split(TokioIo::new(server)));
+        try_join(copy(client.0, server.1, &is_active), copy(server.0, client.1, &is_active)).await
+    };
+    let silence = async {
+        while is_active.swap(false, Relaxed) {
+            sleep(idle_max).await;
+        }
+    };
+    tokio::select! {
+        // A connection that breaks is the business of its two ends.
+        _ = both => {}
+        () = silence => {}
+        () = connection.ended() => {}
+    }
+}
+
+async fn copy(
+    mut from: impl AsyncRead + Unpin,
+    mut to: impl AsyncWrite + Unpin,
+    is_active: &AtomicBool,
+) -> io::Result<()> {
+    let mut buffer = Vec::with_capacity(BUFFER_BYTES);
+    while from.read_buf(&mut buffer).await? > 0 {
+        is_active.store(true, Relaxed);
+        to.write_all(&buffer).await?;
+        to.flush().await?;
+        buffer.clear();
+    }
+    to.shutdown().await
+}
