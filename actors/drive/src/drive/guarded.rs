@@ -13,7 +13,7 @@ use crate::drive::api::{
     BlockHash, DriveEntry, DriveError, DrivePath, EntryId, Lock, PROPERTIES_BYTES_MAX, RevisionId,
     Role, ShareKey,
 };
-use crate::drive::blocks::check_batch;
+use crate::drive::blocks::{check_batch, refer};
 use crate::drive::locks::Reach;
 use crate::drive::state::{Cx, Drive, Entry, Renamed};
 use crate::drive::tree::{Node, child, locate};
@@ -194,7 +194,7 @@ impl Handle<ChangeGuarded> for Drive {
                 Node::create(folder, name, Entry::default(), cx)?;
             }
             Change::Delete => {
-                self.finish_saving(&scope, &path, &tokens, cx)?;
+                self.finish_saving(&scope, &path, cx)?;
                 self.delete(&scope, &path, &tokens, cx)?;
             }
             Change::Move(to) => self.replace(&scope, (&path, &to), &tokens, cx)?,
@@ -260,7 +260,6 @@ impl Drive {
         &mut self,
         scope: &Scope,
         backup: &DrivePath,
-        tokens: &[Id],
         cx: &mut Cx<'_>,
     ) -> Result<(), DriveError> {
         let (mut old, (folder, _)) = (scope.find_below(backup, cx)?, place(scope, backup, cx)?);
@@ -272,8 +271,12 @@ impl Drive {
         };
         let (name, other) = (new.entry.name.clone(), old.entry.name.clone());
         let path = backup.split().unwrap_or_default().0.child(&name);
+        // Content and `ETag` stay as they are, so the caller's own locks are no obstacle.
+        let tokens: Vec<_> = self.locks(cx).iter().map(|it| it.token).collect();
+        let is_open = self.check_locks(scope, &path, Reach::Content, &tokens, cx).is_ok();
         if new.entry.is_shared
-            || self.check_locks(scope, &path, Reach::Content, tokens, cx).is_err()
+            || !is_open
+            || old.entry.file.is_none_or(|it| it.revision > file.revision)
         {
             return Ok(());
         }
@@ -282,7 +285,8 @@ impl Drive {
         new.detach(cx);
         old.attach(folder, &name, cx)?;
         new.attach(folder, &other, cx)?;
-        let saved = self.store(scope, (folder, &name), file.content, Some(file.modified_at), cx)?;
+        refer(file.content, cx)?;
+        let saved = self.promote(old, file, cx);
         describe(saved, properties(&new, cx), cx)
     }
 

@@ -84,7 +84,7 @@ impl Drive {
         modified_at: Option<Time>,
         cx: &mut Cx<'_>,
     ) -> Result<Node, DriveError> {
-        let Some(mut node) = child(folder, name, cx) else {
+        let Some(node) = child(folder, name, cx) else {
             let file = revise(scope, content, modified_at, cx)?;
             let node =
                 Node::create(folder, name, Entry { file: Some(file), ..Entry::default() }, cx)?;
@@ -97,10 +97,12 @@ impl Drive {
         } else {
             revise(scope, content, modified_at, cx)?
         };
-        if file == current {
-            return Ok(node);
-        }
+        Ok(if file == current { node } else { self.promote(node, file, cx) })
+    }
 
+    /// Makes a revision the current one of a file. Its content has a reference already.
+    pub(super) fn promote(&mut self, mut node: Node, file: Revision, cx: &mut Cx<'_>) -> Node {
+        let current = node.entry.file.expect("it is a file");
         let is_first = rows_of::<Revisions>(node.id, 2, cx).len() == 1;
         cx.put::<Revisions>(&(node.id, file.revision.0), &file);
         if is_first && file.revision != current.revision {
@@ -114,7 +116,7 @@ impl Drive {
         self.thin(node.id, cx);
         node.entry.file = Some(file);
         node.publish(cx);
-        Ok(node)
+        node
     }
 
     /// Removes what the rule does not keep, and says whether earlier revisions are left.

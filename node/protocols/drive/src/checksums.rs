@@ -30,12 +30,18 @@ impl Checksums {
         }
         if let Some(claimed) = headers.get("oc-checksum") {
             let text = String::from_utf8_lossy(claimed.as_bytes()).to_ascii_lowercase();
-            all.0.push(match text.split_once(':') {
-                Some(("md5", it)) => (Box::new(Md5::new()), it.to_owned()),
-                Some(("sha1", it)) => (Box::new(Sha1::new()), it.to_owned()),
-                Some(("sha256", it)) => (Box::new(Sha256::new()), it.to_owned()),
-                _ => return Err(wrong()),
-            });
+            let before = all.0.len();
+            // Of several, those count that are known.
+            for (name, value) in text.split(' ').filter_map(|it| it.split_once(':')) {
+                let digest: Box<dyn DynDigest + Send> = match name {
+                    "md5" => Box::new(Md5::new()),
+                    "sha1" => Box::new(Sha1::new()),
+                    "sha256" => Box::new(Sha256::new()),
+                    _ => continue,
+                };
+                all.0.push((digest, value.to_owned()));
+            }
+            (all.0.len() > before).then_some(()).ok_or_else(wrong)?;
         }
         Ok(all)
     }

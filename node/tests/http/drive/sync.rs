@@ -7,7 +7,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use axum::Router;
 use config::Config;
-use rig::{Rig, folder, quick, rig};
+use rig::{Rig, ask, folder, quick, rig};
 use serde_json::json;
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::net::TcpListener;
@@ -170,6 +170,24 @@ async fn patterns_hold_from_their_download_on_and_delete_nothing() {
     device.run(&["--ignore", "b"], true).await;
     device.sync().await;
     assert!(device.folder.join("b").exists() && !device.folder.join("d/b").exists());
+
+    // Neither a deleted folder, a malformed rule nor a conflict lets out what is ignored.
+    device.write("d/b", "secret");
+    ann.does("DELETE /v1/drive/entry?path=/d", NONE).await;
+    device.sync().await;
+    let replace =
+        async |text| rig.send(ask("PUT /dav/.roostignore").token(&ann.token).bytes(text)).await;
+    replace("[z-a]").await;
+    assert!(device.run(&[], false).await.contains(".roostignore is refused"));
+    replace("*.log").await;
+    device.sync().await;
+    replace("*.log\n*.key").await;
+    let windows: Vec<_> = "\u{feff}*.pem\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    fs::write(device.folder.join(".roostignore"), windows).unwrap();
+    device.write("a.key", "secret");
+    device.write("a.pem", "secret");
+    device.sync().await;
+    assert_eq!(paths(&ann).await[2..], ["/b", "/d", "/d/.roostignore"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -194,9 +212,9 @@ async fn a_missing_root_or_an_unconfirmed_deletion_deletes_nothing() {
 
     device.sync().await;
     let copy = Device::new("copy", &rig, &ann);
-    let state = fs::read_to_string(device.folder.join(".roost/state.json")).unwrap();
-    copy.write(".roost/state.json", &state);
+    fs::rename(device.folder.join(".roost"), copy.folder.join(".roost")).unwrap();
     copy.sync().await;
+    device.run(&["--path", "/backup"], true).await;
     assert_eq!(copy.files(), device.files());
 
     fs::remove_dir_all(device.folder.join("d")).unwrap();

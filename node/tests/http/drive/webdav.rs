@@ -193,11 +193,18 @@ async fn a_save_by_way_of_a_backup_keeps_the_file_and_another_case_is_another_na
         Thu, 01 Jan 2015 00:00:00 GMT</Win32LastModifiedTime></prop></set></propertyupdate>";
     for (line, header, body, status) in [
         ("PUT /dav/d/new", "Content-MD5: uKn3Fdu2T9XFbneDxoIKYQ==", "two", 201),
+        (
+            "PUT /dav/d/new",
+            "OC-Checksum: ADLER32:1 MD5:B8A9F715DBB64FD5C56E7783C6820A61",
+            "two",
+            204,
+        ),
         ("PUT /dav/d/new", "X-OC-Mtime: -1.5", "two", 204),
         ("MOVE /dav/d/doc", "Destination: /dav/d/old", "", 201),
         ("MOVE /dav/d/new", "Destination: /dav/d/doc", "", 201),
-        ("DELETE /dav/d/old", "Depth: 0", "", 204),
         ("PROPPATCH /dav/d/doc", "Depth: 0", time, 207),
+        ("LOCK /dav/d/doc", "Depth: 0", LOCK, 200),
+        ("DELETE /dav/d/old", "Depth: 0", "", 204),
         ("PUT /dav/d/DOC", "Depth: 0", "three", 409),
         ("PUT /dav/D/other", "Depth: 0", "three", 409),
         ("PUT /dav/d/other/", "Depth: 0", "three", 405),
@@ -206,6 +213,7 @@ async fn a_save_by_way_of_a_backup_keeps_the_file_and_another_case_is_another_na
         let answer = rig.send(ask(line).token(&ann.token).header(header).bytes(body)).await;
         assert_eq!(answer.status, status, "{line}: {answer:?}");
     }
+    ann.does("DELETE /v1/drive/trash", NONE).await;
     let entries = ann.get("/v1/drive/entries?path=/d").await["entries"].take();
     assert_eq!(column(&entries, "/entry"), json!([entry]));
     assert!(text(&entries[0]["file"]["modified_at"]).starts_with("2015-01-01"), "{entries}");

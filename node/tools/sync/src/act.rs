@@ -12,6 +12,7 @@ use reqwest::Method;
 use serde::de::IgnoredAny;
 
 use crate::error::at;
+use crate::patterns::is_patterns;
 use crate::scan::{LITTER, Scan};
 use crate::state::Stamp;
 use crate::{Device, SyncError};
@@ -132,6 +133,12 @@ pub(crate) fn sync_folder_of(file: &Path) -> Result<(), SyncError> {
 /// Deletes the files at and below a path that are as they were scanned, and the folders that are empty then.
 fn delete(path: &DrivePath, scan: &Scan) -> Result<(), SyncError> {
     for (key, item) in scan.tree.range(subtree(&key(path))).rev() {
+        // What is ignored stays, and so do the patterns that keep it from being uploaded.
+        let (folder, name) = item.path.split().unwrap_or_default();
+        let ignores = || scan.held.range(subtree(&self::key(&folder))).next().is_some();
+        if is_patterns(name) && *key != self::key(path) && ignores() {
+            continue;
+        }
         let file = scan.file(&item.path);
         let removed = match scan.files.get(key) {
             Some(seen) if Stamp::at(&file)? == Some(seen.stamp) => fs::remove_file(&file),

@@ -9,6 +9,7 @@ use drive::drive::api::DrivePath;
 use indicatif::{HumanBytes, ProgressBar, ProgressStyle};
 
 use crate::error::at;
+use crate::patterns::read_text;
 use crate::watch::Events;
 use crate::{Device, Options, Summary, SyncError};
 
@@ -57,8 +58,7 @@ impl SyncFolder {
     /// [`SyncError`]; also if a file is left out of a single run.
     pub async fn run(self) -> Result<(), SyncError> {
         let Self { folder, path, watch, ignore: mut ignored, allow_deletes, to, token_file } = self;
-        let token =
-            std::fs::read_to_string(&token_file).map_err(at(&token_file))?.trim().to_owned();
+        let token = read_text(&token_file)?.trim().to_owned();
         // A token that lies in the folder stays on this machine.
         if let (Ok(token_file), Ok(folder)) = (token_file.canonicalize(), folder.canonicalize()) {
             ignored.extend(

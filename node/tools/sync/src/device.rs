@@ -14,9 +14,9 @@ use tokio::time::Instant;
 
 use crate::error::at;
 use crate::remote::Remote;
-use crate::scan::{PATTERNS, Scan};
+use crate::scan::Scan;
 use crate::state::{State, StateFolder};
-use crate::{SyncError, Traffic};
+use crate::{SyncError, Traffic, patterns};
 
 /// Most passes of one run. A pass follows one level of nested moves, and either side may change meanwhile.
 const PASSES_MAX: usize = 100;
@@ -105,13 +105,12 @@ impl Device {
                 "the folder belongs to {root} of the account {owner}; use another one"
             )));
         }
-        // A moved folder keeps its identity, and one that is mounted again its path. A state that has neither was copied,
-        // perhaps without the files, which would seem deleted.
+        // A state that was copied or moved, perhaps without the files, would have them seem deleted.
         let home = store.home()?;
-        if state.home.0 != home.0 && state.home.1 != home.1 {
-            state.base = Base::default();
+        let is_dirty = state.home != home;
+        if is_dirty {
+            (state.base, state.home) = (Base::default(), home);
         }
-        let is_dirty = std::mem::replace(&mut state.home, home) != state.home;
         let (summary, failed) = Default::default();
         Ok(Self {
             options,
@@ -154,9 +153,11 @@ impl Device {
                 scan.files.values().map(|it| (it.stamp.inode, it.clone())).collect();
             let mut held: BTreeSet<_> = scan.held.union(&self.failed).cloned().collect();
             for (key, item) in &self.state.remote {
-                if scan.is_ignored(&item.path, item.content.is_none()) {
+                if scan.patterns.is_ignored(&item.path, item.content.is_none()) {
                     // What is deleted here while it is ignored comes back afterwards.
                     self.is_dirty |= self.state.base.forget(&item.path);
+                    held.insert(key.clone());
+                } else if scan.patterns.is_undecided(&item.path) {
                     held.insert(key.clone());
                 }
             }
@@ -174,7 +175,7 @@ impl Device {
                 return self.finish(scan);
             }
             self.confirm(&actions, &scan)?;
-            patterns_first(&mut actions);
+            patterns::go_first(&mut actions);
             if actions.iter().any(|it| (it.side, &it.step) == (Side::Remote, &Step::Write)) {
                 self.save()?;
             }
@@ -255,19 +256,5 @@ impl Device {
             self.saved_at = Instant::now();
         }
         Ok(())
-    }
-}
-
-/// Keeps only the downloads of patterns and their folders, if there are any: they say what else is wanted.
-fn patterns_first(actions: &mut Vec<Action>) {
-    let is_patterns = |it: &&Action| {
-        (it.side, &it.step) == (Side::Local, &Step::Write)
-            && it.path.names().next_back() == Some(PATTERNS)
-    };
-    let all = actions.iter().filter(is_patterns).map(|it| it.path.clone());
-    let depth = all.clone().map(|it| it.names().count()).min();
-    let first: Vec<_> = all.filter(|it| Some(it.names().count()) == depth).collect();
-    if !first.is_empty() {
-        actions.retain(|it| first.iter().any(|file| file.within(&it.path).is_some()));
     }
 }

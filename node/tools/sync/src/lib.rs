@@ -5,7 +5,7 @@
 //!
 //! - `command`: the command line; `watch`: waits for changes on either side
 //! - `device`: a folder with its state, and the loop of passes; `state`: what is kept in `.roost`
-//! - `scan`: reads the local tree; `pull`: reads that of the drive, through `remote`
+//! - `scan`: reads the local tree, but for what `patterns` ignore; `pull`: reads that of the drive, through `remote`
 //! - `act`: carries out actions, with `upload` and `download`
 
 mod act;
@@ -13,6 +13,7 @@ mod command;
 mod device;
 mod download;
 mod error;
+mod patterns;
 mod pull;
 mod remote;
 mod scan;

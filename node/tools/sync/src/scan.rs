@@ -2,28 +2,24 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File, Metadata};
+use std::fs::{self, DirEntry, File, Metadata};
 use std::io::Read;
-use std::iter::successors;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use boot::world;
-use drive::drive::api::{BLOCK_BYTES_MAX, BlockHash, DrivePath, block_length, content_of, fold};
+use drive::drive::api::{BLOCK_BYTES_MAX, BlockHash, DrivePath, block_length, content_of};
 use drive::drive::reconcile::{Item, Tree, key};
 use entity::{Id, Time};
-use ignore::gitignore::{Gitignore, GitignoreBuilder};
 
 use crate::SyncError;
 use crate::error::at;
-use crate::state::{FOLDER, Hashed, Stamp};
+use crate::patterns::{Patterns, is_patterns, parse};
+use crate::state::{Hashed, Stamp};
 
 /// What file managers leave in folders. It is ignored, and goes with its folder.
 pub(crate) const LITTER: [&str; 3] = [".DS_Store", "Thumbs.db", "desktop.ini"];
-
-/// Patterns to ignore in its folder and below it.
-pub(crate) const PATTERNS: &str = ".roostignore";
 
 /// How long after a write another one may leave the stamp as it is: a tick of the kernel's clock.
 const TICK: Duration = Duration::from_millis(20);
@@ -46,8 +42,7 @@ pub(crate) struct Scan {
     /// Whether any file was read.
     pub(crate) has_read: bool,
     root: PathBuf,
-    /// By the keys of their folders.
-    patterns: BTreeMap<String, Gitignore>,
+    pub(crate) patterns: Patterns,
 }
 
 impl Scan {
@@ -61,36 +56,9 @@ impl Scan {
         let root = root.to_owned();
         let mut scan = Self { tree, files, held, failed, special, has_read, root, patterns };
         let lines: Vec<_> = LITTER.into_iter().chain(ignored.iter().map(String::as_str)).collect();
+        parse(&lines, &[])?;
         scan.folder(&DrivePath::default(), &lines, known)?;
         Ok(scan)
-    }
-
-    /// The patterns of the nearest folder that say anything decide.
-    pub(crate) fn is_ignored(&self, path: &DrivePath, is_folder: bool) -> bool {
-        let folders = successors(path.split().map(|it| it.0), |it| it.split().map(|it| it.0));
-        let mut verdicts = folders.filter_map(|folder| {
-            let (patterns, rest) = (self.patterns.get(&key(&folder))?, path.within(&folder)?);
-            let found = patterns.matched(&rest.as_str()[1..], is_folder);
-            (!found.is_none()).then(|| found.is_ignore())
-        });
-        path.names().next_back().is_some_and(|it| fold(it) == FOLDER)
-            || verdicts.next() == Some(true)
-    }
-
-    /// Notes the patterns of a folder: some lines, and then those of its file.
-    fn read_patterns(&mut self, folder: &DrivePath, lines: &[&str]) -> Result<(), ignore::Error> {
-        let (mut patterns, file) = (GitignoreBuilder::new(""), self.file(folder).join(PATTERNS));
-        patterns.allow_unclosed_class(false);
-        for line in lines {
-            patterns.add_line(None, line)?;
-        }
-        if file.is_file() {
-            patterns.add(file).map_or(Ok(()), Err)?;
-        } else if lines.is_empty() {
-            return Ok(());
-        }
-        self.patterns.insert(key(folder), patterns.build()?);
-        Ok(())
     }
 
     /// Where a path is on this machine.
@@ -104,17 +72,23 @@ impl Scan {
         patterns: &[&str],
         known: &BTreeMap<u64, Hashed>,
     ) -> Result<(), SyncError> {
-        self.read_patterns(folder, patterns).map_err(|it| SyncError::Setup(it.to_string()))?;
         let here = self.file(folder);
-        for entry in fs::read_dir(&here)
-            .and_then(Iterator::collect::<Result<Vec<_>, _>>)
-            .map_err(at(&here))?
-        {
+        let entries: Vec<_> = fs::read_dir(&here).and_then(Iterator::collect).map_err(at(&here))?;
+        let named = entries.iter().filter(|it| it.file_name().to_str().is_some_and(is_patterns));
+        let mut files: Vec<_> = named.map(DirEntry::path).filter(|it| it.is_file()).collect();
+        files.sort();
+        if let Err(error) = self.patterns.read(folder, patterns, &files) {
+            self.failed.insert(folder.to_string(), format!("its .roostignore is refused: {error}"));
+        }
+        for entry in entries {
             let name = entry.file_name();
             let path = name.to_str().ok_or("its name is not UTF-8".to_owned());
             match path.and_then(|it| folder.join(it).map_err(|it| it.to_string())) {
                 Ok(path)
-                    if self.is_ignored(&path, entry.file_type().is_ok_and(|it| it.is_dir())) =>
+                    if self.patterns.is_undecided(&path)
+                        || self
+                            .patterns
+                            .is_ignored(&path, entry.file_type().is_ok_and(|it| it.is_dir())) =>
                 {
                     self.held.insert(key(&path));
                 }
@@ -173,7 +147,7 @@ pub(crate) fn identity(file: &Metadata) -> Option<Id> {
     Some(Id(since_1970(file.created().ok()?).as_nanos() << 64 | u128::from(file.ino())))
 }
 
-fn since_1970(time: SystemTime) -> Duration {
+pub(crate) fn since_1970(time: SystemTime) -> Duration {
     time.duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 

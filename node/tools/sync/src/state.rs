@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::SyncError;
 use crate::error::at;
+use crate::scan::since_1970;
 
 /// The name of the subfolder. It is never synchronized, at any depth.
 pub(crate) const FOLDER: &str = ".roost";
@@ -29,7 +30,7 @@ pub(crate) struct State {
     /// The entry at that path.
     pub(crate) root_entry: Option<Id>,
     /// [`StateFolder::home`]
-    pub(crate) home: (String, u64),
+    pub(crate) home: String,
     /// [`Remote::epoch`](crate::remote::Remote::epoch) of `remote` and `base`.
     pub(crate) epoch: u64,
     /// How far `remote` is.
@@ -131,10 +132,13 @@ impl StateFolder {
             .ok_or_else(|| SyncError::Setup(format!("{} is gone", self.path.display())))
     }
 
-    /// Its absolute path, and its inode.
-    pub(crate) fn home(&self) -> Result<(String, u64), SyncError> {
+    /// When it and its folder were created, which a move keeps and a copy does not; its path where that is not known.
+    pub(crate) fn home(&self) -> Result<String, SyncError> {
+        let created = |it: &Path| fs::metadata(it)?.created().map(since_1970);
         let path = fs::canonicalize(&self.path).map_err(at(&self.path))?;
-        Ok((path.display().to_string(), fs::metadata(&path).map_err(at(&path))?.ino()))
+        let times =
+            created(&self.path).and_then(|own| Ok([own, created(&self.path.with_file_name("."))?]));
+        Ok(times.map_or_else(|_unsupported| path.display().to_string(), |it| format!("{it:?}")))
     }
 
     /// Where downloads are until they are whole.
