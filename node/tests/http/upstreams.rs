@@ -42,7 +42,7 @@ const ERROR_IS_CACHED: &str = "It takes the 502 of a gateway for a stored respon
 
 /// A web server that sends one response again and again, and repeats the head of each request in it.
 pub(crate) struct Upstream {
-    address: SocketAddr,
+    pub(crate) address: SocketAddr,
     serving: JoinHandle<()>,
 }
 

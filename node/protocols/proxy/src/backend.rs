@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use axum::http::header::{HOST, TRANSFER_ENCODING};
+use axum::http::header::{CONTENT_LENGTH, HOST, TRANSFER_ENCODING};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Request, Response, StatusCode, Uri};
 use balancer::{
@@ -26,6 +26,7 @@ use upstreams::upstreams::api::{HealthCheck, SetUpstream, UpstreamProtocol, Upst
 
 use crate::bodies::{Download, Upload};
 use crate::client::{UpstreamClient, client};
+use crate::headers::is_encoded;
 use crate::traffic::Traffic;
 
 /// What all upstreams of a node share.
@@ -70,6 +71,8 @@ pub(crate) enum Failure {
     NoServer(NoServer),
     /// The body of the client has broken off, or stalled.
     Client,
+    /// The response is refused. That says nothing of the health of its server.
+    Malformed(String),
     /// The server has failed.
     Server { why: String, is_sent: bool, is_timeout: bool },
 }
@@ -154,9 +157,14 @@ impl Backend {
             let outcome = match &result {
                 Ok(it) if !(502..=504).contains(&it.status().as_u16()) => Outcome::Success,
                 Ok(_) | Err(Failure::Server { .. }) => Outcome::Failure,
-                Err(Failure::Client | Failure::NoServer(_)) => Outcome::Abandoned,
+                Err(Failure::Client | Failure::Malformed(_) | Failure::NoServer(_)) => {
+                    Outcome::Abandoned
+                }
             };
-            self.pool(|pool, now| pool.report(&mut flight.lease, outcome, now));
+            // A request counts against a server once.
+            if outcome == Outcome::Success || !tried.contains(&flight.lease.url) {
+                self.pool(|pool, now| pool.report(&mut flight.lease, outcome, now));
+            }
             let mut next = None;
             if outcome == Outcome::Failure && tried.len() < self.upstream.retries as usize {
                 tried.push(Arc::clone(&flight.lease.url));
@@ -166,7 +174,8 @@ impl Backend {
                     Err(Failure::Server { is_sent: false, .. }) => lease(&tried).ok(),
                     // It may only have closed a connection that was idle.
                     Err(Failure::Server { is_timeout: false, .. }) => {
-                        lease(&tried).or_else(|_| lease(&[])).ok().filter(is_allowed)
+                        let same = || (tried.len() == 1).then(|| lease(&[]).ok()).flatten();
+                        lease(&tried).ok().or_else(same).filter(is_allowed)
                     }
                     Ok(_) => lease(&tried).ok().filter(is_allowed),
                     Err(_) => None,
@@ -210,7 +219,7 @@ impl Backend {
                 timeout_at(since + seconds(self.upstream.timeout_seconds), &mut response).await;
             let progress = upload.progress();
             match (result, progress.at.filter(|it| *it > since)) {
-                (Ok(Ok(response)), _) => return Ok(response),
+                (Ok(Ok(response)), _) => return framed(response),
                 (Ok(Err(_)), _) if progress.is_broken => return Err(Failure::Client),
                 (Ok(Err(error)), _) => return Err(failure(&error, !error.is_connect())),
                 (Err(_), Some(moved)) => since = moved,
@@ -261,8 +270,27 @@ pub(crate) fn seconds(count: u32) -> Duration {
     Duration::from_secs(count.into())
 }
 
+/// Gives a response at most one length, which is true: the cache and clients of HTTP/2 rely on that.
+fn framed(mut response: Response<Incoming>) -> Result<Response<Incoming>, Failure> {
+    let (length, is_empty) =
+        (response.body().size_hint().exact(), response.status() == StatusCode::NO_CONTENT);
+    let headers = response.headers_mut();
+    if is_encoded(headers) {
+        return Err(Failure::Malformed("it is compressed by a transfer coding".to_owned()));
+    }
+    if is_empty || headers.contains_key(TRANSFER_ENCODING) {
+        headers.remove(CONTENT_LENGTH);
+    } else if let Some(length) = length.filter(|it| *it > 0) {
+        headers.insert(CONTENT_LENGTH, length.into());
+    }
+    Ok(response)
+}
+
 /// The last cause is what a person wants to know.
 fn failure(error: &(dyn Error + 'static), is_sent: bool) -> Failure {
+    if error.downcast_ref().is_some_and(hyper::Error::is_parse) {
+        return Failure::Malformed(error.to_string());
+    }
     let is_timeout =
         error.downcast_ref::<io::Error>().is_some_and(|it| it.kind() == io::ErrorKind::TimedOut);
     match error.source().filter(|_| !is_timeout) {

@@ -44,6 +44,7 @@ const MIRRORED_BYTES_MAX: usize = 64 * 1024;
 const TARGET_BYTES_MAX: usize = 64_000;
 
 const PATH: ProblemClass = ProblemClass { status: 400, code: "upstream_path" };
+const CODING: ProblemClass = ProblemClass { status: 501, code: "upstream_transfer_coding" };
 const UNREACHABLE: ProblemClass = ProblemClass { status: 502, code: "upstream_unreachable" };
 const UNAVAILABLE: ProblemClass = ProblemClass { status: 503, code: "upstream_unavailable" };
 const OVERLOADED: ProblemClass = ProblemClass { status: 503, code: "upstream_overloaded" };
@@ -225,6 +226,9 @@ async fn admit(route: &Route, request: &AdapterRequest) -> Result<(Pass, Option<
     if headers.get_all(CDN_LOOP).iter().filter(|it| *it == LOOP_NAME).count() >= PASSES_MAX {
         return Err(LOOP.because("The URL of this upstream leads back to this host."));
     }
+    if headers::is_encoded(headers) {
+        return Err(CODING.because("Send the body without another transfer coding than chunked."));
+    }
     let length = request.head.uri.path_and_query().map_or(0, |it| it.as_str().len());
     if length > TARGET_BYTES_MAX {
         return Err(
@@ -297,6 +301,10 @@ fn problem(failure: Failure, is_safe: bool, route: &Route) -> Problem {
             return OVERLOADED.because("The servers behind this host are busy. Try again later.");
         }
         Failure::Client => return unknown(408),
+        Failure::Malformed(why) if is_safe => {
+            return UNREACHABLE.because(format!("The response of the server is refused: {why}."));
+        }
+        Failure::Malformed(why) => (why, true, false),
         Failure::Server { why, is_sent, is_timeout } => (why, is_sent, is_timeout),
     };
     tracing::warn!(upstream = route.backend.upstream.name, why, "upstream failed");

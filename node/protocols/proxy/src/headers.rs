@@ -55,8 +55,12 @@ pub(crate) fn prepare(
     for name in claims.into_iter().chain([HOST, EXPECT]) {
         headers.remove(name);
     }
+    // With its token a server could act as the user. An upstream of the settings gets all cookies.
     if user.is_some() {
-        remove_session(headers);
+        headers.remove(AUTHORIZATION);
+    }
+    if route.backend.revision.0 > 0 && headers.contains_key(COOKIE) {
+        remove_session_cookie(headers);
     }
 
     let (rule, address) = (&route.rule, peer.address.to_string());
@@ -93,9 +97,13 @@ pub(crate) fn apply(headers: &mut HeaderMap, rules: &[HeaderRule]) {
     }
 }
 
-/// Removes the token, with which a server could act as the user. Other cookies stay.
-fn remove_session(headers: &mut HeaderMap) {
-    headers.remove(AUTHORIZATION);
+/// Whether a body is compressed by a transfer coding, which hyper does not undo. Source: RFC 9112, 7.2.
+pub(crate) fn is_encoded(headers: &HeaderMap) -> bool {
+    let codings = combined(headers, &TRANSFER_ENCODING).to_ascii_lowercase();
+    ["compress", "deflate", "gzip"].iter().any(|it| codings.contains(it))
+}
+
+fn remove_session_cookie(headers: &mut HeaderMap) {
     let pairs = headers.get_all(COOKIE).iter().flat_map(|it| it.as_bytes().split(|it| *it == b';'));
     let is_other =
         |it: &&[u8]| it.split(|it| *it == b'=').next() != Some(gateway::cookie::NAME.as_bytes());

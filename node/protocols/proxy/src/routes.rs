@@ -82,10 +82,14 @@ pub(crate) fn has(headers: &HeaderMap, wanted: &HeaderMatch) -> bool {
     headers.get_all(&wanted.name).iter().any(|it| *it == wanted.value)
 }
 
-/// A host in lower case, without its port.
+/// A host in lower case, without its port and the dot of the root.
 pub(crate) fn host_name(host: &str) -> String {
     let is_port = |it: &(&str, &str)| it.1.bytes().all(|it| it.is_ascii_digit());
-    host.rsplit_once(':').filter(is_port).map_or(host, |it| it.0).to_ascii_lowercase()
+    host.rsplit_once(':')
+        .filter(is_port)
+        .map_or(host, |it| it.0)
+        .trim_end_matches('.')
+        .to_ascii_lowercase()
 }
 
 /// A path as the most lenient server reads it: decoded, without empty segments and parameters. None if it has `.` or `..`.

@@ -6,6 +6,8 @@ use config::{Config, Section, SettingError};
 use serde::Deserialize;
 use upstreams::upstreams::api::SetUpstream;
 
+use crate::routes::host_name;
+
 /// Where they are in the configuration.
 pub(crate) const SECTION: Section = Section::list("upstreams");
 
@@ -33,7 +35,7 @@ pub(crate) fn read(config: &Config) -> Result<Vec<SetUpstream>, SettingError> {
         if host.is_empty() || !host.parse().is_ok_and(|it: Authority| it.host() == host) {
             return Err(wrong("`host` is a name without a port: \"img.example.com\"."));
         }
-        let host = host.to_ascii_lowercase();
+        let host = host_name(&host);
         if found.iter().any(|it| it.name == host) {
             return Err(wrong("There is another upstream for this host."));
         }

@@ -14,6 +14,7 @@ use tokio::time::{sleep, timeout};
 use tokio_tungstenite::client_async;
 
 use super::servers::{Server, set, until, visit};
+use crate::upstreams::Upstream;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upload_may_outlast_the_timeout_and_a_request_without_response_says_what_is_known() {
@@ -83,4 +84,28 @@ async fn grpc_streams_both_ways_with_its_trailers() {
     let expected =
         json!(["ONE", "TWO", [], "OK", { "closed-by": "client" }, "NOT_FOUND", "no such thing"]);
     assert_eq!(serde_json::from_str::<Value>(&seen).unwrap(), expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refused_response_is_no_failure_of_its_server_and_a_retried_request_is_one() {
+    let rig = rig().await;
+    let cases = [
+        (
+            "HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip, chunked\r\n",
+            "transfer coding",
+            "upstream_unreachable",
+        ),
+        ("HTTP/1.1 200 OK\r\nNo header\r\n", "is refused", "upstream_unreachable"),
+        ("", "does not respond", "upstream_unavailable"),
+    ];
+    for (head, detail, third) in cases {
+        let server = Upstream::start(head).await;
+        set(&rig, json!({ "servers": [{ "url": format!("http://{}", server.address) }], "breaker": { "failures": 2, "open_seconds": 60 } })).await;
+        for _ in 0..2 {
+            let answer = visit(&rig, "GET /", "").await;
+            assert!(answer.field("detail").contains(detail), "{answer:?}");
+        }
+        assert_eq!(visit(&rig, "GET /", "").await.code(), third);
+    }
+    assert_eq!(visit(&rig, "POST /", "Transfer-Encoding: gzip, chunked\r\n").await.status, 501);
 }

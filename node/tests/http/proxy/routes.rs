@@ -55,9 +55,11 @@ async fn an_identity_cannot_be_forged_and_its_route_not_be_got_around() {
         format!("Authorization: Bearer {}\r\n", ann.token),
         format!("Cookie: a=b; roost_session={}\r\n", ann.token),
     );
-    for (path, login, user) in
-        [("/", "", None), ("/mine", &bearer, Some(&*ann.id)), ("/mine/a", &cookie, Some(&ann.id))]
-    {
+    for (path, login, user) in [
+        ("/", &cookie, None),
+        ("/mine", &bearer, Some(&*ann.id)),
+        ("/mine/a", &cookie, Some(&ann.id)),
+    ] {
         let answer = visit(&rig, &format!("GET {path}"), &format!("{forged}{login}")).await;
         let seen = answer.json()["headers"].take();
         assert_eq!(

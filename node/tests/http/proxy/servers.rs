@@ -115,7 +115,7 @@ pub(super) async fn until(rig: &Rig, rest: &str, pointer: &str, expected: Value)
 pub(super) async fn visit(rig: &Rig, line: &str, headers: &str) -> Answer {
     let text = rig
         .exchange(format!(
-            "{line} HTTP/1.1\r\nHost: Shop.example:80\r\nConnection: close\r\n{headers}\r\n"
+            "{line} HTTP/1.1\r\nHost: Shop.example.:80\r\nConnection: close\r\n{headers}\r\n"
         ))
         .await;
     Answer::parse(&text).unwrap_or_else(|| panic!("{line}: {text:?}"))
