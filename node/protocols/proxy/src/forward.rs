@@ -266,7 +266,7 @@ async fn send(
     result
 }
 
-/// Sends a copy, and counts how it went. Nobody waits for it.
+/// Mirrors a request in the background, and counts the status of its response.
 fn mirror(route: &Arc<Route>, head: &Parts, body: Body, choice: Choice) {
     let (copy, backend) =
         (rewrite(Request::from_parts(head.clone(), body), route), Arc::clone(&route.backend));

@@ -51,7 +51,7 @@ impl Patterns {
     }
 }
 
-/// Whether a file of this name has patterns. Those of a conflicted copy hold until somebody has merged them.
+/// Whether a file of this name has patterns. Those of a conflicted copy hold until the user deletes it.
 pub(crate) fn is_patterns(name: &str) -> bool {
     name.strip_prefix(".roostignore")
         .is_some_and(|it| it.is_empty() || it.starts_with(" (conflicted copy "))
