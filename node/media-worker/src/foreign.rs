@@ -11,8 +11,6 @@ use ffmpeg_next::format::stream::Stream;
 use ffmpeg_next::packet::Ref;
 use ffmpeg_next::{Error, Packet, Rational, codec, decoder, ffi, filter, frame};
 
-use crate::limits::{ADDRESS_BYTES_MAX, CPU_SECONDS_MAX};
-
 /// Moves to the key frame of a track at or before a time of its own, as far as the format's index knows.
 pub(crate) fn seek(input: &mut Input, stream: usize, to: i64) -> Result<(), Error> {
     let stream = i32::try_from(stream).unwrap_or(i32::MAX);
@@ -172,30 +170,4 @@ pub(crate) fn end_with_parent() -> io::Result<()> {
 pub(crate) fn enter_namespaces() -> bool {
     // SAFETY: the function takes flags, and changes nothing if it fails.
     unsafe { libc::unshare(libc::CLONE_NEWUSER | libc::CLONE_NEWNET | libc::CLONE_NEWIPC) == 0 }
-}
-
-/// Limits what the process may take: memory, time, and no file or process.
-pub(crate) fn limit_resources() -> io::Result<()> {
-    let limits = [
-        (libc::RLIMIT_AS, ADDRESS_BYTES_MAX),
-        (libc::RLIMIT_CPU, CPU_SECONDS_MAX),
-        (libc::RLIMIT_CORE, 0),
-        // Those that are open stay open. No other file can be written then.
-        (libc::RLIMIT_NOFILE, 0),
-        (libc::RLIMIT_NPROC, 0),
-    ];
-    for (resource, most) in limits {
-        let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-        // SAFETY: both functions take a resource and a struct that lives as long as the call.
-        let done = unsafe {
-            libc::getrlimit(resource, &raw mut limit);
-            limit.rlim_max = limit.rlim_max.min(most);
-            limit.rlim_cur = limit.rlim_max;
-            libc::setrlimit(resource, &raw const limit)
-        };
-        if done != 0 {
-            return Err(io::Error::last_os_error());
-        }
-    }
-    Ok(())
 }

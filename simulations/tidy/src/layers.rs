@@ -42,7 +42,7 @@ const LAYERS: [(&str, &[&str]); 38] = [
     ("node/protocols/streaming", &[RUNTIME, "files gateway moderation node/libs/* proxy uploads"]),
     ("node/protocols/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool proxy resp"]),
     // FFmpeg stays in this process.
-    ("node/media-worker", &["transcode"]),
+    ("node/media-worker", &["confine transcode"]),
     ("node/tools/sync", &["base boot drive entity"]),
     (
         "node/tools/*",
