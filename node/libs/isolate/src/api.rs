@@ -1,0 +1,208 @@
+//! The contract of the crate. Serialisation is for the heads of frames, so it skips bodies.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+
+/// A script, with its environment and limits.
+#[derive(Clone, Debug)]
+pub struct Script {
+    /// One ES module without imports, whose default export has the handlers.
+    pub source: String,
+    /// The properties of `env`.
+    pub bindings: Vec<(String, Binding)>,
+    /// Size of the JavaScript heap of one process.
+    pub memory_bytes: usize,
+    /// CPU time of one call.
+    pub cpu_max: Duration,
+    /// Duration of one call, and of the wait for a process before it.
+    pub wall_max: Duration,
+    /// Most processes, and so most calls at once.
+    pub processes_max: usize,
+}
+
+/// A property of `env`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub enum Binding {
+    /// A string.
+    Text(String),
+    /// A Workers KV namespace.
+    Store,
+    /// A Queues producer.
+    Queue,
+}
+
+/// An HTTP request, to a script or from it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Request {
+    /// The method.
+    pub method: String,
+    /// The absolute URL.
+    pub url: String,
+    /// Names and values. A name may repeat.
+    pub headers: Vec<(String, String)>,
+    /// At most [`BODY_BYTES_MAX`](crate::BODY_BYTES_MAX) bytes.
+    #[serde(skip)]
+    pub body: Vec<u8>,
+}
+
+/// An HTTP response, from a script or to it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Response {
+    /// From a script, 200 to 599.
+    pub status: u16,
+    /// Names and values. A name may repeat.
+    pub headers: Vec<(String, String)>,
+    /// At most [`BODY_BYTES_MAX`](crate::BODY_BYTES_MAX) bytes.
+    #[serde(skip)]
+    pub body: Vec<u8>,
+}
+
+/// An invocation of a handler.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub enum Call {
+    /// Runs `fetch`.
+    Fetch(Request),
+    /// Runs `scheduled`.
+    Scheduled {
+        /// The expression that is due.
+        cron: String,
+        /// The Unix time at which it is due.
+        at_ms: u64,
+    },
+    /// Runs `queue` with a batch of one. A retry or an exception fails the call, unless the message was acknowledged before.
+    Queue {
+        /// The name of the queue.
+        queue: String,
+        /// The id of the message.
+        id: String,
+        /// Deliveries so far, including this one.
+        attempts: u32,
+        /// The Unix time at which the message was sent.
+        at_ms: u64,
+        /// The body of the message.
+        #[serde(skip)]
+        json: String,
+    },
+}
+
+/// A request of a script to the node. Its binding is one of the script's, and of the right kind.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub enum HostCall {
+    /// Sends a request without following redirects. The reply is [`HostReply::Response`].
+    Fetch(Request),
+    /// Reads a value. The reply is [`HostReply::Value`].
+    Get {
+        /// The name of the store in `env`.
+        binding: String,
+        /// 1 to [`KEY_BYTES_MAX`](crate::KEY_BYTES_MAX) bytes.
+        key: String,
+    },
+    /// Writes a value. The reply is [`HostReply::Done`].
+    Put {
+        /// The name of the store in `env`.
+        binding: String,
+        /// 1 to [`KEY_BYTES_MAX`](crate::KEY_BYTES_MAX) bytes.
+        key: String,
+        /// At most [`BODY_BYTES_MAX`](crate::BODY_BYTES_MAX) bytes.
+        #[serde(skip)]
+        value: Vec<u8>,
+        /// The time until the value expires.
+        ttl_seconds: Option<u64>,
+    },
+    /// Deletes a value. The reply is [`HostReply::Done`].
+    Delete {
+        /// The name of the store in `env`.
+        binding: String,
+        /// 1 to [`KEY_BYTES_MAX`](crate::KEY_BYTES_MAX) bytes.
+        key: String,
+    },
+    /// Lists a page of keys. The reply is [`HostReply::Keys`].
+    List {
+        /// The name of the store in `env`.
+        binding: String,
+        /// At most [`KEY_BYTES_MAX`](crate::KEY_BYTES_MAX) bytes.
+        prefix: String,
+        /// The cursor of the previous page, or anything else that fits [`HEAD_BYTES_MAX`](crate::HEAD_BYTES_MAX).
+        cursor: Option<String>,
+        /// 1 to [`LIST_KEYS_MAX`](crate::LIST_KEYS_MAX).
+        limit: u32,
+    },
+    /// Sends a message to a queue. The reply is [`HostReply::Done`].
+    Send {
+        /// The name of the queue in `env`.
+        binding: String,
+        /// Valid JSON of at most [`BODY_BYTES_MAX`](crate::BODY_BYTES_MAX) bytes.
+        #[serde(skip)]
+        json: String,
+        /// The time until the message is delivered.
+        delay_seconds: u64,
+    },
+}
+
+/// The result of a [`HostCall`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum HostReply {
+    /// The response to a request.
+    Response(Response),
+    /// The value of a key, if it has one.
+    Value(Option<Vec<u8>>),
+    /// A page of keys.
+    Keys {
+        /// The keys, in order.
+        names: Vec<String>,
+        /// The start of the next page, if there is one.
+        cursor: Option<String>,
+    },
+    /// The change is made.
+    Done,
+}
+
+/// Runs the host calls of a script. An error becomes a rejected promise; a future is dropped when its call ends.
+pub type Host =
+    Arc<dyn Fn(HostCall) -> BoxFuture<'static, Result<HostReply, String>> + Send + Sync>;
+
+/// The reason why a call has failed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Failure {
+    /// The script has thrown, asked for a retry, or awaits a promise that cannot settle.
+    #[error("{0}")]
+    Exception(String),
+    /// The call has passed [`Script::cpu_max`].
+    #[error("the script exceeded its CPU time limit")]
+    Cpu,
+    /// The heap has reached [`Script::memory_bytes`].
+    #[error("the script exceeded its memory limit")]
+    Memory,
+    /// The call has passed [`Script::wall_max`].
+    #[error("the script exceeded its time limit")]
+    Timeout,
+    /// No process became free. The call has not started.
+    #[error("all processes of the script are busy")]
+    Busy,
+    /// The process did not start, has ended, or has violated the protocol.
+    #[error("the process of the script crashed: {0}")]
+    Crashed(String),
+}
+
+/// A line of `console` output.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogLine {
+    /// One of `debug`, `log`, `info`, `warn` and `error`.
+    pub level: String,
+    /// At most [`TEXT_BYTES_MAX`](crate::TEXT_BYTES_MAX) bytes, which may include line breaks.
+    pub text: String,
+}
+
+/// The handlers that a script exports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+pub struct Handlers {
+    /// It handles [`Call::Fetch`].
+    pub fetch: bool,
+    /// It handles [`Call::Scheduled`].
+    pub scheduled: bool,
+    /// It handles [`Call::Queue`].
+    pub queue: bool,
+}

@@ -1,0 +1,279 @@
+//! The node's end of a worker process. A script may have taken over the engine, so every frame is checked.
+
+use std::collections::VecDeque;
+use std::io::Cursor;
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use futures::stream::FuturesUnordered;
+use futures::{FutureExt, StreamExt};
+use serde::de::IgnoredAny;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::process::{Child, ChildStdin, ChildStdout, Command};
+use tokio::time::{Instant, sleep_until};
+
+use crate::api::{Binding, Call, Failure, Handlers, Host, HostCall, LogLine, Response, Script};
+use crate::limits::{
+    HOST_CALLS_IN_FLIGHT_MAX, HOST_CALLS_MAX, KEY_BYTES_MAX, LIST_KEYS_MAX, LOG_BYTES_MAX,
+    LOG_LINES_MAX, TEXT_BYTES_MAX,
+};
+use crate::wire::{self, Output};
+use crate::worker::WORKER_ARGUMENT;
+
+/// Room for one read: the capacity of a pipe.
+const READ_BYTES: usize = 64 << 10;
+
+/// A worker that has loaded its script. Dropping it kills the worker.
+pub(crate) struct Process {
+    pub(crate) handlers: Handlers,
+    pipes: Pipes,
+}
+
+impl Process {
+    /// Starts a worker, and waits until it has loaded the script.
+    pub(crate) async fn start(
+        program: &Path,
+        script: &Script,
+        log: &mut Log,
+    ) -> Result<Self, Failure> {
+        let mut pipes = Pipes::open(program, script)?;
+        pipes.send(wire::load(script));
+        loop {
+            match pipes.receive().await? {
+                (Output::Ready(handlers), _) => return Ok(Self { handlers, pipes }),
+                (Output::Log(level), text) => log.push(&level, &text),
+                (output, body) => return Err(failure(&output, &body)),
+            }
+        }
+    }
+
+    /// Runs a call. The inner error is an exception that leaves the process usable; the outer one does not.
+    pub(crate) async fn call(
+        &mut self,
+        script: &Script,
+        call: Call,
+        host: Host,
+        respond: impl FnOnce(Response),
+        log: &mut Log,
+    ) -> Result<Result<(), String>, Failure> {
+        let pipes = &mut self.pipes;
+        let mut respond = matches!(call, Call::Fetch(_)).then_some(respond);
+        pipes.send(wire::call(&call));
+        drop(call);
+        let (mut running, mut host_calls, mut alarm) = (FuturesUnordered::new(), 0, None);
+        loop {
+            // At most one wake-up is ever queued.
+            let due = alarm.filter(|_| pipes.outgoing.is_empty());
+            let wake = async move { sleep_until(due?).map(Some).await };
+            let frame = tokio::select! {
+                biased;
+                Some(reply) = running.next() => {
+                    pipes.send(reply);
+                    continue;
+                }
+                Some(()) = wake => {
+                    alarm = None;
+                    pipes.send(wire::wake());
+                    continue;
+                }
+                frame = pipes.receive() => frame?,
+            };
+            match frame {
+                (Output::Response(response), body) if (200..600).contains(&response.status) => {
+                    let respond = respond.take().ok_or_else(|| crashed("unexpected response"))?;
+                    respond(Response { body, ..response });
+                }
+                (Output::Host(id, call), body) => {
+                    host_calls += 1;
+                    // Unwritten replies count, or a worker that does not read would pile them up.
+                    let held = running.len() + pipes.outgoing.len();
+                    if host_calls > HOST_CALLS_MAX || held > HOST_CALLS_IN_FLIGHT_MAX {
+                        return Err(crashed("too many host calls"));
+                    }
+                    let call = validate(script, call, body);
+                    let call = call.ok_or_else(|| crashed("invalid host call"))?;
+                    running.push(host(call).map(move |result| wire::reply(id, result)));
+                }
+                (Output::Alarm(ms), _) => {
+                    alarm = Some(Instant::now() + Duration::from_millis(ms.into()));
+                }
+                (Output::Log(level), text) => log.push(&level, &text),
+                (Output::Done, _) if respond.is_none() => return Ok(Ok(())),
+                (Output::Threw, exception) => return Ok(Err(text(&exception))),
+                (output, body) => return Err(failure(&output, &body)),
+            }
+        }
+    }
+
+    pub(crate) fn is_alive(&mut self) -> bool {
+        matches!(self.pipes.child.try_wait(), Ok(None))
+    }
+
+    /// Drops late replies. Returns false if a frame is half transferred, so that the process cannot be reused.
+    pub(crate) fn reset(&mut self) -> bool {
+        self.pipes.outgoing.retain(|frame| frame.position() > 0);
+        self.pipes.outgoing.is_empty() && self.pipes.incoming.is_empty()
+    }
+}
+
+/// Joins a host call with its body, unless it breaks the contract of [`HostCall`].
+fn validate(script: &Script, mut call: HostCall, body: Vec<u8>) -> Option<HostCall> {
+    let has = |name: &str, kind| script.bindings.iter().any(|it| it.0 == name && it.1 == kind);
+    let is_key = |key: &str| (1..=KEY_BYTES_MAX).contains(&key.len());
+    let is_valid = match &mut call {
+        HostCall::Fetch(request) => {
+            request.body = body;
+            true
+        }
+        HostCall::Get { binding, key } | HostCall::Delete { binding, key } => {
+            has(binding, Binding::Store) && is_key(key)
+        }
+        HostCall::Put { binding, key, value, .. } => {
+            *value = body;
+            has(binding, Binding::Store) && is_key(key)
+        }
+        HostCall::List { binding, prefix, limit, .. } => {
+            let is_bounded = prefix.len() <= KEY_BYTES_MAX && (1..=LIST_KEYS_MAX).contains(limit);
+            has(binding, Binding::Store) && is_bounded
+        }
+        HostCall::Send { binding, json, .. } => {
+            *json = String::from_utf8(body).ok()?;
+            has(binding, Binding::Queue) && serde_json::from_str::<IgnoredAny>(json).is_ok()
+        }
+    };
+    is_valid.then_some(call)
+}
+
+/// Interprets a frame that ends the process, or is out of place.
+fn failure(output: &Output, body: &[u8]) -> Failure {
+    match output {
+        Output::Aborted => Failure::Exception(text(body)),
+        Output::Cpu => Failure::Cpu,
+        Output::Memory => Failure::Memory,
+        Output::Unconfined => crashed(text(body)),
+        Output::Ready(_)
+        | Output::Response(_)
+        | Output::Host(..)
+        | Output::Alarm(_)
+        | Output::Log(_)
+        | Output::Done
+        | Output::Threw => crashed("unexpected frame"),
+    }
+}
+
+fn crashed(reason: impl std::fmt::Display) -> Failure {
+    Failure::Crashed(reason.to_string())
+}
+
+fn text(bytes: &[u8]) -> String {
+    let text = String::from_utf8_lossy(&bytes[..bytes.len().min(TEXT_BYTES_MAX)]);
+    text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned()
+}
+
+/// A child process, and the buffers of its standard input and output.
+struct Pipes {
+    child: Child,
+    stdin: ChildStdin,
+    stdout: ChildStdout,
+    incoming: Vec<u8>,
+    outgoing: VecDeque<Cursor<Vec<u8>>>,
+}
+
+impl Pipes {
+    fn open(program: &Path, script: &Script) -> Result<Self, Failure> {
+        let mut command = Command::new(program);
+        command.arg(WORKER_ARGUMENT).args(wire::arguments(script)).env_clear().kill_on_drop(true);
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+        let mut child = command.spawn().map_err(|it| crashed(format!("cannot start: {it}")))?;
+        let (stdin, stdout) = child.stdin.take().zip(child.stdout.take()).expect("both are piped");
+        Ok(Self { child, stdin, stdout, incoming: Vec::new(), outgoing: VecDeque::new() })
+    }
+
+    /// Queues a frame, which [`Self::receive`] writes.
+    fn send(&mut self, frame: Vec<u8>) {
+        self.outgoing.push_back(Cursor::new(frame));
+    }
+
+    /// Returns the next frame, and is cancel-safe. It writes meanwhile, since the worker may be blocked on either pipe.
+    async fn receive(&mut self) -> Result<(Output, Vec<u8>), Failure> {
+        loop {
+            if let Some(frame) = wire::decode(&mut self.incoming).map_err(crashed)? {
+                self.incoming.shrink_to(2 * READ_BYTES);
+                return Ok(frame);
+            }
+            self.incoming.reserve(READ_BYTES);
+            let (next, stdin) = (self.outgoing.front_mut(), &mut self.stdin);
+            let write = async move { stdin.write_all_buf(next?).map(Some).await };
+            tokio::select! {
+                biased;
+                // A failed write is not reported: the worker's last frame or its exit status says more.
+                Some(_) = write => drop(self.outgoing.pop_front()),
+                read = self.stdout.read_buf(&mut self.incoming) => {
+                    if read.map_err(crashed)? == 0 {
+                        return Err(self.child.wait().await.map_or_else(crashed, crashed));
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// The log of one call, within its limits.
+#[derive(Default)]
+pub(crate) struct Log {
+    lines: Vec<LogLine>,
+    bytes: usize,
+    dropped_count: usize,
+}
+
+impl Log {
+    fn push(&mut self, level: &str, body: &[u8]) {
+        let text = text(body);
+        self.bytes = self.bytes.saturating_add(text.len());
+        if self.lines.len() == LOG_LINES_MAX || self.bytes > LOG_BYTES_MAX {
+            self.dropped_count += 1;
+            return;
+        }
+        let level = ["debug", "info", "warn", "error"].into_iter().find(|it| *it == level);
+        self.lines.push(LogLine { level: level.unwrap_or("log").to_owned(), text });
+    }
+
+    pub(crate) fn into_lines(mut self) -> Vec<LogLine> {
+        if self.dropped_count > 0 {
+            let text = format!("log limit exceeded; {} lines dropped", self.dropped_count);
+            self.lines.push(LogLine { level: "warn".to_owned(), text });
+        }
+        self.lines
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn host_calls_are_validated() {
+        let script = Script {
+            source: String::new(),
+            bindings: vec![("KV".into(), Binding::Store), ("JOBS".into(), Binding::Queue)],
+            memory_bytes: 0,
+            cpu_max: Duration::ZERO,
+            wall_max: Duration::ZERO,
+            processes_max: 0,
+        };
+        for (head, body, is_valid) in [
+            (r#"{"Get":{"binding":"KV","key":"a"}}"#, "", true),
+            (r#"{"Get":{"binding":"KV","key":""}}"#, "", false),
+            (r#"{"Put":{"binding":"OTHER","key":"a"}}"#, "", false),
+            (r#"{"Delete":{"binding":"JOBS","key":"a"}}"#, "", false),
+            (r#"{"List":{"binding":"KV","prefix":"","limit":1001}}"#, "", false),
+            (r#"{"Send":{"binding":"JOBS","delay_seconds":0}}"#, "{}", true),
+            (r#"{"Send":{"binding":"JOBS","delay_seconds":0}}"#, "{", false),
+            (r#"{"Send":{"binding":"KV","delay_seconds":0}}"#, "{}", false),
+        ] {
+            let call = serde_json::from_str(head).unwrap();
+            assert_eq!(validate(&script, call, body.into()).is_some(), is_valid, "{head} {body}");
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! Frames between the node and a worker: the lengths of head and body, a JSON head, a binary body.
+//!
+//! The head is JSON because the engine parses that natively. `js/calls.js` is the other end.
+
+use std::mem::take;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::api::{Binding, Call, Handlers, HostCall, HostReply, Response, Script};
+use crate::limits::{
+    BODY_BYTES_MAX, HEAD_BYTES_MAX, HOST_CALLS_IN_FLIGHT_MAX, HOST_CALLS_MAX, KEY_BYTES_MAX,
+    LIST_KEYS_MAX, TEXT_BYTES_MAX,
+};
+
+/// Size of the two lengths that a frame starts with.
+pub(crate) const PREFIX_BYTES: usize = 16;
+
+/// The head of the first frame to a worker. Its body is the source.
+#[derive(Serialize)]
+struct Load<'a> {
+    bindings: &'a [(String, Binding)],
+    limits: serde_json::Value,
+}
+
+/// The head of any later frame to a worker.
+#[derive(Serialize)]
+enum Input<'a> {
+    Call(&'a Call),
+    Reply(u64, serde_json::Value),
+    Rejection(u64, &'a str),
+    Wake(()),
+}
+
+/// The head of a frame from a worker.
+#[derive(Deserialize)]
+pub(crate) enum Output {
+    /// The script is loaded.
+    Ready(Handlers),
+    /// The response of a `fetch` handler.
+    Response(Response),
+    /// A host call, with the id for its reply.
+    Host(u64, HostCall),
+    /// Asks for a wake-up after so many milliseconds, in place of any earlier one. A worker blocks only in `read`.
+    Alarm(u32),
+    /// A log line of this level. The body is its text.
+    Log(String),
+    /// The call has ended, and the process can take another.
+    Done,
+    /// As `Done`, with the exception in the body.
+    Threw,
+    /// The call has failed with the exception in the body, and the process ends.
+    Aborted,
+    /// The CPU time is used up, and the process ends.
+    Cpu,
+    /// The heap is full, and the process ends.
+    Memory,
+    /// The process cannot be confined, for the reason in the body, and ends.
+    Unconfined,
+}
+
+/// Returns the limits that a worker needs before it reads a frame, as command line arguments.
+pub(crate) fn arguments(script: &Script) -> [String; 2] {
+    [script.memory_bytes.to_string(), script.cpu_max.as_micros().to_string()]
+}
+
+/// Reads what [`arguments`] has written: the size of the heap and the CPU time of a call.
+pub(crate) fn parse_arguments(
+    mut words: impl Iterator<Item = String>,
+) -> Option<(usize, Duration)> {
+    let memory_bytes = words.next()?.parse().ok()?;
+    let cpu_micros: u128 = words.next()?.parse().ok()?;
+    Some((memory_bytes, Duration::from_micros(cpu_micros.try_into().unwrap_or(u64::MAX))))
+}
+
+pub(crate) fn load(script: &Script) -> Vec<u8> {
+    let limits = serde_json::json!({
+        "bodyBytes": BODY_BYTES_MAX,
+        "headBytes": HEAD_BYTES_MAX,
+        "hostCalls": HOST_CALLS_MAX,
+        "hostCallsInFlight": HOST_CALLS_IN_FLIGHT_MAX,
+        "keyBytes": KEY_BYTES_MAX,
+        "listKeys": LIST_KEYS_MAX,
+        "textBytes": TEXT_BYTES_MAX,
+    });
+    encode(&Load { bindings: &script.bindings, limits }, script.source.as_bytes())
+}
+
+pub(crate) fn call(call: &Call) -> Vec<u8> {
+    let body = match call {
+        Call::Fetch(request) => &request.body[..],
+        Call::Scheduled { .. } => &[],
+        Call::Queue { json, .. } => json.as_bytes(),
+    };
+    encode(&Input::Call(call), body)
+}
+
+pub(crate) fn reply(id: u64, result: Result<HostReply, String>) -> Vec<u8> {
+    let (head, body) = match result {
+        Ok(HostReply::Response(mut response)) => {
+            let body = take(&mut response.body);
+            (serde_json::json!(response), body)
+        }
+        Ok(HostReply::Value(value)) => (value.is_some().into(), value.unwrap_or_default()),
+        Ok(HostReply::Keys { names, cursor }) => (serde_json::json!([names, cursor]), Vec::new()),
+        Ok(HostReply::Done) => (serde_json::Value::Null, Vec::new()),
+        Err(message) => return encode(&Input::Rejection(id, &message), &[]),
+    };
+    if body.len() > BODY_BYTES_MAX {
+        return reply(id, Err(format!("the body is larger than {BODY_BYTES_MAX} bytes")));
+    }
+    encode(&Input::Reply(id, head), &body)
+}
+
+pub(crate) fn wake() -> Vec<u8> {
+    encode(&Input::Wake(()), &[])
+}
+
+fn encode(head: &impl Serialize, body: &[u8]) -> Vec<u8> {
+    let mut frame = Vec::new();
+    append(&mut frame, &serde_json::to_vec(head).expect("keys are strings"), body);
+    frame
+}
+
+/// Appends a frame to `buffer`.
+pub(crate) fn append(buffer: &mut Vec<u8>, head: &[u8], body: &[u8]) {
+    buffer.reserve(PREFIX_BYTES + head.len() + body.len());
+    buffer.extend_from_slice(&(head.len() as u64).to_le_bytes());
+    buffer.extend_from_slice(&(body.len() as u64).to_le_bytes());
+    buffer.extend_from_slice(head);
+    buffer.extend_from_slice(body);
+}
+
+/// Returns the lengths of head and body.
+pub(crate) fn lengths(prefix: &[u8; PREFIX_BYTES]) -> [usize; 2] {
+    let words = prefix.as_chunks().0;
+    [words[0], words[1]].map(|it| usize::try_from(u64::from_le_bytes(it)).unwrap_or(usize::MAX))
+}
+
+/// Takes the first frame of a worker out of `buffer`, if it is complete.
+pub(crate) fn decode(buffer: &mut Vec<u8>) -> Result<Option<(Output, Vec<u8>)>, &'static str> {
+    let Some((prefix, rest)) = buffer.split_first_chunk() else { return Ok(None) };
+    let [head_bytes, body_bytes] = lengths(prefix);
+    if head_bytes > HEAD_BYTES_MAX || body_bytes > BODY_BYTES_MAX {
+        return Err("oversized frame");
+    }
+    let Some(frame) = rest.get(..head_bytes + body_bytes) else { return Ok(None) };
+    let (head, body) = frame.split_at(head_bytes);
+    let frame = (serde_json::from_slice(head).or(Err("malformed frame"))?, body.to_vec());
+    buffer.drain(..PREFIX_BYTES + head_bytes + body_bytes);
+    Ok(Some(frame))
+}

@@ -1,0 +1,7 @@
+//! Scripts in real worker processes, with a host in memory.
+
+mod handlers;
+mod limits;
+mod processes;
+mod rig;
+mod web;

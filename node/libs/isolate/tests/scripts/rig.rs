@@ -1,0 +1,108 @@
+//! Pools, calls and a host for tests.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt;
+use isolate::{Binding, Call, Failure, Host, HostCall, HostReply, Pool, Request, Response, Script};
+use tasks::Shared;
+
+pub(crate) fn script(source: &str) -> Script {
+    let text = Binding::Text("hello".into());
+    let bindings = [("TEXT", text), ("KV", Binding::Store), ("JOBS", Binding::Queue)];
+    Script {
+        source: source.into(),
+        bindings: bindings.map(|(name, binding)| (name.into(), binding)).into(),
+        memory_bytes: 16 << 20,
+        cpu_max: Duration::from_secs(10),
+        wall_max: Duration::from_mins(1),
+        processes_max: 1,
+    }
+}
+
+/// Returns a script whose fetch handler runs its request's body as an async function, and responds with the result.
+pub(crate) fn evaluator() -> Script {
+    script(
+        "const AsyncFunction = (async () => {}).constructor;
+        export default { async fetch(request, env, ctx) {
+            const result = await new AsyncFunction('env', 'ctx', await request.text())(env, ctx);
+            return result instanceof Response ? result : Response.json(result ?? null);
+        } }",
+    )
+}
+
+pub(crate) fn pool(script: Script) -> Pool {
+    Pool::new(env!("CARGO_BIN_EXE_isolate-worker").into(), script)
+}
+
+pub(crate) fn request(method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Call {
+    Call::Fetch(Request {
+        method: method.into(),
+        url: format!("http://app.test{path}"),
+        headers: headers.iter().map(|it| (it.0.into(), it.1.into())).collect(),
+        body: body.into(),
+    })
+}
+
+pub(crate) fn code(code: &str) -> Call {
+    request("POST", "/", &[], code)
+}
+
+pub(crate) async fn fetch(pool: &Pool, call: Call, host: Host) -> Result<Response, Failure> {
+    let mut response = None;
+    pool.call(call, host, |it| response = Some(it)).await.0?;
+    Ok(response.expect("a fetch that succeeds has responded"))
+}
+
+/// Runs code in an [`evaluator`], and returns the body of the response.
+pub(crate) async fn run(pool: &Pool, source: &str) -> Result<String, Failure> {
+    Ok(text(&fetch(pool, code(source), host().0).await?))
+}
+
+pub(crate) fn text(response: &Response) -> String {
+    String::from_utf8_lossy(&response.body).into_owned()
+}
+
+/// Returns a host with one store and a mock of the web, and the calls that it has got.
+pub(crate) fn host() -> (Host, Arc<Shared<Vec<HostCall>>>) {
+    let calls = Arc::new(Shared::new(Vec::new()));
+    let (seen, store) = (Arc::clone(&calls), Shared::new(BTreeMap::new()));
+    let host: Host = Arc::new(move |call| {
+        seen.with(|it| it.push(call.clone()));
+        if matches!(&call, HostCall::Fetch(request) if request.url.ends_with("/hang")) {
+            return std::future::pending().boxed();
+        }
+        std::future::ready(store.with(|store| answer(store, call))).boxed()
+    });
+    (host, calls)
+}
+
+fn answer(store: &mut BTreeMap<String, Vec<u8>>, call: HostCall) -> Result<HostReply, String> {
+    match call {
+        HostCall::Fetch(request) => return serve(request).map(HostReply::Response),
+        HostCall::Get { key, .. } => return Ok(HostReply::Value(store.get(&key).cloned())),
+        HostCall::List { prefix, cursor, limit, .. } => {
+            let keys = store.range(cursor.unwrap_or_default()..).map(|it| it.0.clone());
+            let mut keys = keys.filter(|it| it.starts_with(&prefix));
+            let names = keys.by_ref().take(limit as usize).collect();
+            return Ok(HostReply::Keys { names, cursor: keys.next() });
+        }
+        HostCall::Put { key, value, .. } => drop(store.insert(key, value)),
+        HostCall::Delete { key, .. } => drop(store.remove(&key)),
+        HostCall::Send { .. } => {}
+    }
+    Ok(HostReply::Done)
+}
+
+/// Redirects for `?STATUS=LOCATION`, fails for `/down`, and otherwise echoes the request.
+fn serve(request: Request) -> Result<Response, String> {
+    if request.url.ends_with("/down") {
+        return Err("connection refused".into());
+    }
+    let Request { method, url, mut headers, body } = request;
+    let redirect = url.split_once('?').and_then(|it| it.1.split_once('='));
+    let (status, location) = redirect.unwrap_or(("200", ""));
+    headers.extend([("X-Method".into(), method), ("Location".into(), location.into())]);
+    Ok(Response { status: status.parse().expect("a status"), headers, body })
+}
