@@ -4,6 +4,7 @@
 //! - `limits`: the bounds of a call
 //! - `pool`: the processes of one script
 //! - `process`: the node's end of one process, which trusts nothing that it reads
+//! - `watchdog`: the node's own check of CPU time
 //! - `wire`: the frames on the pipes
 //! - `worker`: the child process
 //! - `native`: the functions that the web APIs in `js/` are built on
@@ -13,6 +14,7 @@ mod limits;
 mod native;
 mod pool;
 mod process;
+mod watchdog;
 mod wire;
 mod worker;
 

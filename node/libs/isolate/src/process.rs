@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::io::Cursor;
 use std::path::Path;
+use std::pin::pin;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -15,9 +16,10 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::api::{Binding, Call, Failure, Handlers, Host, HostCall, LogLine, Response, Script};
 use crate::limits::{
-    HOST_CALLS_IN_FLIGHT_MAX, HOST_CALLS_MAX, KEY_BYTES_MAX, LIST_KEYS_MAX, LOG_BYTES_MAX,
-    LOG_LINES_MAX, TEXT_BYTES_MAX,
+    HOST_CALLS_IN_FLIGHT_MAX, HOST_CALLS_MAX, KEY_BYTES_MAX, LIST_KEYS_MAX, LOAD_CPU_MIN,
+    LOG_BYTES_MAX, LOG_LINES_MAX, TEXT_BYTES_MAX,
 };
+use crate::watchdog::cpu_exceeded;
 use crate::wire::{self, Output};
 use crate::worker::WORKER_ARGUMENT;
 
@@ -39,8 +41,13 @@ impl Process {
     ) -> Result<Self, Failure> {
         let mut pipes = Pipes::open(program, script)?;
         pipes.send(wire::load(script));
+        let mut watchdog = pin!(cpu_exceeded(pipes.child.id(), script.cpu_max.max(LOAD_CPU_MIN)));
         loop {
-            match pipes.receive().await? {
+            let frame = tokio::select! {
+                () = &mut watchdog => return Err(Failure::Cpu),
+                frame = pipes.receive() => frame?,
+            };
+            match frame {
                 (Output::Ready(handlers), _) => return Ok(Self { handlers, pipes }),
                 (Output::Log(level), text) => log.push(&level, &text),
                 (output, body) => return Err(failure(&output, &body)),
@@ -62,12 +69,14 @@ impl Process {
         pipes.send(wire::call(&call));
         drop(call);
         let (mut running, mut host_calls, mut alarm) = (FuturesUnordered::new(), 0, None);
+        let mut watchdog = pin!(cpu_exceeded(pipes.child.id(), script.cpu_max));
         loop {
             // At most one wake-up is ever queued.
             let due = alarm.filter(|_| pipes.outgoing.is_empty());
             let wake = async move { sleep_until(due?).map(Some).await };
             let frame = tokio::select! {
                 biased;
+                () = &mut watchdog => return Err(Failure::Cpu),
                 Some(reply) = running.next() => {
                     pipes.send(reply);
                     continue;

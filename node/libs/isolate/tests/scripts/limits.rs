@@ -22,10 +22,12 @@ async fn endless_computation_exceeds_the_cpu_limit() {
         "for (;;);",
         "for (;;) try { for (;;); } catch {}",
         "for (;;) await 1",
+        "for (;;) 'ab'.repeat(4e6)",
         "/(a+)+$/.test('a'.repeat(50) + 'b')",
         "await new Promise(() => setInterval(() => { for (let i = 0; i < 1e5; i++); }))",
     ];
-    let script = Script { cpu_max: Duration::from_millis(50), ..evaluator() };
+    let (cpu_max, wall_max) = (Duration::from_millis(50), Duration::from_secs(20));
+    let script = Script { cpu_max, wall_max, ..evaluator() };
     check(script, &sources, |it| *it == Failure::Cpu).await;
 }
 
