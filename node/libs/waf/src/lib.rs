@@ -1,0 +1,19 @@
+//! Web application firewall: inspects HTTP requests with OWASP's Core Rule Set (CRS).
+//!
+//! - `rules`: loading a rule set, and the verdict on a request
+//! - `request`: the variables that rules read, without free text
+//! - `body`: the body parsers and their limits
+//! - `json`: the values of a JSON body, by path
+//! - `evaluation`: the rule loop, with chains, captures and macros
+//! - `compatibility`: patterns and transformations with the semantics that CRS is written for
+
+mod body;
+mod compatibility;
+mod evaluation;
+mod json;
+mod request;
+mod rules;
+
+pub use body::{BODY_BYTES_MAX, inspects_body};
+pub use request::{Exceptions, Request};
+pub use rules::{Finding, LoadError, Rules};
