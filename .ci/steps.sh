@@ -34,7 +34,10 @@ step_web() {
     fi
 }
 
-step_web-lint() { npm --prefix node/web run --silent lint; }
+step_web-lint() {
+    npm --prefix node/web run --silent lint &&
+        env -C node/libs/isolate ../../web/node_modules/.bin/biome lint --error-on-warnings
+}
 
 step_web-test() { npm --prefix node/web run --silent test; }
 

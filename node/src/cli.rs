@@ -7,6 +7,7 @@ use client::operate::blobs::Blobs;
 use client::operate::consumers::Consumers;
 use client::operate::files::Files;
 use client::operate::finalize::Finalize;
+use client::operate::functions::Functions;
 use client::operate::jobs::Jobs;
 use client::operate::moves::Moves;
 use client::operate::search::Search;
@@ -51,6 +52,8 @@ enum Command {
     Files(Files),
     /// Finalizes an upgrade: raises the cluster's storage release. Cannot be undone.
     Finalize(Finalize),
+    /// Shows and deploys functions, with their versions, secrets and calls.
+    Functions(Functions),
     /// Imports users, follows and posts into a running cluster through its HTTP API.
     Import(Import),
     /// Shows the job queues of a cluster; retries, discards, pauses.
@@ -90,6 +93,7 @@ impl Cli {
             Command::Dev(dev) => dev.run().await?,
             Command::Files(files) => files.run().await?,
             Command::Finalize(finalize) => finalize.run().await?,
+            Command::Functions(functions) => functions.run().await?,
             Command::Import(import) => import.run().await?,
             Command::Jobs(jobs) => jobs.run().await?,
             Command::Moves(moves) => moves.run().await?,

@@ -17,8 +17,16 @@ const _: () = assert!(
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
+fn main() -> ExitCode {
+    // The process of a function is confined before it has a second thread.
+    if std::env::args_os().nth(1).is_some_and(|it| it == isolate::WORKER_ARGUMENT) {
+        return isolate::serve();
+    }
+    run()
+}
+
 #[tokio::main]
-async fn main() -> ExitCode {
+async fn run() -> ExitCode {
     match Cli::parse().run().await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {

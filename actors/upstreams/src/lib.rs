@@ -1,3 +1,12 @@
-//! Upstreams: the operator's other services, and the routes that lead to them.
+//! State of the gateway: upstreams and their routes, API keys, certificates, feature flags, functions, and outside identities.
 
+pub mod api_keys;
+pub mod certificates;
+pub mod flags;
+pub mod functions;
+pub mod identities;
+pub mod json;
+#[cfg(feature = "simulated")]
+mod random_calls;
+mod syntax;
 pub mod upstreams;

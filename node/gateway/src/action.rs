@@ -60,6 +60,22 @@ impl Mount<'_> {
         O: Serialize + JsonSchema,
         F: Future<Output = Result<O, Problem>> + Send + 'static,
     {
+        self.large_action(action, self.gateway.body_bytes_max, state, run);
+    }
+
+    /// As [`Mount::action`], with a limit of its own for the body.
+    pub fn large_action<S, I, O, F>(
+        &mut self,
+        action: &Action<'_>,
+        bytes_max: usize,
+        state: &Arc<S>,
+        run: fn(Arc<S>, String, I) -> F,
+    ) where
+        S: Send + Sync + 'static,
+        I: DeserializeOwned + JsonSchema + Send + 'static,
+        O: Serialize + JsonSchema,
+        F: Future<Output = Result<O, Problem>> + Send + 'static,
+    {
         let Action { name, method, path, summary, problems } = *action;
         let parameter = path
             .split('/')
@@ -90,7 +106,7 @@ impl Mount<'_> {
                 let _pass = request
                     .enter(Access::Operator, Credentials::Headers(&request.head.headers))
                     .await?;
-                let input = read(&request, body).await?;
+                let input = read(&request, body, bytes_max).await?;
                 let named =
                     parameter.and_then(|(at, _)| request.head.uri.path().split('/').nth(at));
                 let output = run(state, named.unwrap_or_default().to_owned(), input).await?;
@@ -113,11 +129,15 @@ impl Mount<'_> {
     }
 }
 
-async fn read<I: DeserializeOwned>(request: &AdapterRequest, body: Body) -> Result<I, Problem> {
+async fn read<I: DeserializeOwned>(
+    request: &AdapterRequest,
+    body: Body,
+    bytes_max: usize,
+) -> Result<I, Problem> {
     if request.head.uri.query().is_some_and(|it| !it.is_empty()) {
         return Err(INVALID_INPUT.because("This route takes no query string."));
     }
-    let (body, mut fields) = (request.read(body).await?, Map::new());
+    let (body, mut fields) = (request.read_at_most(body, bytes_max).await?, Map::new());
     if !body.is_empty() {
         check_type(&request.head.headers)?;
         fields = crate::json::object(&body)?;

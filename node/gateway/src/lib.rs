@@ -8,7 +8,7 @@
 //! | [`connections`] | connection limit, and draining at shutdown |
 //! | `keep_alive` | idle and header timeouts of connections |
 //! | `http2`, `http2_bodies` | connections and streams of HTTP/2 |
-//! | `tls` | TLS for clients |
+//! | `tls`, [`certificates`] | TLS for clients; certificates by host |
 //! | `router` | opens the parts; maps path and method to a handler |
 //! | [`middleware`] | trace id, deadline, panic handler, response headers |
 //! | `trace` | trace ids (`traceparent`) |
@@ -46,6 +46,7 @@
 //! | [`action`] | their routes for operators, which look at running nodes |
 //! | [`outline`] | descriptions of their adapters |
 //! | [`own_port`] | a TCP port of their own |
+//! | [`changes`] | their configuration in entities |
 //! | [`status`] | their figures for the console |
 
 pub mod action;
@@ -55,6 +56,8 @@ pub mod authentication;
 pub mod batcher;
 pub mod body;
 mod bulk;
+pub mod certificates;
+pub mod changes;
 mod claim;
 mod compression;
 pub mod connections;

@@ -21,8 +21,9 @@ pub struct Port {
     pub name: &'static str,
     /// Where it listens.
     pub address: SocketAddr,
-    /// The response to a client on another machine that does not speak TLS, if the node has a certificate.
-    pub plain_refusal: &'static [u8],
+    /// The response to a client on another machine that does not speak TLS, if the node has a certificate. Without one the
+    /// port never ends TLS.
+    pub plain_refusal: Option<&'static [u8]>,
 }
 
 /// The bytes of a connection, with or without TLS.
@@ -70,8 +71,11 @@ impl Mount<'_> {
         F: Future<Output = ()> + Send + 'static,
     {
         let failed = |error| OpenError::Io(format!("cannot listen on {}", port.address), error);
-        let tls =
-            Tls::open(&self.config.tls_cert_file, &self.config.tls_key_file).map_err(failed)?;
+        let tls = match port.plain_refusal {
+            Some(_) => Tls::open(&self.config.tls_cert_file, &self.config.tls_key_file),
+            None => Ok(Tls::default()),
+        };
+        let tls = tls.map_err(failed)?;
         let listener = listen(port.address).map_err(failed)?;
         let bound = listener.local_addr().map_err(failed)?;
         let supervisor = self.gateway.client.supervisor();
@@ -121,7 +125,7 @@ where
     ) {
         let from = SocketAddr::new(from.ip().to_canonical(), from.port());
         let Ok(to) = stream.local_addr() else { return };
-        let greeting = tls.greet(stream, from.ip(), self.port.plain_refusal);
+        let greeting = tls.greet(stream, from.ip(), self.port.plain_refusal.unwrap_or_default());
         let greeted = tokio::select! {
             greeted = timeout(self.greeting_max, greeting) => greeted,
             () = connection.ended() => return,

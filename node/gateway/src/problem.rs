@@ -52,7 +52,7 @@ pub(crate) const METHOD_NOT_ALLOWED: ProblemClass = class(405, "method_not_allow
 /// The body did not arrive in time.
 pub(crate) const BODY_TIMEOUT: ProblemClass = class(408, "body_timeout");
 /// The body is longer than the gateway allows.
-pub(crate) const BODY_TOO_LARGE: ProblemClass = class(413, "body_too_large");
+pub const BODY_TOO_LARGE: ProblemClass = class(413, "body_too_large");
 /// The body is of another type than JSON.
 pub const UNSUPPORTED_MEDIA_TYPE: ProblemClass = class(415, "unsupported_media_type");
 /// A field has a value that it cannot have.

@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{interval, sleep, timeout};
 
+use crate::certificates::CertificateSource;
 use crate::connections::{Connection, ConnectionTracker};
 use crate::peer::Remote;
 use crate::tls::{Greeted, PLAIN_REFUSED, Tls};
@@ -98,6 +99,11 @@ impl Server {
     /// What the system says.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.listener.local_addr()
+    }
+
+    /// Takes the certificates that parts provide, once there are parts.
+    pub fn certificates(&self) -> CertificateSource {
+        self.wire.tls.hosts.clone()
     }
 
     /// Serves what `router` is when a connection begins, until `stop` comes, then lets requests in

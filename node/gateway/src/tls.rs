@@ -10,11 +10,14 @@ use rustls::ServerConfig;
 use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::version::{TLS12, TLS13};
+use rustls::server::Acceptor;
+use rustls::sign::CertifiedKey;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio_rustls::TlsAcceptor;
+use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
+
+use crate::certificates::{CertificateSource, HTTP, serving};
 
 /// With which byte a client begins that speaks TLS: the type of a record that holds a handshake.
 const HANDSHAKE: u8 = 0x16;
@@ -24,14 +27,19 @@ pub(crate) const PLAIN_REFUSED: &[u8] = b"HTTP/1.1 400 Bad Request\r\ncontent-ty
 connection: close\r\ncontent-length: 38\r\n\r\nThis port speaks TLS. Try https://...\n";
 
 /// How clients are spoken to.
-#[derive(Clone)]
-pub(crate) struct Tls(Option<Arc<Certified>>);
+#[derive(Clone, Default)]
+pub(crate) struct Tls {
+    /// That of the files.
+    certified: Option<Arc<Certified>>,
+    /// They come first.
+    pub(crate) hosts: CertificateSource,
+}
 
 /// With which certificate.
 struct Certified {
     files: Files,
     contents: Contents,
-    acceptor: TlsAcceptor,
+    config: Arc<ServerConfig>,
 }
 
 /// Where certificate and key are.
@@ -60,21 +68,21 @@ impl Tls {
     /// Plain HTTP for everybody if no files are named.
     pub(crate) fn open(certificates: &Path, key: &Path) -> io::Result<Self> {
         if certificates.as_os_str().is_empty() && key.as_os_str().is_empty() {
-            return Ok(Self(None));
+            return Ok(Self::default());
         }
         let files = Files { certificates: certificates.to_owned(), key: key.to_owned() };
-        Ok(Self(Some(Arc::new(Certified::read(files)?))))
+        Ok(Self { certified: Some(Arc::new(Certified::read(files)?)), ..Self::default() })
     }
 
     /// Goes on with what the files hold now, for connections that begin from now on. What is of no use
     /// changes nothing: perhaps only one of the files has been replaced so far.
     pub(crate) fn renew(&mut self) {
-        let Some(certified) = &self.0 else { return };
+        let Some(certified) = &self.certified else { return };
         match Certified::read(certified.files.clone()) {
             Ok(renewed) if renewed.contents == certified.contents => {}
             Ok(renewed) => {
                 tracing::info!("TLS certificate reloaded");
-                self.0 = Some(Arc::new(renewed));
+                self.certified = Some(Arc::new(renewed));
             }
             Err(error) => {
                 tracing::warn!(%error, "reloading the TLS certificate failed; keeping the previous one");
@@ -82,7 +90,7 @@ impl Tls {
         }
     }
 
-    /// Finds out what a client speaks. With TLS only this machine may go without it: tools of
+    /// Finds out what a client speaks. With certificate files only this machine may go without it: tools of
     /// operators, and whatever else ends TLS in front of this node. Others get the `refusal`.
     ///
     /// # Errors
@@ -94,13 +102,19 @@ impl Tls {
         from: IpAddr,
         refusal: &[u8],
     ) -> io::Result<Greeted> {
-        let Self(Some(certified)) = self else { return Ok(Greeted::Plain(stream)) };
+        if self.certified.is_none() && self.hosts.is_empty() {
+            return Ok(Greeted::Plain(stream));
+        }
         let mut first = [0];
         stream.peek(&mut first).await?;
         if first == [HANDSHAKE] {
-            return Ok(Greeted::Secured(Box::new(certified.acceptor.accept(stream).await?)));
+            let handshake = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
+            let of_files = self.certified.as_ref().map(|it| Arc::clone(&it.config));
+            let config = self.hosts.find(&handshake.client_hello()).or(of_files);
+            let config = config.ok_or_else(|| io::Error::other("no certificate has this host"))?;
+            return Ok(Greeted::Secured(Box::new(handshake.into_stream(config).await?)));
         }
-        if from.to_canonical().is_loopback() {
+        if self.certified.is_none() || from.to_canonical().is_loopback() {
             return Ok(Greeted::Plain(stream));
         }
         // What is left unread would end the connection before the answer arrives.
@@ -123,14 +137,9 @@ impl Certified {
             .map_err(|error| unusable(certificates, &error))?;
         let secret =
             PrivateKeyDer::from_pem_slice(&contents.key).map_err(|error| unusable(key, &error))?;
-        let config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
-            .with_protocol_versions(&[&TLS13, &TLS12])
-            .map_err(io::Error::other)?
-            .with_no_client_auth()
-            .with_single_cert(chain, secret);
-        let mut config = config.map_err(|error| unusable(certificates, &error))?;
-        config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
-        Ok(Self { files, contents, acceptor: TlsAcceptor::from(Arc::new(config)) })
+        let key = CertifiedKey::from_der(chain, secret, &default_provider());
+        let config = serving(key.map_err(|error| unusable(certificates, &error))?, &HTTP);
+        Ok(Self { files, contents, config })
     }
 }
 
@@ -183,7 +192,7 @@ mod tests {
             (file("c", &made.cert.pem()), file("k", &made.signing_key.serialize_pem()));
         let tls = Tls::open(&cert, &key).unwrap();
         for (tls, from, expected) in
-            [(&Tls(None), ELSEWHERE, true), (&tls, HERE, true), (&tls, ELSEWHERE, false)]
+            [(&Tls::default(), ELSEWHERE, true), (&tls, HERE, true), (&tls, ELSEWHERE, false)]
         {
             let (mut client, server) = pair().await;
             client.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();

@@ -35,6 +35,7 @@ use entity::registry::Registry;
 use entity::service::registry;
 use entity::{Release, Service};
 use futures::future::join;
+use gateway::certificates::HostCertificates;
 use gateway::part::{OpenError, Part, PartType};
 use gateway::site::{Registration, Site};
 use gateway::{CommandBatcher, ConnectionTracker, Gateway, Opened, Ports, Setup};
@@ -57,6 +58,7 @@ const REPLACE_AFTER: Duration = Duration::from_mins(10);
 pub struct Serving {
     running: Running,
     router: axum::Router,
+    certificates: HostCertificates,
     batcher: CommandBatcher,
     connections: ConnectionTracker,
     workers: Pool,
@@ -173,6 +175,7 @@ impl Serving {
         Ok(Self {
             running,
             router,
+            certificates: provided.get().cloned().unwrap_or_default(),
             batcher,
             connections,
             workers,
@@ -206,6 +209,11 @@ impl Serving {
     /// What is served to clients.
     pub fn router(&self) -> axum::Router {
         self.router.clone()
+    }
+
+    /// The certificates that parts provide.
+    pub fn certificates(&self) -> HostCertificates {
+        self.certificates.clone()
     }
 
     /// Waits until every shard that this node holds is served, here or elsewhere.

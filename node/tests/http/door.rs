@@ -137,7 +137,7 @@ impl Part for WhoAmI {
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let gateway = Arc::clone(&node.gateway);
-        let port = Port { name: "whoami", address: self.listen, plain_refusal: b"use TLS" };
+        let port = Port { name: "whoami", address: self.listen, plain_refusal: Some(b"use TLS") };
         let address = node.listen(port, move |it| answer(Arc::clone(&gateway), it))?;
         ADDRESS.set(address).expect("one test opens it");
         Ok(())

@@ -42,7 +42,6 @@ mod people;
 mod players;
 mod polls;
 mod posts;
-mod proxy;
 mod schedules;
 mod schemathesis;
 mod search;

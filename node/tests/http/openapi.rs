@@ -15,6 +15,8 @@ const NO_LISTS: &[&str] = &[
     "/v1/me/schedule-preview",
     "/v1/me/schedules/{name}",
     "/v1/operator/blob-store/location",
+    "/v1/operator/flags/{key}",
+    "/v1/operator/functions/{name}/calls",
     "/v1/operator/hot",
     "/v1/operator/schedule-preview",
     "/v1/operator/schedules/{name}",

@@ -25,6 +25,7 @@ mod drive;
 mod faults;
 mod follower;
 mod foundationdb;
+mod functions;
 mod import;
 mod jobs;
 mod join_refusals;

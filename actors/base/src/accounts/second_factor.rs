@@ -234,7 +234,7 @@ impl SecondFactor {
 
 impl FactorCode {
     /// What the account is told of it.
-    pub(super) fn digest(&self) -> CodeDigest {
+    pub fn digest(&self) -> CodeDigest {
         let plain = plain(&self.0);
         if plain.len() == DIGITS && plain.bytes().all(|it| it.is_ascii_digit()) {
             CodeDigest::App(digest_of(&plain))

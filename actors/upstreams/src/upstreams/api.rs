@@ -3,10 +3,14 @@
 use entity::{Offset, Stream, Time, contract, data};
 
 pub use crate::upstreams::definition::{
-    Balancing, Canary, CircuitBreaker, ClientKey, HeaderMatch, HeaderRule, HealthCheck, Mirror,
-    ProxyRoute, SetUpstream, UpstreamProtocol, UpstreamRelease, UpstreamServer,
+    Balancing, Canary, CircuitBreaker, ClientKey, HealthCheck, Mirror, SetUpstream,
+    UpstreamProtocol, UpstreamRelease, UpstreamServer,
 };
 pub use crate::upstreams::refusals::UpstreamError;
+pub use crate::upstreams::route::{
+    ApiKeyRule, FieldAction, FieldRule, HeaderMatch, HeaderRule, JwtRule, ProxyRoute, WafMode,
+    WafRule,
+};
 
 contract! {
     /// The family of the one entity that has all upstreams.
@@ -48,11 +52,13 @@ pub const UPSTREAMS_MAX: usize = 100;
 /// Largest upstream as it is stored, in bytes: about 150 servers, or 70 routes.
 pub const UPSTREAM_BYTES_MAX: usize = 9_000;
 
-/// Longest name of an upstream or a version, in characters.
-pub const NAME_CHARS_MAX: usize = 63;
+/// Name the client of a request to a server: account, API key, subject and issuer of a JWT, and scopes. The proxy removes them
+/// from what clients send.
+pub const IDENTITY_HEADERS: [&str; 5] =
+    ["roost-user", "roost-api-key", "roost-subject", "roost-issuer", "roost-scopes"];
 
-/// Names the account of a request to an upstream. The proxy removes it from what clients send.
-pub const USER_HEADER: &str = "roost-user";
+/// How the URL of a server begins that is a function: `function://NAME`, or with a version `function://NAME:7`.
+pub const FUNCTION_SCHEME: &str = "function://";
 
 /// Tells nodes to read the upstreams again. The offset of an item is the revision.
 #[derive(Debug)]

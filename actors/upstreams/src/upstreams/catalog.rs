@@ -3,12 +3,12 @@
 use entity::registry::{Items, Rows};
 use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
+use crate::syntax::is_name;
 use crate::upstreams::api::{
     AbortCanary, Catalogs, DeleteUpstream, ListUpstreams, ReadUpstream, RollBackUpstream,
     SetUpstream, SetUpstreamRelease, StoredUpstream, UPSTREAMS_MAX, UpstreamChange,
     UpstreamChanges, UpstreamError, UpstreamList, UpstreamRelease,
 };
-use crate::upstreams::validation::is_name;
 
 type Cx<'a> = Context<'a, Catalog>;
 

@@ -2,12 +2,16 @@
 
 use entity::data;
 
+use crate::syntax::number;
+use crate::upstreams::api::{HeaderMatch, ProxyRoute};
+
 /// Creates or replaces an upstream: it holds on all nodes within two seconds. It has at most 9,000 bytes.
 #[data]
 pub struct SetUpstream {
     /// 1 to 63 characters of a-z, 0-9, `_` and `-`.
     pub name: String,
-    /// The requests that it gets; at least one route, and at most as many as fit.
+    /// The requests that it gets; at least one route, and at most as many as fit. None with the protocol `tcp`.
+    #[serde(default)]
     pub routes: Vec<ProxyRoute>,
     /// Where they go; at least one server, and at most as many as fit.
     pub servers: Vec<UpstreamServer>,
@@ -48,54 +52,10 @@ pub struct SetUpstream {
     pub is_logged: bool,
 }
 
-/// Requests that go to an upstream. Of the routes that fit, the one with the longest path counts, then one with a header.
-#[data]
-#[derive(Default)]
-pub struct ProxyRoute {
-    /// The host in lower case, without a port; at most 253 characters.
-    pub host: String,
-    /// Whole segments that the path begins with, such as `/shop`; any path when not given. At most 1,024 bytes.
-    pub path: Option<String>,
-    /// A header that the request has.
-    pub header: Option<HeaderMatch>,
-    /// What the server sees in place of `path`: `/` removes it. At most 1,024 bytes.
-    pub rewrite: Option<String>,
-    /// Whether the request needs the token of an account. The server gets the account in `Roost-User`, and no token.
-    #[serde(default)]
-    pub needs_session: bool,
-    /// Whether responses pass through the edge cache.
-    #[serde(default)]
-    pub is_cached: bool,
-    /// Changes of the request; at most as many as fit.
-    #[serde(default)]
-    pub request_headers: Vec<HeaderRule>,
-    /// Changes of the response; at most as many as fit.
-    #[serde(default)]
-    pub response_headers: Vec<HeaderRule>,
-}
-
-/// A header with a value.
-#[data]
-pub struct HeaderMatch {
-    /// Its name in lower case, at most 63 characters.
-    pub name: String,
-    /// Its whole value, at most 1,024 bytes.
-    pub value: String,
-}
-
-/// Sets or removes a header.
-#[data]
-pub struct HeaderRule {
-    /// Its name in lower case, at most 63 characters.
-    pub name: String,
-    /// Its value, at most 1,024 bytes; none removes it.
-    pub value: Option<String>,
-}
-
 /// A server of an upstream.
 #[data]
 pub struct UpstreamServer {
-    /// `http://` or `https://`, a host and perhaps a port; at most 300 characters.
+    /// `http://`, `https://` or `tcp://` with a host and perhaps a port, or `function://` with a name; at most 300 characters.
     pub url: String,
     /// Its share, up to 1,000: 1 when not given. With 0 it is drained: it gets no new requests.
     #[serde(default = "number::<1>")]
@@ -166,7 +126,7 @@ pub enum Balancing {
 pub enum ClientKey {
     /// The IP address.
     Address,
-    /// The account, on a route that needs a session.
+    /// The account, the name of the API key or the subject of the JWT, on a route that needs one.
     User,
     /// The header with this name in lower case, at most 63 characters.
     Header(String),
@@ -181,12 +141,15 @@ pub enum UpstreamProtocol {
     Http1,
     /// HTTP/2, as gRPC needs it; without TLS by prior knowledge.
     Http2,
+    /// Plain TCP, from a port of the nodes.
+    Tcp,
 }
 
 /// Active health check. A server is down after two responses in a row without a status of 2xx or 3xx, and up after two with one.
 #[data]
 pub struct HealthCheck {
-    /// The path for `GET`, at most 1,024 bytes.
+    /// The path for `GET`, at most 1,024 bytes. None with the protocol `tcp`, where a connection is the check.
+    #[serde(default)]
     pub path: String,
     /// The time between two checks, and the timeout of each: 5 when not given.
     #[serde(default = "number::<5>")]
@@ -236,15 +199,4 @@ impl SetUpstream {
             is_logged: false,
         }
     }
-}
-
-impl ProxyRoute {
-    /// Its path without a slash at the end.
-    pub fn prefix(&self) -> &str {
-        self.path.as_deref().unwrap_or_default().trim_end_matches('/')
-    }
-}
-
-fn number<const N: u32>() -> u32 {
-    N
 }

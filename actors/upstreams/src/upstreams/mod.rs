@@ -1,7 +1,7 @@
 //! Upstreams: configuration of the reverse proxy, which every node follows.
 //!
 //! - [`api`]: contract, with all `refusals`
-//! - `definition`: fields of an upstream; `validation`: the values that they may have
+//! - `definition`, `route`: fields of an upstream; `validation`: the values that they may have
 //! - `catalog`: entity with all upstreams
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
@@ -10,6 +10,7 @@ pub mod api;
 mod catalog;
 mod definition;
 mod refusals;
+mod route;
 mod service;
 mod validation;
 #[cfg(feature = "simulated")]

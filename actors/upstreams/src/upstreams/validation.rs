@@ -1,54 +1,54 @@
 //! Validation of an upstream: nodes can carry out whatever passes it.
 
 use entity::{Data, Release};
-use ipnet::Ipv6Net;
 
+use crate::syntax::{Checked, NAME, check_scopes, from_invalid, is_host, is_name, need, within};
 use crate::upstreams::api::{
-    Balancing, ClientKey, HeaderMatch, HeaderRule, NAME_CHARS_MAX, ProxyRoute, SetUpstream,
-    UPSTREAM_BYTES_MAX, USER_HEADER, UpstreamError, UpstreamRelease,
+    Balancing, ClientKey, FUNCTION_SCHEME, FieldAction, FieldRule, HeaderMatch, HeaderRule,
+    IDENTITY_HEADERS, JwtRule, ProxyRoute, SetUpstream, UPSTREAM_BYTES_MAX, UpstreamError,
+    UpstreamProtocol, UpstreamRelease,
 };
 
 /// Longest path, and longest value of a header, in bytes.
 const TEXT_BYTES_MAX: usize = 1_024;
 
-/// Longest host, in characters. Source: RFC 1035, 2.3.4.
-const HOST_CHARS_MAX: usize = 253;
-
 /// Longest of all times, in seconds: a day.
 const SECONDS_MAX: u32 = 24 * 60 * 60;
 
-/// Headers that frame a message, or name its account.
-const RESERVED: [&str; 8] = [
-    "connection",
-    "content-length",
-    "keep-alive",
-    "te",
-    "trailer",
-    "transfer-encoding",
-    "upgrade",
-    USER_HEADER,
-];
+/// Headers that frame a message.
+const RESERVED: [&str; 7] =
+    ["connection", "content-length", "keep-alive", "te", "trailer", "transfer-encoding", "upgrade"];
 
-const NAME: &str = "1 to 63 characters of a-z, 0-9, _ and -";
 const PATH: &str = "a path such as /shop, of letters, digits and -._~";
 const HEADER: &str = "a name in lower case, and a value in ASCII";
 
-type Checked = Result<(), UpstreamError>;
+from_invalid!(UpstreamError);
 
 impl SetUpstream {
-    pub(super) fn check(&self) -> Checked {
+    /// Checks all fields.
+    ///
+    /// # Errors
+    ///
+    /// [`UpstreamError::Size`], [`UpstreamError::Invalid`]
+    pub fn check(&self) -> Result<(), UpstreamError> {
         if self.encoded(Release::NEWEST).len() > UPSTREAM_BYTES_MAX {
             return Err(UpstreamError::Size);
         }
         need(is_name(&self.name), "name", NAME)?;
-        need(!self.routes.is_empty(), "routes", "at least one route")?;
+        let is_tcp = self.protocol == UpstreamProtocol::Tcp;
+        if is_tcp {
+            self.check_tcp()?;
+        }
+        need(is_tcp || !self.routes.is_empty(), "routes", "at least one route")?;
         for (at, route) in self.routes.iter().enumerate() {
             route.check()?;
             let is_own = !self.routes[..at].iter().any(|it| it.collides(route));
             need(is_own, "routes", "routes that differ in host, path or the value of one header")?;
         }
         for (at, server) in self.servers.iter().enumerate() {
-            need(is_url(&server.url), "servers.url", "a scheme and a host: http://10.0.0.7:9000")?;
+            let is_sound = is_url(&server.url) && server.url.starts_with("tcp:") == is_tcp;
+            let url = "a scheme of the protocol and a host: http://10.0.0.7:9000, tcp://db:5432";
+            need(is_sound, "servers.url", url)?;
             let is_same = |url: &str| url.trim_end_matches('/') == server.url.trim_end_matches('/');
             need(
                 !self.servers[..at].iter().any(|it| is_same(&it.url)),
@@ -64,7 +64,7 @@ impl SetUpstream {
         if let Some(check) = &self.health_check {
             let (path, query) = check.path.split_once('?').unwrap_or((&check.path, ""));
             let is_query = query.bytes().all(|it| is_unreserved(it) || b"=&%".contains(&it));
-            need(is_path(path) && is_query, "health_check.path", PATH)?;
+            need(is_tcp || is_path(path) && is_query, "health_check.path", PATH)?;
             within(check.interval_seconds, 1, SECONDS_MAX, "health_check.interval_seconds")?;
         }
         within(self.breaker.open_seconds, 1, SECONDS_MAX, "breaker.open_seconds")?;
@@ -73,7 +73,22 @@ impl SetUpstream {
         within(self.retries, 0, 5, "retries")?;
         within(self.timeout_seconds, 1, SECONDS_MAX, "timeout_seconds")?;
         within(self.idle_seconds, 1, SECONDS_MAX, "idle_seconds")?;
-        self.check_release()
+        Ok(self.check_release()?)
+    }
+
+    /// Refuses what only HTTP has.
+    fn check_tcp(&self) -> Checked {
+        let has_header = matches!(self.balancing, Balancing::Hash(ClientKey::Header(_)));
+        let UpstreamRelease { canary, mirror, .. } = &self.release;
+        let fields = [
+            ("routes", !self.routes.is_empty()),
+            ("rewrites_host", self.rewrites_host),
+            ("balancing.hash.header", has_header),
+            ("health_check.path", self.health_check.iter().any(|it| !it.path.is_empty())),
+            ("canary", canary.is_some()),
+            ("mirror", mirror.is_some()),
+        ];
+        fields.iter().try_for_each(|it| need(!it.1, it.0, "another protocol than tcp"))
     }
 
     fn check_release(&self) -> Checked {
@@ -101,9 +116,9 @@ impl SetUpstream {
         match key {
             ClientKey::Address => Ok(()),
             ClientKey::User => need(
-                self.routes.iter().any(|it| it.needs_session),
+                self.routes.iter().any(ProxyRoute::needs_identity),
                 field,
-                "a route with needs_session",
+                "a route with needs_session, api_key or jwt",
             ),
             ClientKey::Header(name) => need(is_name(name), field, NAME),
         }
@@ -112,7 +127,7 @@ impl SetUpstream {
 
 impl ProxyRoute {
     /// Whether a request could fit both, and neither would come first.
-    pub(super) fn collides(&self, other: &Self) -> bool {
+    pub fn collides(&self, other: &Self) -> bool {
         let is_alike = match (&self.header, &other.header) {
             (Some(own), Some(other)) => own.name != other.name || own.value == other.value,
             (own, other) => own == other,
@@ -124,54 +139,66 @@ impl ProxyRoute {
         let is_rule = |it: &HeaderRule| {
             is_name(&it.name)
                 && !RESERVED.contains(&&*it.name)
+                && !IDENTITY_HEADERS.contains(&&*it.name)
                 && it.value.as_deref().is_none_or(is_value)
         };
         need(is_host(&self.host), "routes.host", "a host in lower case, without a port")?;
         need(self.path.as_deref().is_none_or(is_path), "routes.path", PATH)?;
         need(self.rewrite.as_deref().is_none_or(is_path), "routes.rewrite", PATH)?;
         need(self.header.as_ref().is_none_or(is_match), "routes.header", HEADER)?;
-        let expected = format!("{HEADER}, and none of {}", RESERVED.join(", "));
+        let expected = format!(
+            "{HEADER}, and none of {}",
+            [&RESERVED[..], &IDENTITY_HEADERS].concat().join(", ")
+        );
         need(self.request_headers.iter().all(is_rule), "routes.request_headers", &expected)?;
         need(self.response_headers.iter().all(is_rule), "routes.response_headers", &expected)?;
+        let field = "names with dots between; a new name without a dot";
+        need(self.request_fields.iter().all(is_field_rule), "routes.request_fields", field)?;
+        need(self.response_fields.iter().all(is_field_rule), "routes.response_fields", field)?;
+        let is_free_text = self.waf.iter().flat_map(|it| &it.free_text).all(|it| is_field(it));
+        need(is_free_text, "routes.waf.free_text", "names with dots between")?;
+        self.api_key.iter().try_for_each(|it| check_scopes(&it.scopes, "routes.api_key.scopes"))?;
+        self.jwt.iter().try_for_each(check_jwt)?;
         // The cache knows a response by its address alone.
-        let is_public = !self.needs_session && self.header.is_none();
+        let is_public = !self.needs_identity() && self.header.is_none();
         need(
             is_public || !self.is_cached,
             "routes.is_cached",
-            "a route without header and needs_session",
+            "a route without header, needs_session, api_key and jwt",
         )
     }
 }
 
-fn need(holds: bool, field: &str, expected: &str) -> Checked {
-    let invalid =
-        || UpstreamError::Invalid { field: field.to_owned(), expected: expected.to_owned() };
-    holds.then_some(()).ok_or_else(invalid)
+fn check_jwt(rule: &JwtRule) -> Checked {
+    let is_text = |it: &str| !it.is_empty() && is_value(it);
+    let is_web =
+        |it: &str| is_value(it) && ["https://", "http://"].iter().any(|s| it.starts_with(s));
+    let has_keys = is_web(rule.jwks_url.as_ref().unwrap_or(&rule.issuer));
+    need(is_text(&rule.issuer) && has_keys, "routes.jwt.issuer", "a URL, or a text and jwks_url")?;
+    need(is_text(&rule.audience), "routes.jwt.audience", "a text in ASCII")?;
+    check_scopes(&rule.scopes, "routes.jwt.scopes")
 }
 
-fn within(number: u32, least: u32, most: u32, field: &str) -> Checked {
-    need((least..=most).contains(&number), field, &format!("a number from {least} to {most}"))
+fn is_field(text: &str) -> bool {
+    text.len() <= TEXT_BYTES_MAX && text.split('.').all(|it| !it.is_empty())
 }
 
-pub(super) fn is_name(text: &str) -> bool {
-    let is_allowed = |it: u8| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-');
-    (1..=NAME_CHARS_MAX).contains(&text.len()) && text.bytes().all(is_allowed)
-}
-
-fn is_host(text: &str) -> bool {
-    match text.strip_prefix('[').and_then(|it| it.strip_suffix(']')) {
-        Some(address) => {
-            format!("{address}/128").parse::<Ipv6Net>().is_ok() && text == text.to_lowercase()
-        }
-        None => text.len() <= HOST_CHARS_MAX && text.split('.').all(is_name),
-    }
+fn is_field_rule(rule: &FieldRule) -> bool {
+    let is_wrong = |name: &str| name.is_empty() || name.contains('.');
+    is_field(&rule.field) && !matches!(&rule.action, FieldAction::Rename(it) if is_wrong(it))
 }
 
 fn is_url(text: &str) -> bool {
-    let Some(("http" | "https", rest)) = text.split_once("://") else { return false };
+    if let Some(function) = text.strip_prefix(FUNCTION_SCHEME) {
+        let (name, version) = function.split_once(':').unwrap_or((function, "1"));
+        return is_name(name) && version.parse::<u32>().is_ok_and(|it| it.to_string() == version);
+    }
+    let Some((scheme @ ("http" | "https" | "tcp"), rest)) = text.split_once("://") else {
+        return false;
+    };
     let rest = rest.strip_suffix('/').unwrap_or(rest).to_ascii_lowercase();
     let is_port = |it: &str| it.parse::<u16>().is_ok_and(|port| port > 0 && port.to_string() == it);
-    is_host(&rest)
+    is_host(&rest) && scheme != "tcp"
         || rest.rsplit_once(':').is_some_and(|(host, port)| is_host(host) && is_port(port))
 }
 

@@ -9,6 +9,7 @@
 //! - [`consumers`]: `roost consumers`: the consumers of events
 //! - [`search`]: `roost search`: the search index
 //! - [`stores`]: `roost stores`: key-value stores and their access keys
+//! - [`functions`]: `roost functions`: functions with their versions, secrets and calls
 //! - [`files`]: `roost files`: the files of an account
 //! - [`finalize`]: `roost finalize`: the end of an upgrade
 //! - [`token`]: `roost token`: the operator token
@@ -23,6 +24,7 @@ pub mod blobs;
 pub mod consumers;
 pub mod files;
 pub mod finalize;
+pub mod functions;
 pub mod jobs;
 pub mod moves;
 mod progress;

@@ -13,26 +13,32 @@ use balancer::{
     Analysis, BreakerPolicy, Lease, Member, NoServer, Outcome, Policy, Pool, RetryBudget,
     Selection, ServerStatus,
 };
-use entity::Offset;
+use entity::{Offset, Problem};
 use futures::future::join_all;
 use gateway::metrics::Metrics;
 use http_body_util::BodyExt;
 use http_cache::Body;
 use hyper::body::{Body as _, Incoming};
+use outbound::{Egress, Functions};
 use runtime::client::Client;
 use tasks::Shared;
+use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
-use upstreams::upstreams::api::{HealthCheck, SetUpstream, UpstreamProtocol, UpstreamServer};
+use upstreams::upstreams::api::{
+    FUNCTION_SCHEME, HealthCheck, SetUpstream, UpstreamProtocol, UpstreamServer,
+};
 
 use crate::bodies::{Download, Upload};
 use crate::client::{UpstreamClient, client};
 use crate::headers::is_encoded;
+use crate::tcp;
 use crate::traffic::Traffic;
 
 /// What all upstreams of a node share.
 pub(crate) struct Node {
     pub(crate) client: Client,
     pub(crate) traffic: Traffic,
+    pub(crate) functions: Functions,
     /// By [`UpstreamProtocol`].
     http: [UpstreamClient; 2],
     began: Instant,
@@ -73,17 +79,19 @@ pub(crate) enum Failure {
     Client,
     /// The response is refused. That says nothing of the health of its server.
     Malformed(String),
+    /// A function has not responded, for this reason.
+    Function(Problem),
     /// The server has failed.
     Server { why: String, is_sent: bool, is_timeout: bool },
 }
 
 impl Node {
-    pub(crate) fn new(cluster: Client, metrics: &Metrics) -> Arc<Self> {
-        let context = cluster.router().peers().context();
-        let http = [UpstreamProtocol::Http1, UpstreamProtocol::Http2].map(|it| client(context, it));
+    pub(crate) fn new(cluster: Client, metrics: &Metrics, egress: &Egress) -> Arc<Self> {
+        let http = [UpstreamProtocol::Http1, UpstreamProtocol::Http2].map(|it| client(egress, it));
         Arc::new(Self {
             client: cluster,
             traffic: Traffic::new(metrics),
+            functions: Functions::default(),
             http,
             began: Instant::now(),
         })
@@ -146,10 +154,7 @@ impl Backend {
         let (head, body) = request.into_parts();
         let (upload, mut tried) = (Upload::new(body), Vec::new());
         let is_repeatable = head.method.is_idempotent() && upload.is_empty();
-        let lease = |tried: &[Arc<str>]| {
-            let lease = self.pool(|pool, now| pool.lease(version, selection, tried, now));
-            lease.map(|lease| InFlight { backend: Arc::clone(self), lease })
-        };
+        let lease = |tried: &[Arc<str>]| self.lease(version, selection, tried);
         self.servers.with(|it| it.1.deposit());
         let mut flight = lease(&[]).map_err(Failure::NoServer)?;
         loop {
@@ -157,13 +162,11 @@ impl Backend {
             let outcome = match &result {
                 Ok(it) if !(502..=504).contains(&it.status().as_u16()) => Outcome::Success,
                 Ok(_) | Err(Failure::Server { .. }) => Outcome::Failure,
-                Err(Failure::Client | Failure::Malformed(_) | Failure::NoServer(_)) => {
-                    Outcome::Abandoned
-                }
+                Err(_) => Outcome::Abandoned,
             };
             // A request counts against a server once.
             if outcome == Outcome::Success || !tried.contains(&flight.lease.url) {
-                self.pool(|pool, now| pool.report(&mut flight.lease, outcome, now));
+                flight.report(outcome);
             }
             let mut next = None;
             if outcome == Outcome::Failure && tried.len() < self.upstream.retries as usize {
@@ -187,7 +190,36 @@ impl Backend {
         }
     }
 
-    fn deliver(&self, response: Response<Incoming>, flight: InFlight) -> Response<Body> {
+    /// Connects to a server by TCP, and tries others.
+    pub(crate) async fn connect(
+        self: &Arc<Self>,
+        selection: Selection,
+    ) -> Option<(TcpStream, InFlight)> {
+        let mut tried = Vec::new();
+        for _ in 0..=self.upstream.retries {
+            let mut flight = self.lease(&self.upstream.release.version, selection, &tried).ok()?;
+            let stream = tcp::connect(&flight.lease.url).await;
+            flight.report(if stream.is_ok() { Outcome::Success } else { Outcome::Failure });
+            match stream {
+                Ok(stream) => return Some((stream, flight)),
+                Err(why) => tracing::warn!(upstream = self.upstream.name, %why, "upstream failed"),
+            }
+            tried.push(Arc::clone(&flight.lease.url));
+        }
+        None
+    }
+
+    fn lease(
+        self: &Arc<Self>,
+        version: &str,
+        selection: Selection,
+        tried: &[Arc<str>],
+    ) -> Result<InFlight, NoServer> {
+        let lease = self.pool(|pool, now| pool.lease(version, selection, tried, now))?;
+        Ok(InFlight { backend: Arc::clone(self), lease })
+    }
+
+    fn deliver(&self, response: Response<Body>, flight: InFlight) -> Response<Body> {
         response
             .map(|it| Download::new(it, seconds(self.upstream.idle_seconds), flight).boxed_unsync())
     }
@@ -197,7 +229,10 @@ impl Backend {
         url: &str,
         head: &Parts,
         upload: &Upload,
-    ) -> Result<Response<Incoming>, Failure> {
+    ) -> Result<Response<Body>, Failure> {
+        if let Some(function) = url.strip_prefix(FUNCTION_SCHEME) {
+            return Box::pin(self.call_function(function, head, upload.clone())).await;
+        }
         let mut request = Request::new(upload.clone());
         let path = head.uri.path_and_query().map_or("/", |it| it.as_str());
         let unsent = |why| Failure::Server { why, is_sent: false, is_timeout: false };
@@ -229,16 +264,20 @@ impl Backend {
         }
     }
 
-    async fn check(&self, url: &str, check: &HealthCheck) {
-        let host = Some(&self.upstream.routes[0].host).filter(|_| !self.upstream.rewrites_host);
-        let request =
-            host.into_iter().fold(Request::get(&check.path), |it, host| it.header(HOST, host));
+    async fn is_up(&self, url: &str, path: &str) -> bool {
+        let Some(route) = self.upstream.routes.first() else {
+            return tcp::connect(url).await.is_ok();
+        };
+        let host = Some(&route.host).filter(|_| !self.upstream.rewrites_host);
+        let request = host.into_iter().fold(Request::get(path), |it, host| it.header(HOST, host));
         let head = request.body(()).expect("the catalog has checked it").into_parts().0;
-        let response =
-            timeout(seconds(check.interval_seconds), self.attempt(url, &head, &Upload::default()))
-                .await;
-        let is_up =
-            response.is_ok_and(|it| it.is_ok_and(|it| it.status() < StatusCode::BAD_REQUEST));
+        let response = self.attempt(url, &head, &Upload::default()).await;
+        response.is_ok_and(|it| it.status() < StatusCode::BAD_REQUEST)
+    }
+
+    async fn check(&self, url: &str, check: &HealthCheck) {
+        let asking = timeout(seconds(check.interval_seconds), self.is_up(url, &check.path));
+        let is_up = asking.await.unwrap_or(false);
         if self.pool(|pool, now| pool.checked(url, is_up, now)) {
             tracing::warn!(upstream = self.upstream.name, url, is_up, "health of a server changed");
         }
@@ -247,6 +286,12 @@ impl Backend {
     fn pool<T>(&self, work: impl FnOnce(&mut Pool, Duration) -> T) -> T {
         let now = self.node.began.elapsed();
         self.servers.with(|it| work(&mut it.0, now))
+    }
+}
+
+impl InFlight {
+    fn report(&mut self, outcome: Outcome) {
+        self.backend.pool(|pool, now| pool.report(&mut self.lease, outcome, now));
     }
 }
 
@@ -271,7 +316,7 @@ pub(crate) fn seconds(count: u32) -> Duration {
 }
 
 /// Gives a response at most one length, which is true: the cache and clients of HTTP/2 rely on that.
-fn framed(mut response: Response<Incoming>) -> Result<Response<Incoming>, Failure> {
+fn framed(mut response: Response<Incoming>) -> Result<Response<Body>, Failure> {
     let (length, is_empty) =
         (response.body().size_hint().exact(), response.status() == StatusCode::NO_CONTENT);
     let headers = response.headers_mut();
@@ -283,7 +328,7 @@ fn framed(mut response: Response<Incoming>) -> Result<Response<Incoming>, Failur
     } else if let Some(length) = length.filter(|it| *it > 0) {
         headers.insert(CONTENT_LENGTH, length.into());
     }
-    Ok(response)
+    Ok(response.map(|it| it.map_err(Into::into).boxed_unsync()))
 }
 
 /// The last cause is what a person wants to know.

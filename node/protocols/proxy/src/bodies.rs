@@ -5,8 +5,10 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use futures::future::{BoxFuture, FutureExt, TryFutureExt};
+use http_body_util::{BodyExt, Collected, Limited};
 use http_cache::{Body, BodyError};
-use hyper::body::{Body as HttpBody, Bytes, Frame, Incoming, SizeHint};
+use hyper::body::{Body as HttpBody, Bytes, Frame, SizeHint};
 use tasks::Shared;
 use tokio::time::{Instant, Sleep, sleep};
 
@@ -29,7 +31,7 @@ pub(crate) struct Progress {
 
 /// The body of a response. It ends with an error when it is silent for too long.
 pub(crate) struct Download {
-    body: Incoming,
+    body: Body,
     idle_max: Duration,
     silence: Option<Pin<Box<Sleep>>>,
     _counted: InFlight,
@@ -77,7 +79,7 @@ impl HttpBody for Upload {
 }
 
 impl Download {
-    pub(crate) fn new(body: Incoming, idle_max: Duration, counted: InFlight) -> Self {
+    pub(crate) fn new(body: Body, idle_max: Duration, counted: InFlight) -> Self {
         Self { body, idle_max, silence: None, _counted: counted }
     }
 }
@@ -92,7 +94,7 @@ impl HttpBody for Download {
     ) -> Poll<Option<Result<Frame<Bytes>, BodyError>>> {
         if let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) {
             self.silence = None;
-            return Poll::Ready(frame.map(|it| it.map_err(Into::into)));
+            return Poll::Ready(frame);
         }
         let idle_max = self.idle_max;
         ready!(self.silence.get_or_insert_with(|| Box::pin(sleep(idle_max))).as_mut().poll(cx));
@@ -106,4 +108,12 @@ impl HttpBody for Download {
     fn size_hint(&self) -> SizeHint {
         self.body.size_hint()
     }
+}
+
+/// Reads a body of at most `bytes_max` bytes. Boxed, because the compiler cannot prove the bounds of `Limited` within a future.
+pub(crate) fn read_whole(
+    body: Body,
+    bytes_max: usize,
+) -> BoxFuture<'static, Result<Bytes, BodyError>> {
+    Limited::new(body, bytes_max).collect().map_ok(Collected::to_bytes).boxed()
 }

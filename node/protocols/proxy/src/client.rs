@@ -2,19 +2,17 @@
 
 use std::time::Duration;
 
-use boot::trust::trusting;
-use hyper::rt::Executor;
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioTimer;
-use tasks::NodeContext;
+use outbound::{Egress, Tasks};
 use upstreams::upstreams::api::UpstreamProtocol;
 
 use crate::bodies::Upload;
 
 /// How long a server may take to accept a connection.
-const CONNECT_MAX: Duration = Duration::from_secs(5);
+pub(crate) const CONNECT_MAX: Duration = Duration::from_secs(5);
 
 /// How long a connection without requests is kept: less than the 5 seconds after which Node.js, Apache and uvicorn would
 /// close it, perhaps under a request.
@@ -26,28 +24,18 @@ const PING_PERIOD: Duration = Duration::from_mins(5);
 /// Sends requests to servers.
 pub(crate) type UpstreamClient = Client<HttpsConnector<HttpConnector>, Upload>;
 
-/// Connections are tasks of the node.
-#[derive(Clone)]
-struct Tasks(NodeContext);
-
-impl<F: Future<Output: Send> + Send + 'static> Executor<F> for Tasks {
-    fn execute(&self, future: F) {
-        self.0.spawn(future);
-    }
-}
-
-pub(crate) fn client(context: &NodeContext, protocol: UpstreamProtocol) -> UpstreamClient {
+pub(crate) fn client(egress: &Egress, protocol: UpstreamProtocol) -> UpstreamClient {
     let mut connector = HttpConnector::new();
     connector.enforce_http(false);
     connector.set_nodelay(true);
     connector.set_connect_timeout(Some(CONNECT_MAX));
-    let tls = trusting(&[]).expect("public authorities are sound");
-    let builder = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http();
-    let connector = match protocol {
-        UpstreamProtocol::Http1 => builder.enable_http1().wrap_connector(connector),
-        UpstreamProtocol::Http2 => builder.enable_http2().wrap_connector(connector),
+    let builder = HttpsConnectorBuilder::new().with_tls_config(egress.tls.clone()).https_or_http();
+    let connector = if protocol == UpstreamProtocol::Http2 {
+        builder.enable_http2().wrap_connector(connector)
+    } else {
+        builder.enable_http1().wrap_connector(connector)
     };
-    Client::builder(Tasks(context.clone()))
+    Client::builder(Tasks(egress.context.clone()))
         .timer(TokioTimer::new())
         .pool_timer(TokioTimer::new())
         .pool_idle_timeout(IDLE_MAX)

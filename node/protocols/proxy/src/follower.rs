@@ -1,49 +1,26 @@
 //! Follower of the upstreams that operators set. While they cannot be read, those that were known before hold.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use cluster::request::Answer;
 use cluster::stream::StreamId;
 use entity::operation::Request;
 use entity::registry::Outcome;
-use entity::{Address, Caller, Data, Key, Kind, Offset, Query, Release, Stream};
+use entity::{Address, Caller, Data, Key, Kind, Query, Release, Stream};
+use gateway::changes::on_change;
 use runtime::client::Client;
-use runtime::follow::Event;
 use upstreams::upstreams::api::{
     CatalogId, Catalogs, ListUpstreams, UpstreamChanges, UpstreamList,
 };
 
 use crate::forward::ReverseProxy;
 
-/// Before the stream is followed, or the catalog asked, again.
-const RETRY: Duration = Duration::from_millis(200);
-
 /// Applies each change, until the node ends.
 pub(crate) async fn follow(proxy: Arc<ReverseProxy>) {
     let client = &proxy.node.client;
-    let context = client.router().peers().context();
     let stream = StreamId { entity: catalog(), stream: UpstreamChanges::TAG };
-    let mut known = Offset(0);
-    loop {
-        // While the node does not know the cluster there is nothing to follow.
-        if let Ok(mut events) = client.follower().read(&stream) {
-            while let Some(event) = events.recv().await {
-                let (Event::Begin(at) | Event::Gap(at) | Event::Item(at, _)) = event else {
-                    continue;
-                };
-                while known != at {
-                    if let Some(list) = read(client).await {
-                        proxy.configure(list.upstreams);
-                        known = at;
-                    } else {
-                        context.sleep(RETRY).await;
-                    }
-                }
-            }
-        }
-        context.sleep(RETRY).await;
-    }
+    let load = || async { read(client).await.map(|it| proxy.configure(it.upstreams)).is_some() };
+    on_change(client, stream, load).await;
 }
 
 pub(crate) fn catalog() -> Address {

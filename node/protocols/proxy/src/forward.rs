@@ -4,29 +4,31 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::body::Body as AxumBody;
-use axum::http::header::{COOKIE, HeaderName};
+use axum::http::header::{HOST, HeaderName};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Request, Response, StatusCode, Uri};
 use balancer::NoServer;
-use entity::route::Access;
-use entity::{Caller, Id, Offset, Problem, ProblemClass};
+use entity::{Offset, Problem, ProblemClass};
 use futures::FutureExt;
+use futures::future::try_join;
 use gateway::adapter::AdapterRequest;
-use gateway::cors::is_cookie_valid;
-use gateway::door::{Credentials, Pass};
 use gateway::problem::OUTCOME_UNKNOWN;
 use http_cache::{Body, Origin, OriginError};
 use hyper::body::Body as _;
 use hyper::upgrade::OnUpgrade;
+use issuers::Issuers;
 use tasks::Shared;
 use tokio::time::Instant;
 use upstreams::upstreams::api::{SetUpstream, StoredUpstream};
 
+use crate::access::admit;
 use crate::backend::{Backend, Failure, Node, seconds};
 use crate::edge_cache::{EdgeCache, site, streaming};
+use crate::firewall::Firewall;
 use crate::release::Choice;
 use crate::routes::{NoRoute, Route, Routes};
-use crate::{headers, tunnel};
+use crate::tunnel::upgraded;
+use crate::{fields, headers, tunnel};
 
 /// Names the networks that have forwarded a request (RFC 8586).
 const CDN_LOOP: HeaderName = HeaderName::from_static("cdn-loop");
@@ -55,19 +57,27 @@ const LOOP: ProblemClass = ProblemClass { status: 508, code: "upstream_loop" };
 pub(crate) struct ReverseProxy {
     pub(crate) node: Arc<Node>,
     cache: Arc<EdgeCache>,
+    issuers: Issuers,
+    pub(crate) firewall: Firewall,
     /// Those of the settings.
     fixed: Vec<Arc<Backend>>,
     /// Those of operators, by name.
-    pub(crate) backends: Shared<BTreeMap<String, Arc<Backend>>>,
+    backends: Shared<BTreeMap<String, Arc<Backend>>>,
     routes: Shared<Routes>,
 }
 
 impl ReverseProxy {
-    pub(crate) fn new(node: Arc<Node>, cache: Arc<EdgeCache>, fixed: Vec<SetUpstream>) -> Self {
+    pub(crate) fn new(
+        node: Arc<Node>,
+        cache: Arc<EdgeCache>,
+        issuers: Issuers,
+        firewall: Firewall,
+        fixed: Vec<SetUpstream>,
+    ) -> Self {
         let fixed: Vec<_> =
             fixed.into_iter().map(|it| Backend::new(it, Offset(0), &node, None)).collect();
         let routes = Shared::new(Routes::of(fixed.iter()));
-        Self { node, cache, fixed, backends: Shared::default(), routes }
+        Self { node, cache, issuers, firewall, fixed, backends: Shared::default(), routes }
     }
 
     /// Replaces the upstreams of operators. Requests in flight go on.
@@ -91,6 +101,18 @@ impl ReverseProxy {
             let routes = Routes::of(backends.values().chain(&self.fixed));
             self.routes.with(|it| *it = routes);
         });
+    }
+
+    /// The upstream of a name. One of operators comes before one of the settings.
+    pub(crate) fn backend(&self, name: &str) -> Option<Arc<Backend>> {
+        let fixed = || self.fixed.iter().find(|it| it.upstream.name == name).cloned();
+        self.backends.with(|it| it.get(name).cloned()).or_else(fixed)
+    }
+
+    /// All upstreams by name.
+    pub(crate) fn all_backends(&self) -> BTreeMap<String, Arc<Backend>> {
+        let fixed = self.fixed.iter().map(|it| (it.upstream.name.clone(), Arc::clone(it)));
+        fixed.chain(self.backends.with(|it| it.clone())).collect()
     }
 
     /// Whether a request is for an upstream.
@@ -159,7 +181,7 @@ pub(crate) async fn forward(
     let result = serve(&proxy, &route, request, body).await;
     let status = result.as_ref().map_or_else(|it| it.class.status, |it| it.status().as_u16());
     let (took, trace) = (arrival.at.elapsed(), arrival.trace);
-    proxy.node.traffic.answered(&route, status, took);
+    proxy.node.traffic.answered(&upstream.name, &route.label, status, took);
     if let Some((client, method, uri)) = line {
         // Without the query string: it may hold secrets.
         let (host, path) = (&route.rule.host, uri.path());
@@ -174,14 +196,21 @@ async fn serve(
     mut request: AdapterRequest,
     mut body: AxumBody,
 ) -> Result<Response<AxumBody>, Problem> {
-    let (_pass, user) = admit(route, &request).await?;
+    check(&request)?;
+    let (_pass, identity) = admit(&route.rule, &request, &proxy.issuers).await?;
+    if let Some(rule) = &route.rule.waf {
+        body = Box::pin(proxy.firewall.inspect(route, rule, &mut request, body)).await?;
+    }
+    if !route.rule.request_fields.is_empty() || !route.rule.response_fields.is_empty() {
+        body = Box::pin(fields::rewrite_request(&route.rule, &mut request, body)).await?;
+    }
     let upgrade = request
         .head
         .extensions
         .remove::<OnUpgrade>()
         .filter(|_| tunnel::is_websocket(&request.head.headers));
     let (backend, fields) = (&route.backend, &mut request.head.headers);
-    headers::prepare(fields, route, &request.peer, request.arrival.trace, user);
+    headers::prepare(fields, route, &request.peer, request.arrival.trace, identity);
     fields.append(CDN_LOOP, HeaderValue::from_static(LOOP_NAME));
     let choice = backend.choose(fields);
     if upgrade.is_some() {
@@ -201,6 +230,10 @@ async fn serve(
         .await;
     let mut response = fetched.map_err(|it| problem(it, is_safe, route))?;
     headers::strip(response.headers_mut());
+    if !route.rule.response_fields.is_empty() {
+        let rewritten = Box::pin(fields::rewrite_response(&route.rule, response)).await;
+        response = rewritten.map_err(|why| problem(Failure::Malformed(why), is_safe, route))?;
+    }
     headers::apply(response.headers_mut(), &route.rule.response_headers);
     *response.version_mut() = axum::http::Version::HTTP_11;
     if response.status() != StatusCode::SWITCHING_PROTOCOLS {
@@ -213,15 +246,17 @@ async fn serve(
         (hyper::upgrade::on(&mut response), seconds(backend.upstream.idle_seconds));
     let (mut head, counted) = response.into_parts();
     proxy.node.client.supervisor().spawn("proxy.tunnels", async move {
-        tunnel::join(client, server, idle_max, connection).await;
+        if let Ok((client, server)) = try_join(upgraded(client), upgraded(server)).await {
+            tunnel::join(client, server, idle_max, &connection).await;
+        }
         drop(counted);
     });
     tunnel::announce(&mut head.headers);
     Ok(Response::from_parts(head, AxumBody::empty()))
 }
 
-/// Lets a request in, and yields its account if the route needs one.
-async fn admit(route: &Route, request: &AdapterRequest) -> Result<(Pass, Option<Id>), Problem> {
+/// Refuses what cannot be forwarded.
+fn check(request: &AdapterRequest) -> Result<(), Problem> {
     let headers = &request.head.headers;
     if headers.get_all(CDN_LOOP).iter().filter(|it| *it == LOOP_NAME).count() >= PASSES_MAX {
         return Err(LOOP.because("The URL of this upstream leads back to this host."));
@@ -235,16 +270,10 @@ async fn admit(route: &Route, request: &AdapterRequest) -> Result<(Pass, Option<
             PATH.because(format!("Path and query have more than {TARGET_BYTES_MAX} bytes."))
         );
     }
-    if !route.rule.needs_session {
-        return Ok((request.enter(Access::Anyone, Credentials::Public(headers)).await?, None));
+    if headers.get_all(HOST).iter().nth(1).is_some() {
+        return Err(PATH.because("Send one header Host."));
     }
-    let mut headers = headers.clone();
-    if !is_cookie_valid(&headers, &request.peer) {
-        headers.remove(COOKIE);
-    }
-    let pass = request.enter(Access::Account, Credentials::Headers(&headers)).await?;
-    let Caller::Account(user) = *pass.caller() else { unreachable!("only accounts pass") };
-    Ok((pass, Some(user)))
+    Ok(())
 }
 
 /// Sends a request to the version that was chosen. The stable one steps in for a canary without servers, which is an error of that.
@@ -301,6 +330,7 @@ fn problem(failure: Failure, is_safe: bool, route: &Route) -> Problem {
             return OVERLOADED.because("The servers behind this host are busy. Try again later.");
         }
         Failure::Client => return unknown(408),
+        Failure::Function(problem) => return problem,
         Failure::Malformed(why) if is_safe => {
             return UNREACHABLE.because(format!("The response of the server is refused: {why}."));
         }

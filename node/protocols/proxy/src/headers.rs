@@ -1,27 +1,25 @@
 //! Headers that the proxy removes and adds.
 
-use axum::http::header::{
-    AUTHORIZATION, CONTENT_LENGTH, COOKIE, EXPECT, HOST, TE, TRAILER, TRANSFER_ENCODING,
-};
+use axum::http::header::{CONTENT_LENGTH, COOKIE, EXPECT, HOST, TE, TRAILER, TRANSFER_ENCODING};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use cluster::request::Trace;
-use entity::Id;
 use gateway::middleware::REQUEST_ID;
 use gateway::peer::Peer;
 use http_cache::rules::headers::{combined, members, remove_of_connection};
-use upstreams::upstreams::api::{HeaderRule, USER_HEADER};
+use upstreams::upstreams::api::{HeaderRule, IDENTITY_HEADERS};
 
+use crate::access::Identity;
 use crate::routes::Route;
+use crate::settings::is_shorthand;
 
 /// What servers believe because the proxy says it. Many of them read `_` as `-`.
-const TRUSTED: [&str; 7] = [
+const TRUSTED: [&str; 6] = [
     "forwarded",
     "x-forwarded-for",
     "x-forwarded-host",
     "x-forwarded-port",
     "x-forwarded-proto",
     "x-real-ip",
-    USER_HEADER,
 ];
 
 /// Removes the headers of one connection. The announcement of trailers stays, because the trailers do.
@@ -40,7 +38,7 @@ pub(crate) fn prepare(
     route: &Route,
     peer: &Peer,
     trace: Trace,
-    user: Option<Id>,
+    identity: Identity,
 ) {
     let takes_trailers =
         headers.contains_key(TE) && members(&combined(headers, &TE)).any(|it| it == "trailers");
@@ -48,25 +46,22 @@ pub(crate) fn prepare(
     strip(headers);
     let is_trusted = |name: &&HeaderName| {
         let name = name.as_str().bytes().map(|it| if it == b'_' { b'-' } else { it });
-        TRUSTED.iter().any(|it| name.clone().eq(it.bytes()))
+        TRUSTED.iter().chain(&IDENTITY_HEADERS).any(|it| name.clone().eq(it.bytes()))
     };
     // The server has said already that the body may come.
     let claims: Vec<_> = headers.keys().filter(is_trusted).cloned().collect();
     for name in claims.into_iter().chain([HOST, EXPECT]) {
         headers.remove(name);
     }
-    // With its token a server could act as the user. An upstream of the settings gets all cookies.
-    if user.is_some() {
-        headers.remove(AUTHORIZATION);
-    }
-    if route.backend.revision.0 > 0 && headers.contains_key(COOKIE) {
+    identity.announce(headers);
+    // With the cookie a server could act as the user.
+    if headers.contains_key(COOKIE) && !is_shorthand(&route.backend) {
         remove_session_cookie(headers);
     }
 
     let (rule, address) = (&route.rule, peer.address.to_string());
     // What a client says beyond the name must not get into responses that others receive.
     let host = peer.host.as_deref().filter(|_| !rule.is_cached).unwrap_or(&rule.host);
-    let user = user.map(|it| it.to_string());
     let added = [
         ("host", Some(host).filter(|_| !route.backend.upstream.rewrites_host)),
         ("te", takes_trailers.then_some("trailers")),
@@ -74,7 +69,6 @@ pub(crate) fn prepare(
         ("x-forwarded-host", Some(&rule.host)),
         ("x-forwarded-proto", Some(if peer.is_secure { "https" } else { "http" })),
         ("x-real-ip", Some(&address)),
-        (USER_HEADER, user.as_deref()),
     ];
     for (name, value) in added {
         if let Some(value) = value.and_then(|it| HeaderValue::from_str(it).ok()) {

@@ -5,30 +5,38 @@
 //! | module         | is                                                          |
 //! |----------------|-------------------------------------------------------------|
 //! | `part`         | the part: requests for upstreams do not reach the API       |
-//! | `settings`     | the tables `[[upstreams]]` of the configuration             |
+//! | `settings`     | `[gateway]` and `[[upstreams]]` of the configuration        |
 //! | `follower`     | follower of the upstreams that operators set                |
 //! | `routes`       | routing table: host, path and header to an upstream         |
-//! | `forward`      | request handler: session, cache, mirror, access log         |
+//! | `forward`      | request handler: cache, mirror, access log                  |
+//! | `access`       | sessions, API keys and JWTs                                 |
+//! | `firewall`     | web application firewall                                    |
+//! | `fields`       | rewriting of JSON bodies                                    |
 //! | `headers`      | headers that the proxy removes and adds                     |
 //! | `release`      | choice between stable version, canary and mirror            |
 //! | `backend`      | an upstream on this node: servers, retries, health checks   |
 //! | `client`       | HTTP client for upstreams                                   |
+//! | `function`     | servers that are functions                                  |
 //! | `bodies`       | bodies that stream, with their timeouts                     |
-//! | `tunnel`       | upgraded connections                                        |
+//! | `tunnel`, `tcp` | upgraded connections; ports for plain TCP                  |
 //! | `edge_cache`   | the cache                                                   |
 //! | `purges`       | follower of the purges that operators order                 |
 //! | `shared`       | the shared cache: Redis or Valkey as a second tier          |
 //! | `disk_space`   | disk space monitor                                          |
 //! | `figures`, `traffic` | metrics of the cache; of routes and servers           |
 
+mod access;
 mod backend;
 mod bodies;
 mod client;
 mod disk_space;
 mod edge_cache;
+mod fields;
 mod figures;
+mod firewall;
 mod follower;
 mod forward;
+mod function;
 mod headers;
 mod part;
 mod purges;
@@ -36,6 +44,7 @@ mod release;
 mod routes;
 mod settings;
 mod shared;
+mod tcp;
 mod traffic;
 mod tunnel;
 

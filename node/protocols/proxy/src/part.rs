@@ -4,40 +4,61 @@ use std::sync::Arc;
 
 use config::{Config, Section, SettingError};
 use gateway::part::{Mount, OpenError, Part};
+use issuers::Issuers;
+use outbound::Egress;
+use rustls::ClientConfig;
 use upstreams::upstreams::api::SetUpstream;
 
 use crate::backend::Node;
 use crate::edge_cache::EdgeCache;
 use crate::figures::{CacheLine, metrics};
+use crate::firewall::{Firewall, load_rules};
 use crate::follower::follow;
 use crate::forward::{ReverseProxy, forward};
+use crate::settings::{GATEWAY, Settings};
 use crate::shared::{self, Server, SharedCache};
-use crate::{settings, traffic};
+use crate::{settings, tcp, traffic};
 
 /// What metrics call requests to upstreams.
 const ROUTE: &str = "upstreams";
 
-/// Caching reverse proxy. It provides the [`EdgeCache`].
-#[derive(Debug)]
+/// Caching reverse proxy. It provides the [`EdgeCache`], the [`Egress`] for requests to other hosts, and a place for
+/// [`Functions`](outbound::Functions).
 pub struct Proxy {
     upstreams: Vec<SetUpstream>,
+    settings: Settings,
+    tls: ClientConfig,
+    rules: Option<Arc<waf::Rules>>,
     /// That of the shared cache.
     server: Option<Server>,
 }
 
 impl Part for Proxy {
-    const SECTIONS: &[Section] = &[settings::SECTION, shared::SECTION];
+    const SECTIONS: &[Section] = &[settings::SECTION, GATEWAY, shared::SECTION];
 
     fn read(config: &Config) -> Result<Self, SettingError> {
-        Ok(Self { upstreams: settings::read(config)?, server: Server::read(config)? })
+        let settings: Settings = GATEWAY.read(config)?;
+        let (tls, rules) = (settings.trust()?, load_rules(&settings.waf_rules)?);
+        let (upstreams, server) = (settings::read(config)?, Server::read(config)?);
+        Ok(Self { upstreams, settings, tls, rules, server })
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
         let client = node.gateway.client.clone();
         let shared = self.server.map(|it| Arc::new(SharedCache::open(it, node.secret, &client)));
         let cache = Arc::new(EdgeCache::open(node.config, &client, shared)?);
-        let common = Node::new(client.clone(), &node.gateway.metrics);
-        let proxy = Arc::new(ReverseProxy::new(common, Arc::clone(&cache), self.upstreams));
+        let egress = Egress { context: client.router().peers().context().clone(), tls: self.tls };
+        let common = Node::new(client.clone(), &node.gateway.metrics, &egress);
+        let (issuers, firewall) =
+            (Issuers::new(egress.client(None)), Firewall::new(self.rules, &node.gateway));
+        node.provide(common.functions.clone());
+        node.provide(egress);
+        let proxy =
+            ReverseProxy::new(common, Arc::clone(&cache), issuers, firewall, self.upstreams);
+        let proxy = Arc::new(proxy);
+        for (name, address) in self.settings.tcp {
+            tcp::listen(node, &proxy, name, address)?;
+        }
         node.claim_hosts(ROUTE, ReverseProxy::takes, &proxy, forward);
         traffic::show_servers(node, &proxy);
         client.supervisor().keep("proxy.upstreams", move || follow(Arc::clone(&proxy)));

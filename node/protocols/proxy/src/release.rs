@@ -8,7 +8,7 @@ use balancer::{Sample, Selection, Verdict, hash};
 use cluster::request::Answer;
 use entity::operation::Request;
 use entity::{Caller, Command, Data, Release};
-use upstreams::upstreams::api::{AbortCanary, AbortReason, Balancing, ClientKey, USER_HEADER};
+use upstreams::upstreams::api::{AbortCanary, AbortReason, Balancing, ClientKey, IDENTITY_HEADERS};
 
 use crate::backend::Backend;
 use crate::follower::catalog;
@@ -31,7 +31,7 @@ impl Backend {
         let key = |key: &ClientKey| {
             let named = match key {
                 ClientKey::Address => None,
-                ClientKey::User => headers.get(USER_HEADER),
+                ClientKey::User => IDENTITY_HEADERS.iter().find_map(|it| headers.get(*it)),
                 ClientKey::Header(name) => headers.get(name),
             };
             hash(named.or(headers.get("x-real-ip")).map_or(&[], |it| it.as_bytes()))
@@ -46,13 +46,17 @@ impl Backend {
             it.header.as_ref().is_some_and(|it| has(headers, it))
                 || is_within(it.sticky.as_ref().map_or(turn, key), it.percent)
         });
-        let selection = match &self.upstream.balancing {
+        let selection = self.selection(key);
+        let is_mirrored = release.mirror.as_ref().is_some_and(|it| is_within(turn, it.percent));
+        Choice { selection, is_canary, is_mirrored }
+    }
+
+    pub(crate) fn selection(&self, key: impl Fn(&ClientKey) -> u64) -> Selection {
+        match &self.upstream.balancing {
             Balancing::RoundRobin => Selection::RoundRobin,
             Balancing::LeastConnections => Selection::LeastConnections,
             Balancing::Hash(by) => Selection::Hash(key(by)),
-        };
-        let is_mirrored = release.mirror.as_ref().is_some_and(|it| is_within(turn, it.percent));
-        Choice { selection, is_canary, is_mirrored }
+        }
     }
 
     /// Counts a request, and has the canary removed if it is worse. If that fails, the next verdict tries again.

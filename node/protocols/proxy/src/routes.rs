@@ -26,7 +26,7 @@ pub(crate) struct Route {
 pub(crate) enum NoRoute {
     /// It is for roost itself.
     Unknown,
-    /// A server might read its path as that of another route, which may need a session.
+    /// A server might read its path as that of another route, which guards something.
     Ambiguous,
 }
 
@@ -69,7 +69,7 @@ impl Routes {
         // Only routes with paths can be got around.
         if !routes[0].rule.prefix().is_empty() {
             let normal = normalize(path).ok_or(NoRoute::Ambiguous)?;
-            let is_guarded = |at: usize| at != found && routes[at].rule.needs_session;
+            let is_guarded = |at: usize| at != found && routes[at].rule.is_guard();
             if first(&normal, str::eq_ignore_ascii_case).is_some_and(is_guarded) {
                 return Err(NoRoute::Ambiguous);
             }

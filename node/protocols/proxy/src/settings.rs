@@ -1,11 +1,20 @@
-//! Upstreams of the settings: one server each, behind the edge cache.
+//! Settings: the section `[gateway]`, and the tables `[[upstreams]]`.
+
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use std::path::PathBuf;
 
 use axum::http::Uri;
 use axum::http::uri::{Authority, Scheme};
 use config::{Config, Section, SettingError};
+use entity::Refusal;
+use rustls::ClientConfig;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 use serde::Deserialize;
 use upstreams::upstreams::api::SetUpstream;
 
+use crate::backend::Backend;
 use crate::routes::host_name;
 
 /// Where they are in the configuration.
@@ -14,7 +23,44 @@ pub(crate) const SECTION: Section = Section::list("upstreams");
 /// Most upstreams.
 const UPSTREAMS_MAX: usize = 1_000;
 
-/// A table `[[upstreams]]`.
+/// Where the other settings are.
+pub(crate) const GATEWAY: Section = Section::table("gateway");
+
+/// The section `[gateway]`; `config/roost.toml` explains it.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Settings {
+    root_cert_file: PathBuf,
+    pub(crate) waf_rules: PathBuf,
+    pub(crate) tcp: BTreeMap<String, SocketAddr>,
+}
+
+impl Settings {
+    /// TLS for connections to other hosts.
+    pub(crate) fn trust(&self) -> Result<ClientConfig, SettingError> {
+        let file = &self.root_cert_file;
+        let refuse = |why: &dyn std::fmt::Display| {
+            GATEWAY.refuse(format_args!("root_cert_file: {}: {why}", file.display()))
+        };
+        let mut roots = Vec::new();
+        if !file.as_os_str().is_empty() {
+            let found = CertificateDer::pem_file_iter(file).and_then(Iterator::collect);
+            roots = found.map_err(|error| refuse(&error))?;
+            if roots.is_empty() {
+                return Err(refuse(&"no certificate in it"));
+            }
+        }
+        boot::trust::trusting(&roots).map_err(|error| refuse(&error))
+    }
+}
+
+/// Whether an upstream is a table with `host` and `url`. Its server gets all cookies.
+pub(crate) fn is_shorthand(backend: &Backend) -> bool {
+    let SetUpstream { name, routes, .. } = &backend.upstream;
+    backend.revision.0 == 0 && routes.first().is_some_and(|it| it.host == *name && it.is_cached)
+}
+
+/// A table `[[upstreams]]` without a `name`: one server behind the edge cache.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Written {
@@ -27,27 +73,50 @@ pub(crate) fn read(config: &Config) -> Result<Vec<SetUpstream>, SettingError> {
     let mut found = Vec::<SetUpstream>::new();
     for table in SECTION.tables(config) {
         let wrong = |why: &str| SECTION.refuse_table(table, why.to_owned());
-        let written = table.clone().try_into();
-        let Written { host, url } =
-            written.map_err(|error: toml::de::Error| wrong(&format!("{}.", error.message())))?;
-        let url = origin(&url)
-            .ok_or_else(|| wrong("`url` is a scheme and a host: \"http://10.0.0.7:9000\"."))?;
-        if host.is_empty() || !host.parse().is_ok_and(|it: Authority| it.host() == host) {
-            return Err(wrong("`host` is a name without a port: \"img.example.com\"."));
-        }
-        let host = host_name(&host);
-        if found.iter().any(|it| it.name == host) {
-            return Err(wrong("There is another upstream for this host."));
+        let upstream = if table.contains_key("name") { whole(table) } else { shorthand(table) };
+        let upstream = upstream.map_err(|why| wrong(&why))?;
+        let collides = |other: &SetUpstream| {
+            other.routes.iter().any(|it| upstream.routes.iter().any(|own| own.collides(it)))
+        };
+        if found.iter().any(|it| it.name == upstream.name || collides(it)) {
+            return Err(wrong("There is another upstream with this name, or for this host."));
         }
         if found.len() == UPSTREAMS_MAX {
             return Err(wrong(&format!("There are more than {UPSTREAMS_MAX} upstreams.")));
         }
-        let mut upstream = SetUpstream::new(&host, &host, &url);
-        (upstream.routes[0].is_cached, upstream.rewrites_host) = (true, true);
-        (upstream.breaker.failures, upstream.retries, upstream.requests_max) = (0, 0, u32::MAX);
         found.push(upstream);
     }
     Ok(found)
+}
+
+/// Reads a table with the fields of the API.
+fn whole(table: &toml::Table) -> Result<SetUpstream, String> {
+    let upstream: SetUpstream = parse(table)?;
+    upstream.check().map_err(|it| it.problem().detail)?;
+    if upstream.release.canary.is_some() {
+        return Err("A canary in the settings could not be rolled back; set it by the API.".into());
+    }
+    Ok(upstream)
+}
+
+fn shorthand(table: &toml::Table) -> Result<SetUpstream, String> {
+    let Written { host, url } = parse(table)?;
+    let url = origin(&url).ok_or("`url` is a scheme and a host: \"http://10.0.0.7:9000\".")?;
+    if host.is_empty() || !host.parse().is_ok_and(|it: Authority| it.host() == host) {
+        return Err("`host` is a name without a port: \"img.example.com\".".into());
+    }
+    let host = host_name(&host);
+    let mut upstream = SetUpstream::new(&host, &host, &url);
+    (upstream.routes[0].is_cached, upstream.rewrites_host) = (true, true);
+    (upstream.breaker.failures, upstream.retries, upstream.requests_max) = (0, 0, u32::MAX);
+    Ok(upstream)
+}
+
+fn parse<T: serde::de::DeserializeOwned>(table: &toml::Table) -> Result<T, String> {
+    // By way of JSON, as the API takes it: the value of a field rule is JSON.
+    serde_json::to_value(table)
+        .and_then(serde_json::from_value)
+        .map_err(|error| format!("{error}."))
 }
 
 fn origin(url: &str) -> Option<String> {
@@ -80,7 +149,8 @@ mod tests {
     fn wrong_upstreams_are_refused_with_reasons() {
         let url = "url = \"http://a\"";
         let host = "host = \"a\"";
-        let cases: [(&[&str], &str); 8] = [
+        let cases: [(&[&str], &str); 9] = [
+            (&["name = \"a\"\nservers = []"], "The field routes needs"),
             (&[url], "missing field `host`"),
             (&[&format!("{host}\n{url}\nport = 1")], "unknown field `port`"),
             (&[&format!("host = \"\"\n{url}")], "`host` is a name"),

@@ -1,5 +1,6 @@
 //! Metrics of routes and servers, and the state of servers for operators.
 
+use std::collections::BTreeMap;
 use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,14 +11,16 @@ use entity::{Method, Offset, Problem, Refusal};
 use gateway::action::{Action, Nothing};
 use gateway::metrics::{Metrics, add};
 use gateway::part::Mount;
+use prometheus::core::Collector;
 use prometheus::proto::MetricFamily;
 use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, IntGaugeVec, Opts, Registry};
 use schemars::JsonSchema;
 use serde::Serialize;
 use upstreams::upstreams::api::UpstreamError;
 
+use crate::backend::Backend;
+use crate::firewall::WafFinding;
 use crate::forward::ReverseProxy;
-use crate::routes::Route;
 
 /// What is counted while requests are forwarded.
 pub(crate) struct Traffic {
@@ -42,6 +45,32 @@ struct ServerHealth {
     state: &'static str,
     /// Requests of this node in flight, with streams and sockets.
     requests: u32,
+}
+
+/// The gateway of a node, for the console.
+#[derive(JsonSchema, Serialize)]
+struct GatewayLine {
+    upstreams: Vec<UpstreamLine>,
+    /// The latest findings of the firewall, oldest first.
+    findings: Vec<WafFinding>,
+}
+
+#[derive(JsonSchema, Serialize)]
+struct UpstreamLine {
+    name: String,
+    servers: Vec<ServerHealth>,
+    /// By host and path. With TCP there is the one route `tcp`, which counts connections.
+    routes: BTreeMap<String, RouteLine>,
+}
+
+/// Sums since the start of the node.
+#[derive(Default, JsonSchema, Serialize)]
+struct RouteLine {
+    requests: u64,
+    /// Responses with a status of 5xx.
+    errors: u64,
+    /// Time to the heads of all responses.
+    seconds: f64,
 }
 
 impl Traffic {
@@ -75,8 +104,7 @@ impl Traffic {
         }
     }
 
-    pub(crate) fn answered(&self, route: &Route, status: u16, took: Duration) {
-        let (upstream, route) = (&*route.backend.upstream.name, &*route.label);
+    pub(crate) fn answered(&self, upstream: &str, route: &str, status: u16, took: Duration) {
         self.requests.with_label_values(&[upstream, route, &status.to_string()]).inc();
         self.seconds.with_label_values(&[upstream, route]).observe(took.as_secs_f64());
     }
@@ -92,7 +120,7 @@ impl Traffic {
     }
 }
 
-/// Adds the state of servers as a route and as metrics.
+/// Adds the state of servers as a route, as figures and as metrics.
 pub(crate) fn show_servers(node: &mut Mount<'_>, proxy: &Arc<ReverseProxy>) {
     let action = Action {
         name: "ReadUpstreamHealth",
@@ -102,24 +130,47 @@ pub(crate) fn show_servers(node: &mut Mount<'_>, proxy: &Arc<ReverseProxy>) {
         problems: &[UpstreamError::Unknown.problem().class],
     };
     node.action(&action, proxy, |proxy, name, Nothing {}| ready(health(&proxy, &name)));
-    let proxy = Arc::clone(proxy);
+    let (shown, proxy) = (Arc::clone(proxy), Arc::clone(proxy));
+    node.figures("gateway", "The upstreams of the node that says so.", move || figures(&shown));
     node.gateway.metrics.add_source(move || metrics(&proxy));
 }
 
 fn health(proxy: &ReverseProxy, name: &str) -> Result<UpstreamHealth, Problem> {
-    let backend = proxy
-        .backends
-        .with(|it| it.get(name).cloned())
-        .ok_or_else(|| UpstreamError::Unknown.problem())?;
+    let backend = proxy.backend(name).ok_or_else(|| UpstreamError::Unknown.problem())?;
+    Ok(UpstreamHealth { revision: backend.revision, servers: servers(&backend) })
+}
+
+fn servers(backend: &Backend) -> Vec<ServerHealth> {
     let show = |ServerStatus { url, state, requests }| ServerHealth {
         url: String::from(&*url),
         state: state_name(state),
         requests,
     };
-    Ok(UpstreamHealth {
-        revision: backend.revision,
-        servers: backend.status().into_iter().map(show).collect(),
-    })
+    backend.status().into_iter().map(show).collect()
+}
+
+fn figures(proxy: &ReverseProxy) -> GatewayLine {
+    let mut routes = BTreeMap::<String, BTreeMap<String, RouteLine>>::new();
+    let Traffic { requests, seconds, .. } = &proxy.node.traffic;
+    for metric in requests.collect().iter().flat_map(MetricFamily::get_metric) {
+        let label = |name| {
+            metric.get_label().iter().find(|it| it.name() == name).map_or("", |it| it.value())
+        };
+        let (upstream, route) = (label("upstream"), label("route"));
+        let line =
+            routes.entry(upstream.to_owned()).or_default().entry(route.to_owned()).or_default();
+        let count = requests.with_label_values(&[upstream, route, label("status")]).get();
+        line.requests += count;
+        line.errors += if label("status").starts_with('5') { count } else { 0 };
+        line.seconds = seconds.with_label_values(&[upstream, route]).get_sample_sum();
+    }
+    let line = |(name, backend): (String, Arc<Backend>)| UpstreamLine {
+        routes: routes.remove(&name).unwrap_or_default(),
+        servers: servers(&backend),
+        name,
+    };
+    let upstreams = proxy.all_backends().into_iter().map(line).collect();
+    GatewayLine { upstreams, findings: proxy.firewall.findings() }
 }
 
 fn metrics(proxy: &ReverseProxy) -> Vec<MetricFamily> {
@@ -128,7 +179,7 @@ fn metrics(proxy: &ReverseProxy) -> Vec<MetricFamily> {
         "Requests in flight, by the state of their server.",
     );
     let gauge = IntGaugeVec::new(opts, &["upstream", "server", "state"]).expect("sound names");
-    for (name, backend) in proxy.backends.with(|it| it.clone()) {
+    for (name, backend) in proxy.all_backends() {
         for ServerStatus { url, state, requests } in backend.status() {
             gauge.with_label_values(&[&*name, &url, state_name(state)]).set(requests.into());
         }

@@ -1,7 +1,6 @@
-//! Upgraded connections: the bytes of a WebSocket pass both ways, unread.
+//! Tunnels: the bytes of a WebSocket or of plain TCP pass both ways, unread.
 
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -10,6 +9,7 @@ use axum::http::header::{CONNECTION, UPGRADE};
 use axum::http::{HeaderMap, HeaderValue};
 use futures::future::try_join;
 use gateway::connections::Connection;
+use gateway::own_port::Stream;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, split};
@@ -29,19 +29,20 @@ pub(crate) fn announce(headers: &mut HeaderMap) {
     headers.insert(UPGRADE, HeaderValue::from_static("websocket"));
 }
 
+/// The connection behind an upgrade.
+pub(crate) async fn upgraded(side: OnUpgrade) -> hyper::Result<impl Stream> {
+    side.await.map(TokioIo::new)
+}
+
 /// Joins both sides until both end, one breaks, the node stops, or a whole period is silent.
 pub(crate) async fn join(
-    client: OnUpgrade,
-    server: OnUpgrade,
+    client: impl Stream,
+    server: impl Stream,
     idle_max: Duration,
-    connection: Arc<Connection>,
+    connection: &Connection,
 ) {
-    let is_active = AtomicBool::new(true);
-    let both = async {
-        let (client, server) = try_join(client, server).await.map_err(io::Error::other)?;
-        let (client, server) = (split(TokioIo::new(client)), split(TokioIo::new(server)));
-        try_join(copy(client.0, server.1, &is_active), copy(server.0, client.1, &is_active)).await
-    };
+    let (is_active, client, server) = (AtomicBool::new(true), split(client), split(server));
+    let both = try_join(copy(client.0, server.1, &is_active), copy(server.0, client.1, &is_active));
     let silence = async {
         while is_active.swap(false, Relaxed) {
             sleep(idle_max).await;

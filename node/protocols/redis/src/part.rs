@@ -86,7 +86,8 @@ impl Part for RedisPort {
         node.action(&ports, &server, topology::list_ports);
 
         let Some(address) = self.listen else { return Ok(()) };
-        let port = Port { name: "redis", address, plain_refusal: b"-ERR this port speaks TLS\r\n" };
+        let port =
+            Port { name: "redis", address, plain_refusal: Some(b"-ERR this port speaks TLS\r\n") };
         let serving = Arc::clone(&server);
         let address = node.listen(port, move |it| connection::serve(Arc::clone(&serving), it))?;
         tracing::info!(%address, "serving the Redis protocol");

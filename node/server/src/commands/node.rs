@@ -199,7 +199,7 @@ async fn serve(
 ) -> Result<(), CommandError> {
     // Before anything else is done: another process may have the port already.
     let server = Server::bind(&config)?;
-    let address = server.address()?;
+    let (address, certificates) = (server.address()?, server.certificates());
     let (why, waits) = watch::channel("the node is starting".to_owned());
     let (pages, shown) = watch::channel(waiting(waits));
     let mut serve = pin!(server.run(shown, stop));
@@ -218,6 +218,7 @@ async fn serve(
         // No request has been answered yet that could be lost.
         () = &mut serve => std::process::exit(0),
     };
+    certificates.set(serving.certificates());
     drop(pages.send_replace(serving.router()));
     let greet = async {
         serving.ready().await;

@@ -28,7 +28,9 @@ enum Rule {
 const RULES: &[(Rule, &[&str])] = &[
     (Rule::Open, &["/", "/console", "/docs", "/livez", "/openapi.json", "/readyz", "/v1/site"]),
     (Rule::Open, &["/v1/accounts", "/v1/password-resets", "/v1/reset-links*", "/v1/sessions"]),
-    (Rule::Open, &["/session", "/u/*"]),
+    (Rule::Open, &["/session", "/u/*", "/oidc/*", "/v1/identity-sessions", "/v1/login-providers"]),
+    // Flags that are not public need a key, as the tests of the gateway show.
+    (Rule::Open, &["/ofrep/*"]),
     // Each command of a connection passes the rule of its route or channel.
     (Rule::Open, &["/connection/*", "/emulation"]),
     (Rule::Own, &["/files/tus*"]),

@@ -226,6 +226,7 @@ fn run(
     let begin = server::launch::Begin { restore: None, waits: &|what| panic!("{what}") };
     let serving = Serving::start(config, &Secret::random(), services, parts, begin);
     let serving = serving.expect("it starts");
+    server.certificates().set(serving.certificates());
     runtime.block_on(async {
         serving.ready().await;
         let operator = serving.operator().text().to_owned();

@@ -2,32 +2,23 @@
 
 use std::error::Error;
 use std::fmt;
-use std::future::Future;
-use std::net::SocketAddr;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use std::vec;
 
 use bytes::Bytes;
-use futures::future::{BoxFuture, FutureExt};
 use http_body_util::{BodyExt, Collected, Full, Limited};
 use hyper::header::{HeaderMap, RETRY_AFTER};
-use hyper::rt::Executor;
 use hyper::{Request, StatusCode};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::dns::Name;
 use hyper_util::client::legacy::connect::{CaptureConnection, HttpConnector, capture_connection};
 use hyper_util::rt::TokioTimer;
+use outbound::{Forbidden, Guard, Resolver, Tasks};
 use rustls::pki_types::CertificateDer;
-use tasks::NodeContext;
 use tokio::time::timeout;
-use tower_service::Service;
 
-use crate::guard::Guard;
 use crate::outcome::NotSent;
-use crate::senders::{Lookup, Ports};
+use crate::senders::Ports;
 use crate::settings::trusting;
 use config::SettingError;
 
@@ -60,21 +51,6 @@ pub(crate) struct Answer {
     pub(crate) body: Bytes,
     connection: CaptureConnection,
 }
-
-/// Resolves names, and leaves out addresses that are not permitted: no connection goes there.
-#[derive(Clone)]
-pub(crate) struct Resolver {
-    lookup: Lookup,
-    guard: Option<Arc<Guard>>,
-}
-
-/// All addresses of a host are private or otherwise special.
-#[derive(Debug)]
-struct Forbidden;
-
-/// Connections are tasks of the node.
-#[derive(Clone)]
-pub(crate) struct Tasks(pub(crate) NodeContext);
 
 impl Http {
     /// A client that trusts these authorities besides the public ones. With a guard, it connects only where that permits.
@@ -173,48 +149,6 @@ fn retry_after(headers: &HeaderMap, now_micros: u64) -> Option<Duration> {
         Some(date.duration_since(now).unwrap_or_default())
     };
     seconds.or_else(until).map(|it| it.min(RETRY_AFTER_MAX))
-}
-
-impl Service<Name> for Resolver {
-    type Response = vec::IntoIter<SocketAddr>;
-    type Error = Box<dyn Error + Send + Sync>;
-    type Future = BoxFuture<'static, Result<Self::Response, Self::Error>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Self::Error>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, name: Name) -> Self::Future {
-        let (found, guard) = ((self.lookup)(name.as_str().to_owned()), self.guard.clone());
-        let resolve = async move {
-            let mut found = found.await?;
-            found.retain(|it| guard.as_ref().is_none_or(|guard| guard.permits(*it)));
-            if found.is_empty() {
-                return Err(Forbidden.into());
-            }
-            // The connector knows the port.
-            let found: Vec<_> = found.into_iter().map(|it| SocketAddr::new(it, 0)).collect();
-            Ok(found.into_iter())
-        };
-        resolve.boxed()
-    }
-}
-
-impl fmt::Display for Forbidden {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the endpoint leads to a private or otherwise special address")
-    }
-}
-
-impl Error for Forbidden {}
-
-impl<F> Executor<F> for Tasks
-where
-    F: Future<Output: Send> + Send + 'static,
-{
-    fn execute(&self, future: F) {
-        self.0.spawn(future);
-    }
 }
 
 impl fmt::Debug for Http {

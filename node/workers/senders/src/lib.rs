@@ -11,7 +11,7 @@
 //! - `fcm`: Firebase Cloud Messaging
 //! - `mail`, `relay`, `smtp`, `login`, `replies`: mail
 //! - `sms`: SMS through a webhook
-//! - [`guard`]: network addresses that users may send requests to
+//! - `endpoint`: URLs that users may send requests to
 //! - `http`: HTTP client
 //! - `holds`: services that get nothing for a while
 //! - `jwt`: JSON Web Tokens; `oauth`: access tokens
@@ -19,8 +19,8 @@
 
 mod apns;
 mod encryption;
+mod endpoint;
 mod fcm;
-pub mod guard;
 mod holds;
 mod http;
 mod jwt;
@@ -44,6 +44,6 @@ pub mod workers;
 pub use message::Message;
 pub use outcome::{NotSent, Sent};
 pub use part::Notifications;
-pub use senders::{Lookup, Ports, Senders};
+pub use senders::{Ports, Senders};
 pub use settings::Settings;
 pub use social::notifications::api::{Address, Urgency};

@@ -1,13 +1,11 @@
 //! All channels behind one function.
 
 use std::fmt;
-use std::io;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use entity::Time;
-use futures::future::{BoxFuture, FutureExt};
+use outbound::{Lookup, system_lookup};
 use prometheus::{IntCounterVec, Opts};
 use social::notifications::api::{Address, Channel};
 use tasks::NodeContext;
@@ -28,9 +26,6 @@ pub(crate) const CHANNELS: [Channel; 5] =
 
 /// How long a service may take to answer.
 const DEADLINE: Duration = Duration::from_secs(20);
-
-/// Finds the addresses of a host.
-pub type Lookup = Arc<dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<IpAddr>>> + Send + Sync>;
 
 /// What the channels take from the world around them. Clones share state.
 #[derive(Clone)]
@@ -64,11 +59,7 @@ struct Channels {
 impl Ports {
     /// Those of this machine.
     pub fn machine(context: NodeContext, clock: impl Fn() -> Time + Send + Sync + 'static) -> Self {
-        let lookup: Lookup = Arc::new(|host| {
-            let lookup = async move { tokio::net::lookup_host((host, 0)).await };
-            lookup.map(|found| Ok(found?.map(|it| it.ip()).collect())).boxed()
-        });
-        Self { context, clock: Arc::new(clock), lookup, deadline: DEADLINE }
+        Self { context, clock: Arc::new(clock), lookup: system_lookup(), deadline: DEADLINE }
     }
 }
 

@@ -20,7 +20,7 @@ use tasks::NodeContext;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 
-use crate::http::Tasks;
+use outbound::Tasks;
 
 /// A service that listens. It ends with its node.
 #[derive(Clone, Debug)]

@@ -12,7 +12,7 @@ use serde_json::json;
 use social::notifications::api::Urgency;
 
 use crate::encryption::{BrowserKeys, TEXT_BYTES_MAX};
-use crate::guard::Guard;
+use crate::endpoint::read_endpoint;
 use crate::holds::Holds;
 use crate::http::{Answer, Http};
 use crate::message::{Message, fit};
@@ -21,6 +21,7 @@ use crate::senders::Ports;
 use crate::settings::Settings;
 use crate::vapid::Vapid;
 use config::SettingError;
+use outbound::Guard;
 
 /// Longest time that push services keep a message: four weeks. Source: the documentation of FCM, which serves Chrome.
 const KEPT_MAX: Duration = Duration::from_hours(4 * 7 * 24);
@@ -50,7 +51,9 @@ impl WebPush {
         ports: &Ports,
         roots: &[CertificateDer<'static>],
     ) -> Result<Self, SettingError> {
-        let guard = Arc::new(Guard::new(&settings.allowed_networks)?);
+        let guard = Guard::new(&settings.allowed_networks);
+        let guard =
+            Arc::new(guard.map_err(|why| crate::settings::refuse("allowed_networks", why))?);
         let http = Http::new(ports, roots, Some(Arc::clone(&guard)))?;
         let (vapid, holds) = (Vapid::new(settings, secret)?, Holds::default());
         Ok(Self { http, guard, vapid, holds, ports: ports.clone() })
@@ -68,7 +71,7 @@ impl WebPush {
         auth: &str,
         message: &Message,
     ) -> Result<Sent, NotSent> {
-        let url = self.guard.url(endpoint)?;
+        let url = read_endpoint(&self.guard, endpoint)?;
         let origin = origin(&url);
         self.holds.check(&origin)?;
         let broken = || NotSent::Gone("the keys of the subscription are broken".to_owned());

@@ -13,8 +13,7 @@ use tokio::process::Command;
 use tokio::time::{sleep, timeout};
 use tokio_tungstenite::client_async;
 
-use super::servers::{Server, set, until, visit};
-use crate::upstreams::Upstream;
+use super::servers::{Server, raw_server, set, until, visit};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upload_may_outlast_the_timeout_and_a_request_without_response_says_what_is_known() {
@@ -69,7 +68,7 @@ async fn grpc_streams_both_ways_with_its_trailers() {
     let Some(python) = tool("ROOST_TEST_GRPC_PYTHON") else { return };
     let rig = rig().await;
     let mut command = Command::new(python);
-    command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/http/clients/grpc_echo.py"));
+    command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/nodes/clients/grpc_echo.py"));
     let mut child =
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
@@ -99,8 +98,8 @@ async fn a_refused_response_is_no_failure_of_its_server_and_a_retried_request_is
         ("", "does not respond", "upstream_unavailable"),
     ];
     for (head, detail, third) in cases {
-        let server = Upstream::start(head).await;
-        set(&rig, json!({ "servers": [{ "url": format!("http://{}", server.address) }], "breaker": { "failures": 2, "open_seconds": 60 } })).await;
+        let server = raw_server(head);
+        set(&rig, json!({ "servers": [{ "url": format!("http://{}", server) }], "breaker": { "failures": 2, "open_seconds": 60 } })).await;
         for _ in 0..2 {
             let answer = visit(&rig, "GET /", "").await;
             assert!(answer.field("detail").contains(detail), "{answer:?}");

@@ -1,16 +1,10 @@
 //! Network addresses that users may send requests to: public ones, and networks that the operator allows.
 //!
-//! Endpoints of Web Push are URLs that users choose. They must not lead into the network of the nodes.
+//! URLs that users or their code choose must not lead into the network of the nodes.
 
 use std::net::IpAddr;
 
 use config::Network;
-use hyper::Uri;
-use hyper::http::uri::Scheme;
-
-use crate::outcome::NotSent;
-use crate::settings::refuse;
-use config::SettingError;
 
 /// Networks with a special purpose. Sources: the IANA registries of special-purpose addresses, and of multicast.
 const SPECIAL: [&str; 19] = [
@@ -57,17 +51,14 @@ impl Guard {
     ///
     /// # Errors
     ///
-    /// When one of them is invalid.
+    /// What was expected, when one of them is invalid.
     ///
     /// # Panics
     ///
     /// Never: the networks above are well-formed.
-    pub fn new(allowed: &str) -> Result<Self, SettingError> {
+    pub fn new(allowed: &str) -> Result<Self, &'static str> {
         let parts = allowed.split(',').map(str::trim).filter(|it| !it.is_empty());
-        let expected = |()| {
-            let why = "expected networks with commas between, such as 127.0.0.0/8,fd00::/8";
-            refuse("allowed_networks", why)
-        };
+        let expected = |()| "expected networks with commas between, such as 127.0.0.0/8,fd00::/8";
         let network = |text: &str| text.parse().expect("it is well-formed");
         Ok(Self {
             allowed: parts.map(str::parse).collect::<Result<_, _>>().map_err(expected)?,
@@ -93,26 +84,9 @@ impl Guard {
         !is_special && (address.is_ipv4() || self.public.contains(address))
     }
 
-    /// Reads a URL that a user has chosen. A name in it is checked when it is resolved, before each connection.
-    ///
-    /// # Errors
-    ///
-    /// [`NotSent::Refused`]
-    pub fn url(&self, text: &str) -> Result<Uri, NotSent> {
-        let refused = |why: &str| NotSent::Refused(format!("the endpoint {why}"));
-        let url: Uri = text.parse().map_err(|_malformed| refused("is no URL"))?;
-        if url.scheme() != Some(&Scheme::HTTPS) {
-            return Err(refused("does not begin with https://"));
-        }
-        let authority = url.authority().ok_or_else(|| refused("has no host"))?;
-        if authority.as_str().contains('@') {
-            return Err(refused("has a user name"));
-        }
-        let host = authority.host().trim_start_matches('[').trim_end_matches(']');
-        if host.parse().is_ok_and(|it| !self.permits(it)) {
-            return Err(refused("has a private or otherwise special address"));
-        }
-        Ok(url)
+    /// Whether the host of a URL may be asked. A name is checked when it is resolved, before each connection.
+    pub fn permits_host(&self, host: &str) -> bool {
+        host.trim_matches(['[', ']']).parse().ok().is_none_or(|it| self.permits(it))
     }
 }
 
@@ -168,37 +142,6 @@ mod tests {
         let permits = |text: &str| guard.permits(text.parse().unwrap());
         assert!(permits("127.0.0.1") && permits("::ffff:127.0.0.1") && permits("fd00:1::1"));
         assert!(!permits("10.0.0.1") && !permits("fd00:2::1"));
-        let error = Guard::new("localhost").unwrap_err().to_string();
-        assert!(
-            error.starts_with("setting_invalid: [notifications] allowed_networks: expected"),
-            "{error}"
-        );
-    }
-
-    #[test]
-    fn endpoints_are_secure_urls_of_public_hosts() {
-        let guard = Guard::new("").unwrap();
-        let cases = [
-            ("https://push.example.com/a?b=c", ""),
-            ("https://8.8.8.8:8443/a", ""),
-            ("http://push.example.com/a", "does not begin with https://"),
-            ("//push.example.com/a", "does not begin with https://"),
-            ("/a", "does not begin with https://"),
-            ("", "is no URL"),
-            ("https://", "is no URL"),
-            ("https://push.example.com/a b", "is no URL"),
-            ("https://push.example.com/a\r\nb: c", "is no URL"),
-            ("https://ann:secret@push.example.com/", "has a user name"),
-            ("https://127.0.0.1/a", "special address"),
-            ("https://[::1]:443/a", "special address"),
-            ("https://[::ffff:10.0.0.1]/a", "special address"),
-        ];
-        for (text, expected) in cases {
-            let why = guard.url(text).err().map(|it| it.to_string()).unwrap_or_default();
-            assert!(
-                why.ends_with(expected) && why.is_empty() == expected.is_empty(),
-                "{text}: {why}"
-            );
-        }
+        assert!(Guard::new("localhost").is_err());
     }
 }

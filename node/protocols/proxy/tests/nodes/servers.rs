@@ -1,6 +1,8 @@
 //! Servers behind the proxy, and requests through it.
 
 use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Write};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU16, AtomicU32};
@@ -38,7 +40,7 @@ impl Server {
             counted.fetch_add(1, Relaxed);
             (
                 StatusCode::from_u16(code.load(Relaxed)).expect("a status"),
-                [("cache-control", "max-age=60")],
+                [("cache-control", "max-age=60"), ("content-type", "application/json")],
                 told.to_string(),
             )
         };
@@ -70,6 +72,22 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.threads.take().expect("it runs").shutdown_background();
     }
+}
+
+/// Starts a server that answers each request with this head, or with nothing, until the test ends.
+pub(super) fn raw_server(head: &'static str) -> SocketAddr {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
+    let address = listener.local_addr().expect("it is bound");
+    let serve = move |mut stream: std::net::TcpStream| {
+        let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+        lines.take_while(|line| !line.is_empty()).for_each(drop);
+        if !head.is_empty() {
+            write!(stream, "{head}\r\n").ok();
+        }
+    };
+    let serving = move || listener.incoming().flatten().for_each(serve);
+    std::thread::Builder::new().spawn(serving).expect("there are threads");
+    address
 }
 
 /// An operator's request about the upstream `shop`, with the rest of its path.
@@ -113,11 +131,22 @@ pub(super) async fn until(rig: &Rig, rest: &str, pointer: &str, expected: Value)
 
 /// A request to `shop.example`, with further lines of its head.
 pub(super) async fn visit(rig: &Rig, line: &str, headers: &str) -> Answer {
-    let text = rig
-        .exchange(format!(
-            "{line} HTTP/1.1\r\nHost: Shop.example.:80\r\nConnection: close\r\n{headers}\r\n"
-        ))
-        .await;
+    send_raw(rig, line, &format!("{headers}\r\n")).await
+}
+
+/// A request to `shop.example` with a body.
+pub(super) async fn send(rig: &Rig, line: &str, kind: &str, body: &str) -> Answer {
+    let length = body.len();
+    let head = format!(
+        "User-Agent: test\r\nAccept: */*\r\nContent-Type: {kind}\r\nContent-Length: {length}"
+    );
+    send_raw(rig, line, &format!("{head}\r\n\r\n{body}")).await
+}
+
+async fn send_raw(rig: &Rig, line: &str, rest: &str) -> Answer {
+    let request =
+        format!("{line} HTTP/1.1\r\nHost: Shop.example.:80\r\nConnection: close\r\n{rest}");
+    let text = rig.exchange(request).await;
     Answer::parse(&text).unwrap_or_else(|| panic!("{line}: {text:?}"))
 }
 

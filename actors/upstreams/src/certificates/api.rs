@@ -1,0 +1,162 @@
+//! Contract of certificates: commands, queries, and limits.
+
+use base::jobs::api::QueueId;
+use entity::{Stream, Time, contract, data};
+
+pub use crate::certificates::refusals::CertificateError;
+use crate::upstreams::api::CatalogId;
+
+contract! {
+    /// The family of the one entity that has all certificates.
+    pub CertificateCatalogs(CatalogId) "certificates.catalog" {
+        commands {
+            1: OrderCertificate -> CertificateView | CertificateError,
+            #[frees_space]
+            2: DeleteCertificate -> (),
+            #[frees_space]
+            3: ReportOrder -> () | CertificateError,
+            #[frees_space]
+            4: RenewCertificate -> (),
+            5: KeepAcmeAccount -> AcmeAccount,
+        }
+        queries {
+            1: ListCertificates -> CertificateList,
+            2: ReadCertificateKeys -> CertificateKeys,
+        }
+    }
+}
+
+/// Most hosts. All their keys fit into one answer.
+pub const CERTIFICATES_MAX: usize = 100;
+
+/// Largest chain with its key, in bytes. Those of Let's Encrypt have about 2,500.
+pub const CHAIN_BYTES_MAX: usize = 8_000;
+
+/// The queue of orders. The payload of a job is the host, as JSON.
+pub fn orders_queue() -> QueueId {
+    QueueId::system("certificates.order")
+}
+
+/// Tells nodes to read the keys again.
+#[derive(Debug)]
+pub enum CertificateChanges {}
+
+impl Stream for CertificateChanges {
+    const NAME: &'static str = "changes";
+    const TAG: u8 = 2;
+    const ITEMS_MAX: u64 = 16;
+    type Item = ();
+}
+
+/// Orders a certificate for a host, and renews it from then on. A repeat changes nothing, but tries a failed order again.
+#[data]
+pub struct OrderCertificate {
+    /// The host in lower case, at most 253 characters.
+    pub host: String,
+}
+
+/// Deletes a certificate, without revoking it. A repeat changes nothing.
+#[data]
+pub struct DeleteCertificate {
+    /// The host, at most 253 characters.
+    pub host: String,
+}
+
+/// Begins an order if one is due. The catalog sends this to itself.
+#[data]
+pub struct RenewCertificate {
+    /// The host, at most 253 characters.
+    pub host: String,
+}
+
+/// Says how far an order is. Changes nothing if the host has none under way.
+#[data]
+pub struct ReportOrder {
+    /// The host, at most 253 characters.
+    pub host: String,
+    /// How far.
+    pub progress: OrderProgress,
+}
+
+/// How far an order is.
+#[data]
+pub enum OrderProgress {
+    /// Nodes are to answer the challenge with this certificate (RFC 8737).
+    Challenged(CertifiedChain),
+    /// The authority has issued this one.
+    Issued(CertifiedChain),
+    /// It has failed for this reason, of which at most 500 characters are kept.
+    Failed(String),
+}
+
+/// Certificates with their private key.
+#[data(secret)]
+pub struct CertifiedChain {
+    /// Each in DER, that of the host first; with the key at most [`CHAIN_BYTES_MAX`].
+    pub chain: Vec<Vec<u8>>,
+    /// PKCS #8, with the chain at most [`CHAIN_BYTES_MAX`].
+    pub key: Vec<u8>,
+    /// When the first one expires.
+    pub expires_at: Time,
+}
+
+/// The account of the cluster at an authority.
+#[data(secret)]
+pub struct AcmeAccount {
+    /// The URL of the directory, at most as long as the setting.
+    pub directory: String,
+    /// Its URL and key as JSON, at most a few hundred bytes; empty if there is no account.
+    pub credentials: String,
+}
+
+/// Stores an account unless there is one for its directory, and yields the one that counts.
+#[data]
+pub struct KeepAcmeAccount(pub AcmeAccount);
+
+/// Asks for the hosts with certificates.
+#[data]
+pub struct ListCertificates {}
+
+/// Certificates.
+#[data]
+pub struct CertificateList {
+    /// At most [`CERTIFICATES_MAX`], by host.
+    pub certificates: Vec<CertificateView>,
+}
+
+/// How the certificate of a host stands.
+#[data]
+pub struct CertificateView {
+    /// The host, at most 253 characters.
+    pub host: String,
+    /// When its certificate expires; none before the first one.
+    pub expires_at: Option<Time>,
+    /// When the next order begins; none while one is under way.
+    pub renews_at: Option<Time>,
+    /// Why the last order has failed, at most 500 characters.
+    pub error: Option<String>,
+}
+
+/// Asks for what nodes need in handshakes. Never leaves the cluster.
+#[data]
+pub struct ReadCertificateKeys {}
+
+/// The keys of all hosts.
+#[data]
+pub struct CertificateKeys {
+    /// At most [`CERTIFICATES_MAX`].
+    pub hosts: Vec<HostKeys>,
+}
+
+/// All that is known of a host.
+#[data]
+pub struct HostKeys {
+    /// How it stands.
+    pub view: CertificateView,
+    /// Its certificate.
+    pub issued: Option<CertifiedChain>,
+    /// The answer to a challenge.
+    pub challenge: Option<CertifiedChain>,
+    /// Orders that have failed in a row.
+    pub failures: u32,
+}

@@ -1,0 +1,168 @@
+//! Catalog entity: the certificate of each host, and when it is ordered. A host has at most one order under way.
+
+use std::time::Duration;
+
+use base::jobs::api::{JobId, NewJob};
+use entity::registry::{Items, Rows};
+use entity::{Answer, Context, Entity, Handle, Never, Table, data};
+
+use crate::certificates::api::{
+    AcmeAccount, CERTIFICATES_MAX, CHAIN_BYTES_MAX, CertificateCatalogs, CertificateChanges,
+    CertificateError, CertificateKeys, CertificateList, CertificateView, DeleteCertificate,
+    HostKeys, KeepAcmeAccount, ListCertificates, OrderCertificate, OrderProgress,
+    ReadCertificateKeys, RenewCertificate, ReportOrder, orders_queue,
+};
+use crate::syntax::is_host;
+
+type Cx<'a> = Context<'a, CertificateCatalog>;
+
+/// Pause after the first failure, and the least before a renewal. Let's Encrypt allows five failures in an hour.
+const RETRY_MIN: Duration = Duration::from_mins(5);
+
+/// How often the pause doubles: up to about five hours.
+const DOUBLINGS_MAX: u32 = 6;
+
+/// Longest reason of a failure, in characters.
+const ERROR_CHARS_MAX: usize = 500;
+
+/// The account; the certificates are in a table.
+#[data]
+#[derive(Default)]
+pub(super) struct CertificateCatalog {
+    account: Option<AcmeAccount>,
+}
+
+impl Entity for CertificateCatalog {
+    type Kind = CertificateCatalogs;
+    type Tables = (Rows<Hosts>, Items<CertificateChanges>);
+}
+
+/// The certificates by host.
+pub(super) enum Hosts {}
+
+impl Table for Hosts {
+    const NAME: &'static str = "hosts";
+    const TAG: u8 = 1;
+    type Key = String;
+    type Row = HostKeys;
+}
+
+impl Handle<OrderCertificate> for CertificateCatalog {
+    fn handle(
+        &mut self,
+        OrderCertificate { host }: OrderCertificate,
+        cx: &mut Cx<'_>,
+    ) -> Result<CertificateView, CertificateError> {
+        let is_address = host.rsplit('.').next().is_some_and(|it| it.parse::<u8>().is_ok());
+        if !is_host(&host) || is_address || host.contains(['[', '_']) {
+            return Err(CertificateError::Host);
+        }
+        let row = match find(&host, cx) {
+            Some(row) if row.failures == 0 || row.view.renews_at.is_none() => return Ok(row.view),
+            Some(row) => row,
+            None if all(cx).len() == CERTIFICATES_MAX => return Err(CertificateError::Full),
+            None => {
+                let view = CertificateView { host, expires_at: None, renews_at: None, error: None };
+                HostKeys { view, issued: None, challenge: None, failures: 0 }
+            }
+        };
+        Ok(order(row, cx))
+    }
+}
+
+impl Handle<RenewCertificate> for CertificateCatalog {
+    fn handle(&mut self, it: RenewCertificate, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let is_due = |it: &HostKeys| it.view.renews_at.is_some_and(|at| at <= cx.now());
+        if let Some(row) = find(&it.host, cx).filter(is_due) {
+            order(row, cx);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<ReportOrder> for CertificateCatalog {
+    fn handle(&mut self, it: ReportOrder, cx: &mut Cx<'_>) -> Result<(), CertificateError> {
+        let ReportOrder { host, progress } = it;
+        if let OrderProgress::Challenged(it) | OrderProgress::Issued(it) = &progress
+            && it.chain.iter().map(Vec::len).sum::<usize>() + it.key.len() > CHAIN_BYTES_MAX
+        {
+            return Err(CertificateError::Size);
+        }
+        let Some(mut row) = find(&host, cx).filter(|it| it.view.renews_at.is_none()) else {
+            return Ok(());
+        };
+
+        row.challenge = None;
+        match progress {
+            OrderProgress::Challenged(challenge) => row.challenge = Some(challenge),
+            OrderProgress::Issued(issued) => {
+                let pause = issued.expires_at.since(cx.now()) / 3 * 2;
+                row.view.renews_at = Some(cx.now() + pause.max(RETRY_MIN));
+                (row.view.expires_at, row.view.error) = (Some(issued.expires_at), None);
+                (row.issued, row.failures) = (Some(issued), 0);
+            }
+            OrderProgress::Failed(why) => {
+                let pause = RETRY_MIN * (1 << row.failures.min(DOUBLINGS_MAX));
+                row.view.renews_at = Some(cx.now() + pause);
+                row.view.error = Some(why.chars().take(ERROR_CHARS_MAX).collect());
+                row.failures += 1;
+            }
+        }
+        cx.put::<Hosts>(&host, &row);
+
+        cx.append::<CertificateChanges>(&());
+        if let Some(at) = row.view.renews_at {
+            cx.wake_at(at, &RenewCertificate { host });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<DeleteCertificate> for CertificateCatalog {
+    fn handle(&mut self, it: DeleteCertificate, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if find(&it.host, cx).is_some() {
+            cx.remove::<Hosts>(&it.host);
+            cx.append::<CertificateChanges>(&());
+        }
+        Ok(())
+    }
+}
+
+impl Handle<KeepAcmeAccount> for CertificateCatalog {
+    fn handle(&mut self, it: KeepAcmeAccount, _: &mut Cx<'_>) -> Result<AcmeAccount, Never> {
+        let known = self.account.clone().filter(|known| known.directory == it.0.directory);
+        if known.is_none() && !it.0.credentials.is_empty() {
+            self.account = Some(it.0.clone());
+        }
+        Ok(known.unwrap_or(it.0))
+    }
+}
+
+impl Answer<ListCertificates> for CertificateCatalog {
+    fn answer(&self, _: ListCertificates, cx: &Cx<'_>) -> Result<CertificateList, Never> {
+        Ok(CertificateList { certificates: all(cx).into_iter().map(|it| it.view).collect() })
+    }
+}
+
+impl Answer<ReadCertificateKeys> for CertificateCatalog {
+    fn answer(&self, _: ReadCertificateKeys, cx: &Cx<'_>) -> Result<CertificateKeys, Never> {
+        Ok(CertificateKeys { hosts: all(cx) })
+    }
+}
+
+fn order(mut row: HostKeys, cx: &mut Cx<'_>) -> CertificateView {
+    let host = &row.view.host;
+    row.view.renews_at = None;
+    cx.put::<Hosts>(host, &row);
+    NewJob { group: Some("orders".to_owned()), ..NewJob::new(JobId(cx.id()), host) }
+        .enqueue(cx, &orders_queue());
+    row.view
+}
+
+fn find(host: &String, cx: &Cx<'_>) -> Option<HostKeys> {
+    is_host(host).then(|| cx.get::<Hosts>(host)).flatten()
+}
+
+fn all(cx: &Cx<'_>) -> Vec<HostKeys> {
+    cx.scan_all::<Hosts>(CERTIFICATES_MAX).into_iter().map(|it| it.1).collect()
+}

@@ -1,0 +1,123 @@
+//! Contract of feature flags: commands, queries, and limits.
+
+use entity::{contract, data};
+
+pub use crate::flags::access::visible_flags;
+pub use crate::flags::evaluation::{Evaluation, EvaluationContext, Reason};
+pub use crate::flags::refusals::FlagError;
+use crate::json::AnyJson;
+use crate::syntax::number;
+use crate::upstreams::api::CatalogId;
+
+contract! {
+    /// The family of the one entity that has all flags.
+    pub FlagCatalogs(CatalogId) "flags.catalog" {
+        commands {
+            #[frees_space]
+            1: SetFlag -> SetFlag | FlagError,
+            #[frees_space]
+            2: DeleteFlag -> (),
+        }
+        queries {
+            1: ListFlags -> FlagList,
+            2: ReadFlag -> SetFlag | FlagError,
+        }
+    }
+}
+
+/// Most flags.
+pub const FLAGS_MAX: usize = 1_000;
+
+/// Largest flag as it is stored, in bytes.
+pub const FLAG_BYTES_MAX: usize = 50_000;
+
+/// Most bytes of all flags together: they fit into one answer.
+pub const FLAGS_BYTES_MAX: usize = 900_000;
+
+/// The scope of an API key that may evaluate all flags.
+pub const FLAGS_SCOPE: &str = "flags";
+
+/// Creates or replaces a flag: it holds on all nodes within a second.
+#[data]
+pub struct SetFlag {
+    /// Its key: at most 100 letters, digits, `_`, `-` and `.`.
+    pub key: String,
+    /// The values that it can have, all of one JSON type; at most as many as fit. `on` and `off` when not given.
+    #[serde(default = "on_and_off")]
+    pub variants: Vec<FlagVariant>,
+    /// The variant where no rule fits, at most 63 characters.
+    pub default_variant: String,
+    /// The first one that fits counts; at most as many as fit.
+    #[serde(default)]
+    pub rules: Vec<FlagRule>,
+    /// Whether it has its default variant whatever the rules say.
+    #[serde(default)]
+    pub is_disabled: bool,
+    /// Whether clients without an API key may evaluate it, such as browsers.
+    #[serde(default)]
+    pub is_public: bool,
+}
+
+/// A value of a flag.
+#[data]
+pub struct FlagVariant {
+    /// Its name: at most 63 characters of a-z, 0-9, `_` and `-`.
+    pub name: String,
+    /// A boolean, a string, a number or an object.
+    pub value: AnyJson,
+}
+
+/// Gives a variant to some of the contexts.
+#[data]
+pub struct FlagRule {
+    /// Which variant, at most 63 characters.
+    pub variant: String,
+    /// Conditions that all have to hold; at most as many as fit.
+    #[serde(default)]
+    pub when: Vec<FlagCondition>,
+    /// The share of the targeting keys that it fits, 0 to 100: all when not given. A key stays in while it grows.
+    #[serde(default = "number::<100>")]
+    pub percent: u32,
+}
+
+/// An attribute of the context has one of some values.
+#[data]
+pub struct FlagCondition {
+    /// Its name, such as `targetingKey`; at most as long as fits.
+    pub attribute: String,
+    /// The values; at most as many as fit. Of an attribute that is a list, any item counts.
+    pub one_of: Vec<AnyJson>,
+}
+
+/// Deletes a flag. A repeat changes nothing.
+#[data]
+pub struct DeleteFlag {
+    /// Its key, at most 100 characters.
+    pub key: String,
+}
+
+/// Asks for all flags.
+#[data]
+pub struct ListFlags {}
+
+/// Flags.
+#[data]
+pub struct FlagList {
+    /// At most [`FLAGS_MAX`], by key.
+    pub flags: Vec<SetFlag>,
+}
+
+/// Asks for a flag.
+#[data]
+pub struct ReadFlag {
+    /// Its key, at most 100 characters.
+    pub key: String,
+}
+
+pub(super) fn on_and_off() -> Vec<FlagVariant> {
+    let variant = |(name, value): (&str, bool)| FlagVariant {
+        name: name.to_owned(),
+        value: AnyJson::of(&value),
+    };
+    [("on", true), ("off", false)].map(variant).into()
+}

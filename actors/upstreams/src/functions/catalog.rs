@@ -1,0 +1,268 @@
+//! Catalog entity: functions with their versions, secrets and source code.
+
+use std::time::Duration;
+
+use entity::registry::Rows;
+use entity::{Answer, Context, Entity, Handle, Id, Never, Table, data};
+
+use crate::functions::api::{
+    ActivateFunction, AddFunctionVersion, DeleteFunction, DeleteFunctionSecret, ExpireUpload,
+    FUNCTIONS_MAX, FunctionCatalogs, FunctionError, FunctionList, FunctionVersion,
+    FunctionVersions, FunctionView, ListFunctionVersions, ListFunctions, LoadFunction,
+    LoadedFunction, ReadSourceChunk, SETTINGS_BYTES_MAX, SOURCE_CHUNK_BYTES_MAX, SetFunctionSecret,
+    StoreSourceChunk, Subscribed, VERSIONS_MAX,
+};
+use crate::functions::definition::{IDENTIFIER, NAMES_MAX, is_identifier};
+use crate::syntax::{is_name, need};
+
+type Cx<'a> = Context<'a, FunctionCatalog>;
+
+/// How long an upload waits for its version.
+const UPLOAD_TTL: Duration = Duration::from_mins(10);
+
+/// Most chunks of an upload: those of the longest source code, cut between characters.
+const CHUNKS_MAX: u32 = 51;
+
+/// All functions; they are in tables.
+#[data]
+#[derive(Default)]
+pub(super) struct FunctionCatalog {}
+
+impl Entity for FunctionCatalog {
+    type Kind = FunctionCatalogs;
+    type Tables = (Rows<Functions>, Rows<Versions>, Rows<Chunks>, Rows<Uploads>);
+}
+
+/// The functions by name.
+pub(super) enum Functions {}
+
+impl Table for Functions {
+    const NAME: &'static str = "functions";
+    const TAG: u8 = 1;
+    type Key = String;
+    type Row = StoredFunction;
+}
+
+#[data(secret)]
+pub(super) struct StoredFunction {
+    active: u32,
+    /// Those that are kept, oldest first.
+    versions: Vec<u32>,
+    secrets: Vec<(String, String)>,
+    events: Vec<Subscribed>,
+}
+
+/// The versions by function and number.
+pub(super) enum Versions {}
+
+impl Table for Versions {
+    const NAME: &'static str = "versions";
+    const TAG: u8 = 2;
+    type Key = (String, u32);
+    type Row = FunctionVersion;
+}
+
+/// Source code by upload and index.
+pub(super) enum Chunks {}
+
+impl Table for Chunks {
+    const NAME: &'static str = "chunks";
+    const TAG: u8 = 3;
+    type Key = (Id, u32);
+    type Row = String;
+}
+
+/// How many chunks the uploads without a version have.
+pub(super) enum Uploads {}
+
+impl Table for Uploads {
+    const NAME: &'static str = "uploads";
+    const TAG: u8 = 4;
+    type Key = Id;
+    type Row = u32;
+}
+
+impl Handle<StoreSourceChunk> for FunctionCatalog {
+    fn handle(&mut self, it: StoreSourceChunk, cx: &mut Cx<'_>) -> Result<(), FunctionError> {
+        let StoreSourceChunk { upload, index, text } = it;
+        need(text.len() <= SOURCE_CHUNK_BYTES_MAX && index < CHUNKS_MAX, "source", "fewer bytes")?;
+        let is_next = cx.get::<Uploads>(&upload).unwrap_or(0) == index;
+        if !is_next || cx.get::<Chunks>(&(upload, index)).is_some() {
+            return Err(FunctionError::Incomplete);
+        }
+
+        cx.put::<Chunks>(&(upload, index), &text);
+        cx.put::<Uploads>(&upload, &(index + 1));
+        if index == 0 {
+            cx.wake_at(cx.now() + UPLOAD_TTL, &ExpireUpload(upload));
+        }
+        Ok(())
+    }
+}
+
+impl Handle<ExpireUpload> for FunctionCatalog {
+    fn handle(&mut self, ExpireUpload(upload): ExpireUpload, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if let Some(chunks) = cx.get::<Uploads>(&upload) {
+            cx.remove::<Uploads>(&upload);
+            (0..chunks).for_each(|index| cx.remove::<Chunks>(&(upload, index)));
+        }
+        Ok(())
+    }
+}
+
+impl Handle<AddFunctionVersion> for FunctionCatalog {
+    fn handle(
+        &mut self,
+        add: AddFunctionVersion,
+        cx: &mut Cx<'_>,
+    ) -> Result<FunctionView, FunctionError> {
+        let AddFunctionVersion { name, upload, chunks, settings, is_staged } = add;
+        settings.check(&name)?;
+        if cx.get::<Uploads>(&upload) != Some(chunks) {
+            return Err(FunctionError::Incomplete);
+        }
+        let mut function = match find(&name, cx) {
+            Ok(function) => function,
+            Err(_) if cx.scan_all::<Functions>(FUNCTIONS_MAX).len() == FUNCTIONS_MAX => {
+                return Err(FunctionError::Full);
+            }
+            Err(_) => {
+                StoredFunction { active: 1, versions: vec![], secrets: vec![], events: vec![] }
+            }
+        };
+
+        let version = function.versions.last().map_or(1, |it| it + 1);
+        let row = FunctionVersion { version, created_at: cx.now(), upload, chunks, settings };
+        cx.remove::<Uploads>(&upload);
+        cx.put::<Versions>(&(name.clone(), version), &row);
+        function.versions.push(version);
+        let active = if is_staged { function.active } else { version };
+        if function.versions.len() > VERSIONS_MAX {
+            let oldest = usize::from(function.versions[0] == active);
+            remove_version(&name, function.versions.remove(oldest), cx);
+        }
+        cx.put::<Functions>(&name, &function);
+        self.handle(ActivateFunction { name, version: active }, cx)
+    }
+}
+
+impl Handle<ActivateFunction> for FunctionCatalog {
+    fn handle(
+        &mut self,
+        ActivateFunction { name, version }: ActivateFunction,
+        cx: &mut Cx<'_>,
+    ) -> Result<FunctionView, FunctionError> {
+        let function = find(&name, cx)?;
+        let mut names = find_version(&name, version, cx)?.settings.events;
+        names.sort();
+        names.dedup();
+
+        let subscribe = |name| {
+            let before = function.events.iter().find(|it| it.name == name);
+            Subscribed { since: before.map_or(cx.now(), |it| it.since), name }
+        };
+        let events = names.into_iter().map(subscribe).collect();
+        let function = StoredFunction { active: version, events, ..function };
+        cx.put::<Functions>(&name, &function);
+        Ok(function.view(name))
+    }
+}
+
+impl Handle<DeleteFunction> for FunctionCatalog {
+    fn handle(&mut self, it: DeleteFunction, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if let Ok(function) = find(&it.name, cx) {
+            for version in function.versions {
+                remove_version(&it.name, version, cx);
+            }
+            cx.remove::<Functions>(&it.name);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<SetFunctionSecret> for FunctionCatalog {
+    fn handle(&mut self, it: SetFunctionSecret, cx: &mut Cx<'_>) -> Result<(), FunctionError> {
+        let mut function = find(&it.name, cx)?;
+        need(is_identifier(&it.secret), "secret", IDENTIFIER)?;
+        function.secrets.retain(|other| other.0 != it.secret);
+        function.secrets.push((it.secret, it.value));
+        function.secrets.sort();
+        let bytes: usize = function.secrets.iter().map(|it| it.1.len()).sum();
+        need(
+            bytes <= SETTINGS_BYTES_MAX && function.secrets.len() <= NAMES_MAX,
+            "value",
+            &format!(
+                "room: a function has {NAMES_MAX} secrets of {SETTINGS_BYTES_MAX} bytes in all"
+            ),
+        )?;
+        cx.put::<Functions>(&it.name, &function);
+        Ok(())
+    }
+}
+
+impl Handle<DeleteFunctionSecret> for FunctionCatalog {
+    fn handle(&mut self, it: DeleteFunctionSecret, cx: &mut Cx<'_>) -> Result<(), FunctionError> {
+        let mut function = find(&it.name, cx)?;
+        function.secrets.retain(|other| other.0 != it.secret);
+        cx.put::<Functions>(&it.name, &function);
+        Ok(())
+    }
+}
+
+impl Answer<ListFunctions> for FunctionCatalog {
+    fn answer(&self, _: ListFunctions, cx: &Cx<'_>) -> Result<FunctionList, Never> {
+        let all = cx.scan_all::<Functions>(FUNCTIONS_MAX).into_iter();
+        Ok(FunctionList { functions: all.map(|(name, it)| it.view(name)).collect() })
+    }
+}
+
+impl Answer<ListFunctionVersions> for FunctionCatalog {
+    fn answer(
+        &self,
+        ListFunctionVersions { name }: ListFunctionVersions,
+        cx: &Cx<'_>,
+    ) -> Result<FunctionVersions, FunctionError> {
+        let versions = find(&name, cx)?.versions.into_iter().map(|it| find_version(&name, it, cx));
+        Ok(FunctionVersions { versions: versions.collect::<Result<_, _>>()? })
+    }
+}
+
+impl Answer<LoadFunction> for FunctionCatalog {
+    fn answer(&self, it: LoadFunction, cx: &Cx<'_>) -> Result<LoadedFunction, FunctionError> {
+        let StoredFunction { active, secrets, .. } = find(&it.name, cx)?;
+        let version = find_version(&it.name, it.version.unwrap_or(active), cx)?;
+        Ok(LoadedFunction { version, secrets })
+    }
+}
+
+impl Answer<ReadSourceChunk> for FunctionCatalog {
+    fn answer(&self, it: ReadSourceChunk, cx: &Cx<'_>) -> Result<String, FunctionError> {
+        cx.get::<Chunks>(&(it.upload, it.index)).ok_or(FunctionError::Unknown)
+    }
+}
+
+impl StoredFunction {
+    fn view(self, name: String) -> FunctionView {
+        FunctionView {
+            name,
+            active_version: self.active,
+            last_version: self.versions.last().copied().unwrap_or(self.active),
+            secrets: self.secrets.into_iter().map(|it| it.0).collect(),
+            events: self.events,
+        }
+    }
+}
+
+fn find(name: &String, cx: &Cx<'_>) -> Result<StoredFunction, FunctionError> {
+    is_name(name).then(|| cx.get::<Functions>(name)).flatten().ok_or(FunctionError::Unknown)
+}
+
+fn find_version(name: &str, version: u32, cx: &Cx<'_>) -> Result<FunctionVersion, FunctionError> {
+    cx.get::<Versions>(&(name.to_owned(), version)).ok_or(FunctionError::Unknown)
+}
+
+fn remove_version(name: &str, version: u32, cx: &mut Cx<'_>) {
+    let row = find_version(name, version, cx).expect("its function names it");
+    (0..row.chunks).for_each(|index| cx.remove::<Chunks>(&(row.upload, index)));
+    cx.remove::<Versions>(&(name.to_owned(), version));
+}

@@ -1,0 +1,141 @@
+//! Contract of identities: commands, queries, and limits.
+
+use std::time::Duration;
+
+use base::accounts::api::{Digest, UserId};
+use entity::{Id, Time, contract, data};
+
+pub use crate::identities::operations::issue_ticket;
+pub use crate::identities::refusals::IdentityError;
+
+contract! {
+    /// The family of identities, one for each subject of an issuer.
+    pub Identities(IdentityId) "identities.identity" {
+        commands {
+            1: IssueTicket -> (),
+            2: UseTicket -> Ticket | IdentityError,
+            #[frees_space]
+            3: ExpireTicket -> (),
+            #[frees_space]
+            4: ReleaseIdentity -> (),
+        }
+        queries {
+            1: ReadTicket -> Ticket | IdentityError,
+        }
+    }
+
+    /// The family of the lists of identities, one for each account. An identity logs in only while it is listed.
+    pub IdentityOwners(IdentityOwnerId) "identities.owner" {
+        commands {
+            1: AddIdentity -> () | IdentityError,
+            #[frees_space]
+            2: UnlinkIdentity -> (),
+            #[frees_space]
+            3: UnlinkAllIdentities -> (),
+        }
+        queries {
+            1: ListIdentities -> IdentityList,
+        }
+    }
+}
+
+/// Names an identity: 128 bits of the digest of its issuer and subject.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct IdentityId(pub Id);
+
+/// Names the identities of an account.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct IdentityOwnerId(pub UserId);
+
+entity::key! { IdentityId(Id) IdentityOwnerId(UserId) }
+
+/// The cookie with the ticket of a browser that has returned from a provider.
+pub const TICKET_COOKIE: &str = "roost_identity";
+
+/// How long a ticket is valid: time to register.
+pub const TICKET_TTL: Duration = Duration::from_mins(10);
+
+/// Most identities of an account.
+pub const IDENTITIES_MAX: usize = 10;
+
+/// An identity as its user sees it.
+#[data]
+pub struct LinkedIdentity {
+    /// Names it.
+    pub identity: IdentityId,
+    /// The name of its provider in the settings, at most 63 characters.
+    pub provider: String,
+    /// The mail address or user name there, at most 100 characters.
+    pub label: String,
+}
+
+/// Notes that a browser has proved the identity. An earlier ticket is void.
+#[data]
+pub struct IssueTicket {
+    /// The digest of the secret of the browser.
+    pub digest: Digest,
+    /// What the provider has said.
+    pub shown: LinkedIdentity,
+}
+
+/// Asks for what a ticket proves.
+#[data]
+pub struct ReadTicket(pub Digest);
+
+/// A valid ticket.
+#[data]
+pub struct Ticket {
+    /// What it was issued with.
+    pub issued: IssueTicket,
+    /// Until when it is valid.
+    pub expires_at: Time,
+    /// The account that has linked the identity last.
+    pub user: Option<UserId>,
+}
+
+/// Voids a ticket, and notes the account that it was used for.
+#[data]
+pub struct UseTicket {
+    /// The digest of the secret of the browser.
+    pub digest: Digest,
+    /// The account.
+    pub user: UserId,
+}
+
+/// Forgets a ticket that has expired. The identity sends this to itself.
+#[data]
+pub struct ExpireTicket {}
+
+/// Forgets the account of an identity, if it is this one.
+#[data]
+pub struct ReleaseIdentity(pub UserId);
+
+/// Lists an identity. A repeat changes nothing.
+#[data]
+pub struct AddIdentity(pub LinkedIdentity);
+
+/// Unlinks an identity: it no longer logs in. Sessions stay. A repeat changes nothing.
+#[data]
+pub struct UnlinkIdentity {
+    /// Which one.
+    pub identity: IdentityId,
+}
+
+/// Unlinks all identities of an account.
+#[data]
+pub struct UnlinkAllIdentities {}
+
+/// Asks for the identities that log in to the caller's account.
+#[data]
+pub struct ListIdentities {}
+
+/// The identities of an account.
+#[data]
+#[derive(Default)]
+pub struct IdentityList {
+    /// At most [`IDENTITIES_MAX`], oldest first.
+    pub identities: Vec<LinkedIdentity>,
+}

@@ -1,0 +1,64 @@
+//! Identity entity: leads from a subject of an issuer to its account, and holds its one ticket.
+
+use base::accounts::api::UserId;
+use entity::{Answer, Context, Entity, Handle, Never, Time, data};
+
+use crate::identities::api::{
+    ExpireTicket, Identities, IdentityError, IssueTicket, ReadTicket, ReleaseIdentity, TICKET_TTL,
+    Ticket, UseTicket,
+};
+
+type Cx<'a> = Context<'a, Identity>;
+
+/// An identity.
+#[data]
+#[derive(Default)]
+pub(super) struct Identity {
+    user: Option<UserId>,
+    /// With its expiry.
+    ticket: Option<(IssueTicket, Time)>,
+}
+
+impl Entity for Identity {
+    type Kind = Identities;
+    type Tables = ();
+}
+
+impl Handle<IssueTicket> for Identity {
+    fn handle(&mut self, issue: IssueTicket, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let expires_at = cx.now() + TICKET_TTL;
+        self.ticket = Some((issue, expires_at));
+        cx.wake_at(expires_at, &ExpireTicket {});
+        Ok(())
+    }
+}
+
+impl Handle<UseTicket> for Identity {
+    fn handle(&mut self, it: UseTicket, cx: &mut Cx<'_>) -> Result<Ticket, IdentityError> {
+        let ticket = self.answer(ReadTicket(it.digest), cx)?;
+        *self = Self { user: Some(it.user), ticket: None };
+        Ok(ticket)
+    }
+}
+
+impl Handle<ExpireTicket> for Identity {
+    fn handle(&mut self, _: ExpireTicket, cx: &mut Cx<'_>) -> Result<(), Never> {
+        self.ticket.take_if(|it| it.1 <= cx.now());
+        Ok(())
+    }
+}
+
+impl Handle<ReleaseIdentity> for Identity {
+    fn handle(&mut self, release: ReleaseIdentity, _: &mut Cx<'_>) -> Result<(), Never> {
+        self.user.take_if(|it| *it == release.0);
+        Ok(())
+    }
+}
+
+impl Answer<ReadTicket> for Identity {
+    fn answer(&self, read: ReadTicket, cx: &Cx<'_>) -> Result<Ticket, IdentityError> {
+        let ticket = self.ticket.clone().filter(|it| it.0.digest.is(&read.0) && cx.now() < it.1);
+        let (issued, expires_at) = ticket.ok_or(IdentityError::Ticket)?;
+        Ok(Ticket { issued, expires_at, user: self.user })
+    }
+}

@@ -1,0 +1,18 @@
+//! Identities: accounts at OpenID Connect providers, by which users log in.
+//!
+//! - [`api`]: contract, with all `refusals`
+//! - `identity`: entity of one identity, with its ticket; `owner`: entity with the identities of an account
+//! - `operations`: log-in and linking
+//! - [`service`]: service definition
+//! - `workload`: simulation workload
+
+pub mod api;
+mod identity;
+mod operations;
+mod owner;
+mod refusals;
+mod service;
+#[cfg(feature = "simulated")]
+pub mod workload;
+
+pub use service::service;

@@ -1,0 +1,122 @@
+//! Operations with a ticket: its issue, log-in, and linking.
+
+use base::accounts::api::{
+    Admission, AdmissionError, AdmitSession, Digest, EndSession, FactorCode, FactorCodeError,
+    LABEL_CHARS_MAX, LoggedIn, Password, PasswordWrongError, Profile, ProfileError, Proof, Secret,
+    StartSession, StartSessionError, Token, UserId,
+};
+use entity::digest::{hex, sha256};
+use entity::{Id, Operating, Operation, ProblemClass, Refusal, Stop, data};
+
+use crate::identities::api::{
+    AddIdentity, IdentityError, IdentityId, IdentityOwnerId, IssueTicket, LinkedIdentity,
+    ListIdentities, ReadTicket, TICKET_COOKIE, Ticket, UseTicket,
+};
+
+/// Starts a session for a browser that has returned from a provider with a linked identity.
+#[data(secret)]
+pub(super) struct LogInByIdentity {
+    /// The cookies of the browser, at most as long as a header.
+    cookie: Option<String>,
+    /// What the list of sessions calls the new one, at most 100 characters. Empty when not given.
+    label: Option<String>,
+    /// For an account with a second factor: the code that the authenticator app shows, or a recovery code.
+    code: Option<FactorCode>,
+}
+
+/// Links the identity with which the browser has returned from a provider to the caller's account.
+#[data(secret)]
+pub(super) struct LinkIdentity {
+    /// The cookies of the browser, at most as long as a header.
+    cookie: Option<String>,
+    /// The password of the account.
+    password: Password,
+}
+
+/// Issues a ticket for a subject that a provider has vouched for, and yields the value of its cookie.
+///
+/// # Errors
+///
+/// The identity does not answer.
+pub fn issue_ticket(
+    provider: &str,
+    [issuer, subject]: [&str; 2],
+    label: &str,
+    cx: &mut Operating<'_>,
+) -> Result<String, Stop> {
+    let name = sha256(format!("{issuer} {subject}").as_bytes());
+    let identity = IdentityId(Id(u128::from_be_bytes(name.as_chunks().0[0])));
+    let label = label.chars().filter(|it| !it.is_control()).take(LABEL_CHARS_MAX).collect();
+    let shown = LinkedIdentity { identity, provider: provider.to_owned(), label };
+    let secret = hex(&cx.secret()?);
+    cx.call(&identity, &IssueTicket { digest: Digest(sha256(secret.as_bytes())), shown })??;
+    Ok(format!("{}.{secret}", identity.0))
+}
+
+impl Operation for LogInByIdentity {
+    type Reply = LoggedIn;
+
+    fn problems() -> Vec<ProblemClass> {
+        let of_admission = [AdmissionError::PROBLEMS, FactorCodeError::PROBLEMS].concat();
+        let of_account = [StartSessionError::PROBLEMS, ProfileError::PROBLEMS].concat();
+        [IdentityError::PROBLEMS, &of_admission, &of_account].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<LoggedIn, Stop> {
+        let secret = Secret(cx.secret()?);
+        let ticket = read_ticket(self.cookie.as_deref(), cx)?;
+        let user = owner(&ticket, cx)?.ok_or(IdentityError::Unlinked)?;
+        let label = self.label.clone().unwrap_or_default();
+        let start = StartSession { digest: secret.digest(), label };
+        let proof = self.code.as_ref().map_or(Proof::None, |it| Proof::Code(it.digest()));
+        let session = match cx.call(&user, &AdmitSession { start, proof })?? {
+            Admission::Started(session) => session,
+            Admission::Denied(refusal) => return Err(refusal.into()),
+            Admission::CodeRefused(refusal) => return Err(refusal.into()),
+        };
+        // Only now, because a second factor takes two requests.
+        let IssueTicket { digest, shown } = ticket.issued;
+        if let Err(used) = cx.call(&shown.identity, &UseTicket { digest, user })? {
+            cx.call(&user, &EndSession { session })?.ok();
+            return Err(used.into());
+        }
+        let (handle, expires_at) = (cx.ask(&user, &Profile {})??.handle, session.expires_at());
+        Ok(LoggedIn { user, handle, token: Token { user, session, secret }, expires_at })
+    }
+}
+
+impl Operation for LinkIdentity {
+    type Reply = LinkedIdentity;
+
+    fn problems() -> Vec<ProblemClass> {
+        [IdentityError::PROBLEMS, PasswordWrongError::PROBLEMS, ProfileError::PROBLEMS].concat()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<LinkedIdentity, Stop> {
+        let user = UserId(cx.account()?);
+        let ticket = read_ticket(self.cookie.as_deref(), cx)?;
+        self.password.prove(user, cx)?;
+        if owner(&ticket, cx)?.is_some_and(|it| it != user) {
+            return Err(IdentityError::Taken.into());
+        }
+        let IssueTicket { digest, shown } = ticket.issued;
+        cx.call(&shown.identity, &UseTicket { digest, user })??;
+        cx.call(&IdentityOwnerId(user), &AddIdentity(shown.clone()))??;
+        Ok(shown)
+    }
+}
+
+fn read_ticket(cookies: Option<&str>, cx: &mut Operating<'_>) -> Result<Ticket, Stop> {
+    let mut pairs = cookies.unwrap_or_default().split(';').filter_map(|it| it.split_once('='));
+    let value = pairs.find(|it| it.0.trim() == TICKET_COOKIE).and_then(|it| it.1.split_once('.'));
+    let (identity, secret) = value.ok_or(IdentityError::Ticket)?;
+    let identity = IdentityId(identity.parse().or(Err(IdentityError::Ticket))?);
+    Ok(cx.ask(&identity, &ReadTicket(Digest(sha256(secret.as_bytes()))))??)
+}
+
+/// The account that lists the identity of a ticket.
+fn owner(ticket: &Ticket, cx: &mut Operating<'_>) -> Result<Option<UserId>, Stop> {
+    let Some(user) = ticket.user else { return Ok(None) };
+    let listed = cx.ask(&IdentityOwnerId(user), &ListIdentities {})??.identities;
+    Ok(listed.iter().any(|it| it.identity == ticket.issued.shown.identity).then_some(user))
+}

@@ -1,0 +1,34 @@
+//! Service definition of identities: entities, subscriptions, and routes.
+
+use base::accounts::api::{AccountClosed, PasswordChanged};
+use entity::route::Of;
+use entity::{Method, Route, Service};
+
+use crate::identities::api::{
+    IdentityList, IdentityOwnerId, ListIdentities, UnlinkAllIdentities, UnlinkIdentity,
+};
+use crate::identities::identity::Identity;
+use crate::identities::operations::{LinkIdentity, LogInByIdentity};
+
+/// Entities, subscriptions and routes of identities.
+pub fn service() -> Service {
+    let (all, one) = ("/v1/me/identities", "/v1/me/identities/{identity}");
+    let log_in = Route::operation::<LogInByIdentity>(Method::Post, "/v1/identity-sessions");
+    Service::new("identities")
+        .entity::<Identity>()
+        .entity::<IdentityList>()
+        .on(|it: &AccountClosed| vec![(IdentityOwnerId(it.user), UnlinkAllIdentities {})])
+        // An intruder who knew the password may have linked an identity.
+        .on(|it: &PasswordChanged| {
+            let unlink = (IdentityOwnerId(it.user), UnlinkAllIdentities {});
+            Vec::from_iter((!it.keep_access_keys).then_some(unlink))
+        })
+        .route(log_in.anyone().creates().header("Cookie", "cookie"))
+        .route(
+            Route::operation::<LinkIdentity>(Method::Post, all)
+                .creates()
+                .header("Cookie", "cookie"),
+        )
+        .route(Route::query::<ListIdentities>(all, Of::Caller))
+        .route(Route::command::<UnlinkIdentity>(Method::Delete, one, Of::Caller))
+}

@@ -1,0 +1,146 @@
+//! Fields of a route: which requests it takes, who may pass, and what is rewritten.
+
+use entity::data;
+
+use crate::json::AnyJson;
+
+/// Requests that go to an upstream. Of the routes that fit, the one with the longest path counts, then one with a header.
+#[data]
+#[derive(Default)]
+pub struct ProxyRoute {
+    /// The host in lower case, without a port; at most 253 characters.
+    pub host: String,
+    /// Whole segments that the path begins with, such as `/shop`; any path when not given. At most 1,024 bytes.
+    pub path: Option<String>,
+    /// A header that the request has.
+    pub header: Option<HeaderMatch>,
+    /// What the server sees in place of `path`: `/` removes it. At most 1,024 bytes.
+    pub rewrite: Option<String>,
+    /// Whether the request needs the token of an account. The server gets the account in `Roost-User`, and no token.
+    #[serde(default)]
+    pub needs_session: bool,
+    /// Whether it needs an API key. Of `needs_session`, `api_key` and `jwt`, any one that is set is enough.
+    pub api_key: Option<ApiKeyRule>,
+    /// Whether it needs a JWT of an outside issuer.
+    pub jwt: Option<JwtRule>,
+    /// Whether the web application firewall inspects it.
+    pub waf: Option<WafRule>,
+    /// Whether responses pass through the edge cache.
+    #[serde(default)]
+    pub is_cached: bool,
+    /// Changes of the request; at most as many as fit.
+    #[serde(default)]
+    pub request_headers: Vec<HeaderRule>,
+    /// Changes of the response; at most as many as fit.
+    #[serde(default)]
+    pub response_headers: Vec<HeaderRule>,
+    /// Changes of the JSON of the request; at most as many as fit.
+    #[serde(default)]
+    pub request_fields: Vec<FieldRule>,
+    /// Changes of the JSON of the response; at most as many as fit.
+    #[serde(default)]
+    pub response_fields: Vec<FieldRule>,
+}
+
+/// A header with a value.
+#[data]
+pub struct HeaderMatch {
+    /// Its name in lower case, at most 63 characters.
+    pub name: String,
+    /// Its whole value, at most 1,024 bytes.
+    pub value: String,
+}
+
+/// Sets or removes a header.
+#[data]
+pub struct HeaderRule {
+    /// Its name in lower case, at most 63 characters.
+    pub name: String,
+    /// Its value, at most 1,024 bytes; none removes it.
+    pub value: Option<String>,
+}
+
+/// Changes a field of a JSON body.
+#[data]
+pub struct FieldRule {
+    /// Names with dots between, such as `user.email`; at most 1,024 bytes. In an array it means each item.
+    pub field: String,
+    /// What happens to it.
+    pub action: FieldAction,
+}
+
+/// What happens to a field.
+#[data]
+pub enum FieldAction {
+    /// It is removed.
+    Remove,
+    /// It gets this value, in each object that could have it.
+    Set(AnyJson),
+    /// It gets this name, at most as long as fits, within its object.
+    Rename(String),
+}
+
+/// API keys that may pass.
+#[data]
+pub struct ApiKeyRule {
+    /// Scopes that the key needs, all of them; at most 50.
+    #[serde(default)]
+    pub scopes: Vec<String>,
+}
+
+/// JSON Web Tokens that may pass.
+#[data]
+pub struct JwtRule {
+    /// The claim `iss`, at most 1,024 bytes. Its keys are found by `OpenID` discovery.
+    pub issuer: String,
+    /// A value of the claim `aud`, at most 1,024 bytes.
+    pub audience: String,
+    /// Where the keys are, for an issuer without discovery; at most 1,024 bytes.
+    pub jwks_url: Option<String>,
+    /// Scopes that the claim `scope` or `scp` needs, all of them; at most 50.
+    #[serde(default)]
+    pub scopes: Vec<String>,
+}
+
+/// How the web application firewall treats a route.
+#[data]
+pub struct WafRule {
+    /// What an attack leads to.
+    pub mode: WafMode,
+    /// Fields of the query, a form or JSON whose values are not inspected, such as `post.body`; at most as many as fit.
+    #[serde(default)]
+    pub free_text: Vec<String>,
+    /// Numbers of rules that do not apply; at most as many as fit.
+    #[serde(default)]
+    pub rules_off: Vec<u32>,
+}
+
+/// What an attack leads to.
+#[data]
+#[derive(Copy)]
+pub enum WafMode {
+    /// A line in the audit log.
+    Detect,
+    /// That, and the status 403.
+    Block,
+}
+
+impl ProxyRoute {
+    /// Its path without a slash at the end.
+    pub fn prefix(&self) -> &str {
+        self.path.as_deref().unwrap_or_default().trim_end_matches('/')
+    }
+
+    /// Whether a request needs a session, an API key or a JWT.
+    pub fn needs_identity(&self) -> bool {
+        self.needs_session || self.api_key.is_some() || self.jwt.is_some()
+    }
+
+    /// Whether it protects something, so that no request may get around it.
+    pub fn is_guard(&self) -> bool {
+        self.needs_identity()
+            || self.waf.is_some()
+            || !self.request_fields.is_empty()
+            || !self.response_fields.is_empty()
+    }
+}

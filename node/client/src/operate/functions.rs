@@ -1,0 +1,241 @@
+//! `roost functions`: functions with their versions, secrets and calls.
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use axum::http::Method;
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+use super::asking::{Asking, OperateError};
+use super::moves::word;
+use super::progress::print;
+use super::table::{Table, or_dash};
+
+/// Shows and deploys functions, with their versions, secrets and calls.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = EXAMPLES, args_conflicts_with_subcommands = true)]
+pub struct Functions {
+    #[command(subcommand)]
+    command: Option<Command>,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  roost functions
+  roost functions deploy hello hello.js --route hello.example.com
+  roost functions calls hello";
+
+#[derive(Clone, Debug, Subcommand)]
+enum Command {
+    /// Adds a version, and makes it the active one.
+    #[command(
+        after_help = "Examples:\n  roost functions deploy hello hello.js --route example.com/hello\n  \
+        roost functions deploy digest digest.js --settings digest.json --cron '0 8 * * *'"
+    )]
+    Deploy {
+        #[command(flatten)]
+        of: OfFunction,
+        #[command(flatten)]
+        deploy: Deployment,
+    },
+    /// Lists the versions that are kept.
+    #[command(after_help = "Examples:\n  roost functions versions hello")]
+    Versions(OfFunction),
+    /// Makes a version the active one, as for a rollback.
+    #[command(after_help = "Examples:\n  roost functions activate hello 3")]
+    Activate {
+        #[command(flatten)]
+        of: OfFunction,
+        /// The number of the version.
+        version: u32,
+    },
+    /// Sets a secret to what standard input holds, without the end of its last line.
+    #[command(after_help = "Examples:\n  roost functions secret hello TOKEN < token.txt")]
+    Secret {
+        #[command(flatten)]
+        of: OfFunction,
+        /// The name of the secret in `env`.
+        secret: String,
+        /// Deletes the secret instead.
+        #[arg(long)]
+        delete: bool,
+    },
+    /// Shows the latest calls, with their output.
+    #[command(after_help = "Examples:\n  roost functions calls hello")]
+    Calls(OfFunction),
+    /// Deletes a function, with the route and the schedule that `deploy` has made.
+    #[command(after_help = "Examples:\n  roost functions delete hello")]
+    Delete(OfFunction),
+}
+
+#[derive(Args, Clone, Debug)]
+struct OfFunction {
+    /// Name of the function: a-z, 0-9, `_` and hyphens.
+    #[arg(value_parser = word)]
+    name: String,
+    #[command(flatten)]
+    asking: Asking,
+}
+
+#[derive(Args, Clone, Debug)]
+struct Deployment {
+    /// One ES module, as a bundler makes it.
+    file: PathBuf,
+    /// JSON with bindings, allowed hosts, events and limits. Without it they stay as they are.
+    #[arg(long, value_name = "FILE")]
+    settings: Option<PathBuf>,
+    /// Sets the upstream `function-NAME`, with this one route.
+    #[arg(long, value_name = "HOST[/PATH]")]
+    route: Option<String>,
+    /// Sets the schedule `function-NAME`, with this cron expression in UTC.
+    #[arg(long, value_name = "RULE")]
+    cron: Option<String>,
+    /// Leaves the active version as it is.
+    #[arg(long)]
+    staged: bool,
+}
+
+impl Functions {
+    /// Does what the command says.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        match self.command {
+            None => {
+                let answer = self.asking.send(Method::GET, "functions", None).await?;
+                let columns = ["name", "active_version", "last_version", "secrets"];
+                print(&self.asking, &answer, &table(&answer["functions"], &columns));
+            }
+            Some(Command::Deploy { of, deploy }) => of.deploy(deploy).await?,
+            Some(Command::Versions(of)) => {
+                let answer = of.send(Method::GET, "/versions", None).await?;
+                print(&of.asking, &answer, &table(&answer["versions"], &["version", "created_at"]));
+            }
+            Some(Command::Activate { of, version }) => {
+                of.show(
+                    &of.send(Method::PUT, "/active", Some(json!({ "version": version }))).await?,
+                );
+            }
+            Some(Command::Secret { of, secret, delete }) => of.secret(&secret, delete).await?,
+            Some(Command::Calls(of)) => {
+                let answer = of.send(Method::GET, "/calls", None).await?;
+                let columns = ["at", "version", "trigger", "status", "micros", "error", "log"];
+                print(&of.asking, &answer, &table(&answer["calls"], &columns));
+            }
+            Some(Command::Delete(of)) => {
+                for kind in ["upstreams", "schedules"] {
+                    match of.asking.send(Method::DELETE, &of.companion(kind), None).await {
+                        Err(OperateError::Refused(why)) if why.starts_with("schedule_unknown") => {}
+                        deleted => drop(deleted?),
+                    }
+                }
+                let answer = of.send(Method::DELETE, "", None).await?;
+                print(&of.asking, &answer, "The function is deleted.");
+            }
+        }
+        Ok(())
+    }
+}
+
+impl OfFunction {
+    async fn deploy(&self, deploy: Deployment) -> Result<(), OperateError> {
+        let parse = |file: &PathBuf| {
+            serde_json::from_str::<Value>(&read(file)?).map_err(|it| unreadable(file, &it))
+        };
+        let settings = deploy.settings.as_ref().map(parse).transpose()?;
+        let body = json!({ "source": read(&deploy.file)?, "settings": settings, "is_staged": deploy.staged });
+        self.show(&self.send(Method::POST, "/versions", Some(body)).await?);
+        if let Some(route) = deploy.route {
+            let (host, path) = route.split_at(route.find('/').unwrap_or(route.len()));
+            let route = json!({ "host": host, "path": (!path.is_empty()).then_some(path) });
+            let server = json!({ "url": format!("function://{}", self.name) });
+            let upstream = json!({ "routes": [route], "servers": [server] });
+            self.asking.put(&self.companion("upstreams"), upstream).await?;
+        }
+        if let Some(rule) = deploy.cron {
+            let payload = json!({ "function": self.name, "cause": rule }).to_string();
+            let start = format!(
+                "{}Z",
+                &boot::world::id().time().to_string()[.."2026-01-01T00:00:00".len()]
+            );
+            let schedule = json!({ "queue": "functions.calls", "payload": payload, "start": start, "rule": rule });
+            self.asking.put(&self.companion("schedules"), schedule).await?;
+        }
+        Ok(())
+    }
+
+    async fn secret(&self, secret: &str, is_deleted: bool) -> Result<(), OperateError> {
+        let path =
+            format!("/secrets/{}", word(secret).map_err(|why| OperateError::Refused(why.into()))?);
+        if is_deleted {
+            print(
+                &self.asking,
+                &self.send(Method::DELETE, &path, None).await?,
+                "The secret is deleted.",
+            );
+            return Ok(());
+        }
+        let value = io::read_to_string(io::stdin())
+            .map_err(|it| unreadable("standard input".as_ref(), &it))?;
+        let body = json!({ "value": value.trim_end_matches(['\r', '\n']) });
+        print(
+            &self.asking,
+            &self.send(Method::PUT, &path, Some(body)).await?,
+            "The secret is set.",
+        );
+        Ok(())
+    }
+
+    fn show(&self, function: &Value) {
+        let (active, last) = (&function["active_version"], &function["last_version"]);
+        print(
+            &self.asking,
+            function,
+            &format!("Version {active} of {} is active; the newest is {last}.", self.name),
+        );
+    }
+
+    /// The path of its upstream or its schedule.
+    fn companion(&self, kind: &str) -> String {
+        format!("{kind}/function-{}", self.name)
+    }
+
+    async fn send(
+        &self,
+        method: Method,
+        below: &str,
+        body: Option<Value>,
+    ) -> Result<Value, OperateError> {
+        self.asking.send(method, &format!("functions/{}{below}", self.name), body).await
+    }
+}
+
+fn table(rows: &Value, columns: &[&str]) -> String {
+    fn text(value: &Value) -> String {
+        match value {
+            Value::Null => String::new(),
+            Value::String(text) => text.replace(char::is_control, " "),
+            Value::Array(items) => items.iter().map(text).collect::<Vec<_>>().join("; "),
+            Value::Bool(_) | Value::Number(_) | Value::Object(_) => value.to_string(),
+        }
+    }
+    let mut table = Table::new(columns);
+    for row in rows.as_array().into_iter().flatten() {
+        table.row(columns.iter().map(|it| or_dash(&text(&row[it]))).collect());
+    }
+    table.to_string()
+}
+
+fn read(file: &Path) -> Result<String, OperateError> {
+    let text = fs::read_to_string(file).map_err(|it| unreadable(file, &it))?;
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
+}
+
+fn unreadable(file: &Path, why: &dyn std::error::Error) -> OperateError {
+    OperateError::Refused(format!("file_unreadable: {}: {why}", file.display()))
+}

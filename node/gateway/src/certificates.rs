@@ -1,0 +1,77 @@
+//! Certificates by host, which a part provides and replaces while the node runs.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
+
+use rustls::ServerConfig;
+use rustls::crypto::ring::default_provider;
+use rustls::server::ClientHello;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::version::{TLS12, TLS13};
+use tasks::Shared;
+
+/// What clients may speak.
+pub(crate) const HTTP: [&[u8]; 2] = [b"h2", b"http/1.1"];
+
+/// What an authority speaks when it validates a host. Source: RFC 8737, 6.2.
+const ACME: &[u8] = b"acme-tls/1";
+
+/// What a certificate is shown for.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub enum Purpose {
+    /// Clients of the host.
+    Clients,
+    /// The challenge of an authority.
+    Challenge,
+}
+
+/// The certificates of hosts. Clones share them.
+#[derive(Clone, Default)]
+pub struct HostCertificates(Arc<Shared<Configs>>);
+
+type Configs = BTreeMap<(String, Purpose), Arc<ServerConfig>>;
+
+/// Where a listener finds them. It listens before there are parts.
+#[derive(Clone, Default)]
+pub struct CertificateSource(Arc<OnceLock<HostCertificates>>);
+
+impl HostCertificates {
+    /// Replaces all of them, for connections that begin from now on.
+    pub fn replace(&self, all: Vec<(String, Purpose, CertifiedKey)>) {
+        let config = |(host, purpose, key)| {
+            let protocols: &[_] = if purpose == Purpose::Clients { &HTTP } else { &[ACME] };
+            ((host, purpose), serving(key, protocols))
+        };
+        let all = all.into_iter().map(config).collect();
+        self.0.with(|it| *it = all);
+    }
+}
+
+impl CertificateSource {
+    /// Has the listener use these. Only the first call counts.
+    pub fn set(&self, certificates: HostCertificates) {
+        self.0.get_or_init(|| certificates);
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.get().is_none_or(|it| it.0.with(|it| it.is_empty()))
+    }
+
+    pub(crate) fn find(&self, hello: &ClientHello<'_>) -> Option<Arc<ServerConfig>> {
+        let is_challenge = hello.alpn().is_some_and(|mut it| it.any(|it| it == ACME));
+        let purpose = if is_challenge { Purpose::Challenge } else { Purpose::Clients };
+        let key = (hello.server_name()?.trim_end_matches('.').to_owned(), purpose);
+        self.0.get()?.0.with(|it| it.get(&key).cloned())
+    }
+}
+
+/// TLS 1.3 and 1.2 with one certificate.
+pub(crate) fn serving(key: CertifiedKey, protocols: &[&[u8]]) -> Arc<ServerConfig> {
+    let mut config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+        .with_protocol_versions(&[&TLS13, &TLS12])
+        .expect("ring has both")
+        .with_no_client_auth()
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(key)));
+    config.alpn_protocols = protocols.iter().map(|it| it.to_vec()).collect();
+    Arc::new(config)
+}

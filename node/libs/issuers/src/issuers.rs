@@ -1,0 +1,171 @@
+//! `OpenID` discovery, and the cache of the keys of issuers. While an issuer does not answer, its known keys hold.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::Request;
+use outbound::WebClient;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use tasks::Shared;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+use crate::token::{Claims, Key, TokenError, Unverified};
+
+/// After this time keys are read again, so that one that was withdrawn ends.
+const KEYS_TTL: Duration = Duration::from_mins(5);
+
+/// Least time between two readings. Any client can send a token with an unknown key.
+const PAUSE_MIN: Duration = Duration::from_secs(5);
+
+/// How long an issuer may take for a document.
+const FETCH_MAX: Duration = Duration::from_secs(4);
+
+/// Longest document, in bytes.
+const DOCUMENT_BYTES_MAX: usize = 1 << 20;
+
+/// Verifies tokens.
+pub struct Issuers {
+    client: WebClient,
+    /// By issuer and URL of the keys. Only operators name these.
+    known: Shared<BTreeMap<(String, Option<String>), Arc<KeySet>>>,
+}
+
+/// What a token has to say.
+#[derive(Clone, Copy, Debug)]
+pub struct Expected<'a> {
+    /// Its issuer.
+    pub issuer: &'a str,
+    /// One of its audiences.
+    pub audience: &'a str,
+    /// Where the keys are, unless discovery tells.
+    pub jwks_url: Option<&'a str>,
+    /// The time since 1970.
+    pub now: Duration,
+}
+
+/// What an issuer says of itself.
+#[derive(Clone, Debug, Deserialize)]
+pub struct Metadata {
+    issuer: String,
+    jwks_uri: String,
+    /// Where users log in.
+    #[serde(default)]
+    pub authorization_endpoint: String,
+    /// Where codes become tokens.
+    #[serde(default)]
+    pub token_endpoint: String,
+    /// How clients prove themselves there.
+    pub token_endpoint_auth_methods_supported: Option<Vec<String>>,
+}
+
+#[derive(Default)]
+struct KeySet {
+    latest: Shared<Arc<Reading>>,
+    /// Held by the one request that reads.
+    reader: Mutex<()>,
+}
+
+#[derive(Clone, Default)]
+struct Reading {
+    at: Option<Instant>,
+    metadata: Option<Metadata>,
+    keys: Vec<Key>,
+    error: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct Published {
+    keys: Vec<Key>,
+}
+
+impl Issuers {
+    /// Knows no keys yet.
+    pub fn new(client: WebClient) -> Self {
+        Self { client, known: Shared::default() }
+    }
+
+    /// Verifies the signature and the claims of a token.
+    ///
+    /// # Errors
+    ///
+    /// [`TokenError`]
+    pub async fn verify(&self, token: &str, expected: &Expected<'_>) -> Result<Claims, TokenError> {
+        let token = Unverified::parse(token).ok_or(TokenError::Malformed)?;
+        token.claims.check(expected)?;
+        let mut error = None;
+        // The second round finds a key that the issuer has just added.
+        for age_max in [KEYS_TTL, PAUSE_MIN] {
+            let reading = self.read(expected.issuer, expected.jwks_url, age_max).await;
+            if reading.keys.iter().any(|it| token.is_signed_by(it)) {
+                return Ok(token.claims);
+            }
+            error = reading.error.clone().filter(|_| reading.keys.is_empty());
+        }
+        Err(error.map_or(TokenError::Signature, TokenError::Unavailable))
+    }
+
+    /// What an issuer says of itself.
+    ///
+    /// # Errors
+    ///
+    /// [`TokenError::Unavailable`]
+    pub async fn metadata(&self, issuer: &str) -> Result<Metadata, TokenError> {
+        let mut reading = self.read(issuer, None, KEYS_TTL).await;
+        if reading.metadata.is_none() {
+            reading = self.read(issuer, None, PAUSE_MIN).await;
+        }
+        let unavailable = || TokenError::Unavailable(reading.error.clone().unwrap_or_default());
+        reading.metadata.clone().ok_or_else(unavailable)
+    }
+
+    /// Yields a reading that is younger than `age_max`. One that is merely old serves while another request renews it.
+    async fn read(&self, issuer: &str, jwks_url: Option<&str>, age_max: Duration) -> Arc<Reading> {
+        let name = (issuer.to_owned(), jwks_url.map(str::to_owned));
+        let set = self.known.with(|it| Arc::clone(it.entry(name).or_default()));
+        let latest = || set.latest.with(|it| Arc::clone(it));
+        let is_fresh = |it: &Reading| it.at.is_some_and(|at| at.elapsed() < age_max);
+        if is_fresh(&latest()) || age_max == KEYS_TTL && set.reader.try_lock().is_err() {
+            return latest();
+        }
+        let _reader = set.reader.lock().await;
+        if !is_fresh(&latest()) {
+            let reading = self.fetch_keys(issuer, jwks_url).await.unwrap_or_else(|error| {
+                tracing::warn!(issuer, error, "reading the keys of an issuer failed");
+                Reading { error: Some(error), ..Reading::clone(&latest()) }
+            });
+            set.latest.with(|it| *it = Arc::new(Reading { at: Some(Instant::now()), ..reading }));
+        }
+        latest()
+    }
+
+    async fn fetch_keys(&self, issuer: &str, jwks_url: Option<&str>) -> Result<Reading, String> {
+        let mut reading = Reading::default();
+        let url = if let Some(url) = jwks_url {
+            url
+        } else {
+            let url = format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'));
+            let metadata: Metadata = self.fetch(&url).await?;
+            if metadata.issuer != issuer {
+                return Err(format!("{url} names the issuer {:?}", metadata.issuer));
+            }
+            &reading.metadata.insert(metadata).jwks_uri
+        };
+        reading.keys = self.fetch::<Published>(url).await?.keys;
+        Ok(reading)
+    }
+
+    async fn fetch<T: DeserializeOwned>(&self, url: &str) -> Result<T, String> {
+        let failed = |why: &dyn std::fmt::Display| format!("{url}: {why}");
+        let request = Request::get(url).body(Bytes::new()).map_err(|it| failed(&it))?;
+        let response = self.client.fetch(request, DOCUMENT_BYTES_MAX, FETCH_MAX).await;
+        let response = response.map_err(|it| failed(&it))?;
+        if !response.status().is_success() {
+            return Err(failed(&response.status()));
+        }
+        serde_json::from_slice(response.body()).map_err(|it| failed(&it))
+    }
+}

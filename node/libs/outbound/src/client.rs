@@ -1,0 +1,111 @@
+//! HTTP client for responses that are read whole. Connections are kept, and redirects are not followed.
+
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
+use hyper::header::{HeaderValue, USER_AGENT};
+use hyper::{Request, Response};
+use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioTimer;
+use rustls::ClientConfig;
+use tasks::NodeContext;
+use tokio::time::timeout;
+
+use crate::connect::{Forbidden, Resolver, Tasks, system_lookup};
+use crate::guard::Guard;
+
+/// How long a connection without requests is kept: many servers close it after 5 seconds, perhaps under a request.
+const IDLE_MAX: Duration = Duration::from_secs(4);
+
+/// What clients for other hosts are made of.
+#[derive(Clone)]
+pub struct Egress {
+    /// The node whose tasks the connections are.
+    pub context: NodeContext,
+    /// The authorities that are trusted.
+    pub tls: ClientConfig,
+}
+
+/// Sends requests to other hosts. Clones share connections.
+#[derive(Clone)]
+pub struct WebClient {
+    client: Client<HttpsConnector<HttpConnector<Resolver>>, Full<Bytes>>,
+    guard: Option<Arc<Guard>>,
+}
+
+/// Why a request has no response.
+#[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
+pub enum FetchError {
+    /// The guard refuses its host. Nothing was sent.
+    #[error("the host has a private or otherwise special address")]
+    Forbidden,
+    /// The response is not whole in time.
+    #[error("no response in time")]
+    Late,
+    /// Its body is longer than the limit.
+    #[error("the response is too long")]
+    Size,
+    /// The connection has failed, for this reason.
+    #[error("{0}")]
+    Connection(String),
+}
+
+impl Egress {
+    /// A client. With a guard, it connects only where that permits.
+    pub fn client(&self, guard: Option<Guard>) -> WebClient {
+        let guard = guard.map(Arc::new);
+        let resolver = Resolver { lookup: system_lookup(), guard: guard.clone() };
+        let mut connector = HttpConnector::new_with_resolver(resolver);
+        connector.enforce_http(false);
+        connector.set_nodelay(true);
+        let builder = HttpsConnectorBuilder::new().with_tls_config(self.tls.clone());
+        let client = Client::builder(Tasks(self.context.clone()))
+            .timer(TokioTimer::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(IDLE_MAX)
+            .build(builder.https_or_http().enable_all_versions().wrap_connector(connector));
+        WebClient { client, guard }
+    }
+}
+
+impl WebClient {
+    /// Sends a request, and reads a response of at most `bytes_max` bytes within `time_max`.
+    ///
+    /// # Errors
+    ///
+    /// [`FetchError`]
+    pub async fn fetch(
+        &self,
+        mut request: Request<Bytes>,
+        bytes_max: usize,
+        time_max: Duration,
+    ) -> Result<Response<Bytes>, FetchError> {
+        let host = request.uri().host().unwrap_or_default();
+        if self.guard.as_ref().is_some_and(|it| !it.permits_host(host)) {
+            return Err(FetchError::Forbidden);
+        }
+        request.headers_mut().entry(USER_AGENT).or_insert(HeaderValue::from_static("roost"));
+        let exchange = async {
+            let response = self.client.request(request.map(Full::new)).await;
+            let (head, body) = response.map_err(|it| cause(&it))?.into_parts();
+            let body = Limited::new(body, bytes_max).collect().await.map_err(|it| cause(&*it))?;
+            Ok(Response::from_parts(head, body.to_bytes()))
+        };
+        timeout(time_max, exchange).await.unwrap_or(Err(FetchError::Late))
+    }
+}
+
+/// The last cause is what a person wants to know.
+fn cause(error: &(dyn Error + 'static)) -> FetchError {
+    match error.source() {
+        _ if error.is::<Forbidden>() => FetchError::Forbidden,
+        _ if error.is::<LengthLimitError>() => FetchError::Size,
+        Some(source) => cause(source),
+        None => FetchError::Connection(error.to_string()),
+    }
+}

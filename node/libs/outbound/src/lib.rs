@@ -1,0 +1,16 @@
+//! Requests of a node to other hosts, and to its functions.
+//!
+//! - `client`: HTTP client for responses that are read whole
+//! - `guard`: network addresses that users may send requests to
+//! - `connect`: resolver and tasks of connections
+//! - `functions`: the way from the reverse proxy to the functions of a node
+
+mod client;
+mod connect;
+mod functions;
+mod guard;
+
+pub use client::{Egress, FetchError, WebClient};
+pub use connect::{Forbidden, Lookup, Resolver, Tasks, system_lookup};
+pub use functions::{CallFunction, Functions};
+pub use guard::Guard;

@@ -1,0 +1,120 @@
+//! Authentication of routes by a session, an API key or a JWT, and the headers that name the client to servers.
+
+use std::time::Duration;
+
+use axum::http::header::{AUTHORIZATION, COOKIE};
+use axum::http::{HeaderMap, HeaderName};
+use entity::route::Access;
+use entity::{Caller, Id, Problem, ProblemClass};
+use gateway::adapter::AdapterRequest;
+use gateway::cors::is_cookie_valid;
+use gateway::door::{Credentials, Pass};
+use gateway::problem::{TOKEN_EXPIRED, TOKEN_INVALID, UNAUTHENTICATED};
+use issuers::{Claims, Expected, Issuers, TokenError};
+use upstreams::api_keys::api::{API_KEY_HEADER, ApiKey, find_api_key, verify_api_key};
+use upstreams::upstreams::api::{IDENTITY_HEADERS, JwtRule, ProxyRoute};
+
+const SCOPE: ProblemClass = ProblemClass { status: 403, code: "scope_missing" };
+const ISSUER: ProblemClass = ProblemClass { status: 503, code: "issuer_unavailable" };
+
+/// The client of a request, as far as its route has asked.
+pub(crate) enum Identity {
+    Anonymous,
+    Account(Id),
+    Key(ApiKey),
+    Subject(Claims),
+}
+
+/// Lets a request in. Its credentials decide which of the ways of the route is tried.
+pub(crate) async fn admit(
+    route: &ProxyRoute,
+    request: &AdapterRequest,
+    issuers: &Issuers,
+) -> Result<(Pass, Identity), Problem> {
+    let headers = &request.head.headers;
+    let public = || request.enter(Access::Anyone, Credentials::Public(headers));
+    if !route.needs_identity() {
+        return Ok((public().await?, Identity::Anonymous));
+    }
+    let text = |name| headers.get(name).and_then(|it| it.to_str().ok());
+    let bearer = text(AUTHORIZATION.as_str()).and_then(|it| it.split_once(' '));
+    let bearer = bearer.filter(|it| it.0.eq_ignore_ascii_case("bearer")).map(|it| it.1.trim());
+
+    if let Some((rule, secret)) =
+        route.api_key.as_ref().zip(find_api_key(text(API_KEY_HEADER), bearer))
+    {
+        let pass = request.enter(Access::Anyone, Credentials::Key(secret, Caller::Anyone)).await?;
+        let key = Box::pin(pass.run(|cx| verify_api_key(secret, cx))).await?;
+        check_scopes(&rule.scopes, |scope| key.scopes.iter().any(|it| it == scope))?;
+        return Ok((pass, Identity::Key(key)));
+    }
+    // Tokens of roost have no dots.
+    if let Some((rule, token)) = route.jwt.as_ref().zip(bearer.filter(|it| it.contains('.'))) {
+        let pass = public().await?;
+        let claims = Box::pin(verify_token(rule, token, request, issuers)).await?;
+        check_scopes(&rule.scopes, |scope| claims.scopes().any(|it| it == scope))?;
+        return Ok((pass, Identity::Subject(claims)));
+    }
+    if !route.needs_session {
+        public().await?;
+        return Err(
+            UNAUTHENTICATED.because("This route needs an API key, or the JWT of its issuer.")
+        );
+    }
+    let mut headers = headers.clone();
+    if !is_cookie_valid(&headers, &request.peer) {
+        headers.remove(COOKIE);
+    }
+    let pass = request.enter(Access::Account, Credentials::Headers(&headers)).await?;
+    let Caller::Account(user) = *pass.caller() else { unreachable!("only accounts pass") };
+    Ok((pass, Identity::Account(user)))
+}
+
+async fn verify_token(
+    JwtRule { issuer, audience, jwks_url, .. }: &JwtRule,
+    token: &str,
+    request: &AdapterRequest,
+    issuers: &Issuers,
+) -> Result<Claims, Problem> {
+    let now = Duration::from_micros(request.gateway.client.now().0);
+    let expected = Expected { issuer, audience, jwks_url: jwks_url.as_deref(), now };
+    issuers.verify(token, &expected).await.map_err(|error| match error {
+        // The reason is in the log; it names addresses behind the proxy.
+        TokenError::Unavailable(_) => ISSUER.because("The keys of the issuer cannot be read now."),
+        TokenError::Expired => TOKEN_EXPIRED.because("The token has expired."),
+        TokenError::Malformed | TokenError::Signature | TokenError::Claim(_) => {
+            TOKEN_INVALID.because(format!("Refused: {error}."))
+        }
+    })
+}
+
+fn check_scopes(needed: &[String], is_granted: impl Fn(&str) -> bool) -> Result<(), Problem> {
+    let missing = needed.iter().find(|it| !is_granted(it));
+    missing.map_or(Ok(()), |it| Err(SCOPE.because(format!("This route needs the scope {it}."))))
+}
+
+impl Identity {
+    /// Names the client to the server. With a secret of roost the server could act as the client, so it gets none.
+    pub(crate) fn announce(self, headers: &mut HeaderMap) {
+        let words = |all: Vec<&str>| Some(all.join(" "));
+        let values = match self {
+            Self::Anonymous => return,
+            Self::Account(user) => [Some(user.to_string()), None, None, None, None],
+            Self::Key(key) => [None, Some(key.name), None, None, Some(key.scopes.join(" "))],
+            Self::Subject(claims) => {
+                let text = |name| claims.text(name).map(str::to_owned);
+                [None, None, text("sub"), text("iss"), words(claims.scopes().collect())]
+            }
+        };
+        if values[2].is_none() {
+            headers.remove(AUTHORIZATION);
+        }
+        if values[1].is_some() {
+            headers.remove(API_KEY_HEADER);
+        }
+        for (name, value) in IDENTITY_HEADERS.into_iter().zip(values) {
+            let value = value.map(|it| it.try_into().expect("it was checked to be ASCII"));
+            headers.extend(value.map(|it| (HeaderName::from_static(name), it)));
+        }
+    }
+}

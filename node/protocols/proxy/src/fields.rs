@@ -1,0 +1,142 @@
+//! Rewriting of JSON bodies. A body that cannot be rewritten does not pass: a rule may protect a field.
+
+use std::collections::BTreeMap;
+
+use axum::body::Body as AxumBody;
+use axum::http::header::{
+    ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, ETAG, RANGE, TRANSFER_ENCODING,
+};
+use axum::http::{HeaderMap, Response};
+use entity::Problem;
+use gateway::adapter::AdapterRequest;
+use gateway::json::depth;
+use gateway::problem::{MALFORMED_JSON, UNSUPPORTED_MEDIA_TYPE};
+use http_cache::Body;
+use serde_json::value::{RawValue, to_raw_value};
+use serde_json::{Error, from_slice, from_str};
+use upstreams::upstreams::api::{FieldAction, FieldRule, ProxyRoute};
+
+use crate::bodies::read_whole;
+
+/// Longest body, in bytes: it is held in memory.
+const BYTES_MAX: usize = 4 << 20;
+
+/// Deepest nesting. Each level of arrays is read once more.
+const DEPTH_MAX: usize = 32;
+
+/// Applies the rules for requests, and asks for a response that can be rewritten.
+pub(crate) async fn rewrite_request(
+    route: &ProxyRoute,
+    request: &mut AdapterRequest,
+    body: AxumBody,
+) -> Result<AxumBody, Problem> {
+    if !route.response_fields.is_empty() {
+        request.head.headers.remove(ACCEPT_ENCODING);
+        request.head.headers.remove(RANGE);
+    }
+    if route.request_fields.is_empty() {
+        return Ok(body);
+    }
+    let (bytes, headers) =
+        (request.read_at_most(body, BYTES_MAX).await?, &mut request.head.headers);
+    if bytes.is_empty() {
+        return Ok(AxumBody::empty());
+    }
+    // A server may read JSON whatever the type says.
+    if !is_json(headers) || headers.contains_key(CONTENT_ENCODING) {
+        return Err(UNSUPPORTED_MEDIA_TYPE.because("This route takes JSON that is not compressed."));
+    }
+    let text = rewrite(&bytes, &route.request_fields)
+        .map_err(|why| MALFORMED_JSON.because(format!("The body is refused: {why}.")))?;
+    headers.remove(TRANSFER_ENCODING);
+    headers.insert(CONTENT_LENGTH, text.len().into());
+    Ok(text.into())
+}
+
+/// Applies the rules for responses to one that is JSON.
+pub(crate) async fn rewrite_response(
+    route: &ProxyRoute,
+    response: Response<Body>,
+) -> Result<Response<Body>, String> {
+    if !is_json(response.headers()) {
+        return Ok(response);
+    }
+    let (mut head, body) = response.into_parts();
+    let bytes = read_whole(body, BYTES_MAX).await.map_err(|it| it.to_string())?;
+    head.headers.remove(ETAG);
+    head.headers.remove(CONTENT_LENGTH);
+    if bytes.is_empty() {
+        return Ok(Response::from_parts(head, http_cache::empty()));
+    }
+    let text = rewrite(&bytes, &route.response_fields)?;
+    Ok(Response::from_parts(head, http_cache::body(text)))
+}
+
+fn is_json(headers: &HeaderMap) -> bool {
+    let types = headers.get_all(CONTENT_TYPE).iter().filter_map(|it| it.to_str().ok());
+    let mut types = types.filter_map(|it| it.split(';').next()).map(|it| it.trim().to_lowercase());
+    types.any(|it| it == "application/json" || it.ends_with("+json"))
+}
+
+fn rewrite(body: &[u8], rules: &[FieldRule]) -> Result<String, String> {
+    if depth(body) > DEPTH_MAX {
+        return Err(format!("it is nested more than {DEPTH_MAX} deep"));
+    }
+    let rewritten = from_slice::<Box<RawValue>>(body).and_then(|value| {
+        rules.iter().try_fold(value, |value, rule| apply(&value, &rule.field, &rule.action))
+    });
+    rewritten.map(|it| it.get().to_owned()).map_err(|error| format!("it is no JSON: {error}"))
+}
+
+/// Values are kept as text, so that numbers of any size stay as they are.
+fn apply(value: &RawValue, field: &str, action: &FieldAction) -> Result<Box<RawValue>, Error> {
+    let text = value.get();
+    if text.starts_with('[') {
+        let items =
+            from_str::<Vec<&RawValue>>(text)?.into_iter().map(|it| apply(it, field, action));
+        return to_raw_value(&items.collect::<Result<Vec<_>, _>>()?);
+    }
+    if !text.starts_with('{') {
+        return Ok(value.to_owned());
+    }
+    let mut object: BTreeMap<String, Box<RawValue>> = from_str(text)?;
+    let (name, rest) = field.split_once('.').map_or((field, None), |it| (it.0, Some(it.1)));
+    // Some servers read names in any letter case.
+    let found: Vec<_> = object.extract_if(.., |it, _| it.eq_ignore_ascii_case(name)).collect();
+    match (rest, action) {
+        (Some(rest), _) => {
+            for (name, inner) in found {
+                object.insert(name, apply(&inner, rest, action)?);
+            }
+        }
+        (None, FieldAction::Remove) => {}
+        (None, FieldAction::Set(new)) => {
+            drop(object.insert(name.to_owned(), from_str(new.text())?))
+        }
+        (None, FieldAction::Rename(to)) => {
+            object.extend(found.into_iter().map(|it| (to.clone(), it.1)))
+        }
+    }
+    to_raw_value(&object)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn fields_are_removed_set_and_renamed() {
+        let cases = [
+            ("a", r#""remove""#, r#" {"a":1,"\u0061":2,"A":3,"b":1e999}"#, Some(r#"{"b":1e999}"#)),
+            ("a.b", r#""remove""#, r#"[{"a":[{"b":1}, 2]}, null]"#, Some(r#"[{"a":[{},2]},null]"#)),
+            ("a.b", r#"{"set":null}"#, r#"[{"a":{}},{}]"#, Some(r#"[{"a":{"b":null}},{}]"#)),
+            ("a", r#"{"rename":"b"}"#, r#"{"a":"한\n","b":2}"#, Some(r#"{"b":"한\n"}"#)),
+            ("a", r#""remove""#, r#"{"a":1}{"a":2}"#, None),
+            ("a", r#""remove""#, &("[".repeat(33) + &"]".repeat(33)), None),
+        ];
+        for (field, action, body, expected) in cases {
+            let rule = FieldRule { field: field.to_owned(), action: from_str(action).unwrap() };
+            assert_eq!(rewrite(body.as_bytes(), &[rule]).ok().as_deref(), expected, "{body}");
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Functions in the processes of a real cluster, called by requests, events and schedules.
+
+use std::fs;
+use std::time::Duration;
+
+use rig::{Answer, ask};
+use serde_json::{Value, json};
+use testkit::http::exchange;
+use testkit::{POLL_INTERVAL, POLLS_MAX};
+use tokio::time::sleep;
+
+use crate::cluster::Cluster;
+
+/// Within this time a change holds on all nodes.
+const SPREAD: Duration = Duration::from_secs(2);
+
+const SOURCE: &str = r"
+export default {
+  async fetch(request, env, ctx) {
+    const { pathname, searchParams } = new URL(request.url);
+    if (pathname === '/loop') for (;;);
+    if (pathname === '/eat') for (const all = []; ; ) all.push(new Array(1e5).fill(1));
+    if (pathname === '/throw') throw new Error(env.TOKEN);
+    if (pathname === '/fetch') return fetch(searchParams.get('url')).catch((it) => new Response(it.message));
+    if (pathname === '/send') ctx.waitUntil(env.NEXT.send({ text: await request.text() }));
+    if (pathname === '/seen') return new Response(await env.KV.get(searchParams.get('key')));
+    console.log('called', pathname);
+    return Response.json({ version: VERSION, token: env.TOKEN, url: request.url });
+  },
+  async queue({ queue, messages: [{ body }] }, env) { await env.KV.put(queue, body.handle ?? body.text); },
+  async scheduled({ cron }, env) { await env.KV.put('cron', cron); },
+};";
+
+async fn visit(url: &str, line: &str, body: &str) -> Answer {
+    let length = body.len();
+    let request = format!(
+        "{line} HTTP/1.1\r\nHost: hello.example\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n{body}"
+    );
+    let to = url["http://".len()..].parse().expect("it is an address");
+    Answer::parse(&exchange(to, request.as_bytes()).await).expect("it answers")
+}
+
+async fn send(cluster: &Cluster, line: &str, body: Value) -> Answer {
+    let to = cluster.url("n1")["http://".len()..].parse().expect("it is an address");
+    ask(line).token(cluster.operator()).json(body.to_string()).send(to).await
+}
+
+/// Deploys a version that takes several chunks.
+fn deploy(cluster: &Cluster, version: u32, options: &[&str]) {
+    let file = cluster.data("hello.js");
+    fs::write(&file, format!("const VERSION = {version}; // {}{SOURCE}", "새".repeat(50_000)))
+        .expect("it is ours");
+    cluster.operate(&[&["functions", "deploy", "hello", &file], options].concat());
+}
+
+async fn everywhere(cluster: &Cluster, expected: Value) {
+    sleep(SPREAD).await;
+    for url in cluster.urls() {
+        assert_eq!(visit(&url, "GET /a?b", "").await.json(), expected);
+    }
+}
+
+async fn exceed_limits(cluster: &Cluster, url: &str) {
+    for (path, code) in
+        [("loop", "function_limit"), ("eat", "function_limit"), ("throw", "function_failed")]
+    {
+        let answer = visit(url, &format!("GET /{path}"), "").await;
+        assert!(answer.code() == code && !answer.text().contains("hush"), "{answer:?}");
+    }
+    let site = format!("{url}/v1/site");
+    for (to, expected) in [
+        (&*site, "registration"),
+        ("http://127.0.0.2:1", "private"),
+        ("http://localhost:1", "allowed_hosts"),
+    ] {
+        let answer = visit(url, &format!("GET /fetch?url={to}"), "").await;
+        assert!(answer.text().contains(expected), "{answer:?}");
+    }
+    let calls = cluster.operate(&["functions", "calls", "hello"]);
+    assert!(calls.contains("log: called /a") && calls.contains("Error: hush"), "{calls}");
+}
+
+#[tokio::test]
+async fn versions_hold_on_all_nodes_and_run_for_requests_events_and_schedules() {
+    let cluster =
+        Cluster::with("functions", 3, &[("FUNCTIONS", "{allowed_networks = '127.0.0.1'}")]);
+    let (url, settings) = (cluster.url("n2"), cluster.data("hello.json"));
+    cluster.operate(&["stores", "create", "seen"]);
+    let register = |handle| {
+        send(
+            &cluster,
+            "POST /v1/accounts",
+            json!({ "handle": handle, "password": "correct horse" }),
+        )
+    };
+    assert_eq!(register("early").await.status, 201);
+    let bindings = json!([{ "name": "KV", "to": { "store": "seen" } }, { "name": "NEXT", "to": { "function": "hello" } }]);
+    let written = json!({ "bindings": bindings, "events": ["accounts.opened"], "memory_mib": 16, "allowed_hosts": ["127.0.0.1", "127.0.0.2"] });
+    fs::write(&settings, written.to_string()).unwrap();
+    deploy(
+        &cluster,
+        1,
+        &["--settings", &settings, "--route", "hello.example", "--cron", "@yearly"],
+    );
+    send(&cluster, "PUT /v1/operator/functions/hello/secrets/TOKEN", json!({ "value": "hush" }))
+        .await;
+    let version = |it| json!({ "version": it, "token": "hush", "url": "http://hello.example/a?b" });
+    everywhere(&cluster, version(1)).await;
+    deploy(&cluster, 2, &[]);
+    let broken = send(
+        &cluster,
+        "POST /v1/operator/functions/hello/versions",
+        json!({ "source": "export default {" }),
+    );
+    assert_eq!(broken.await.code(), "function_refused");
+    everywhere(&cluster, version(2)).await;
+    cluster.operate(&["functions", "activate", "hello", "1"]);
+    everywhere(&cluster, version(1)).await;
+
+    exceed_limits(&cluster, &url).await;
+
+    assert_eq!(visit(&url, "GET /seen?key=accounts.opened", "").await.text(), "");
+    register("ann").await;
+    visit(&url, "POST /send", "새").await;
+    let payload = json!({ "function": "hello", "cause": "once" }).to_string();
+    let soon = (boot::world::id().time() + SPREAD).to_string()[..19].to_owned() + "Z";
+    let schedule = json!({ "queue": "functions.calls", "payload": payload, "start": soon });
+    assert_eq!(send(&cluster, "PUT /v1/operator/schedules/once", schedule).await.status, 200);
+    for (key, expected) in [("accounts.opened", "ann"), ("hello", "새"), ("cron", "once")] {
+        let (line, mut polls) = (format!("GET /seen?key={key}"), 0..POLLS_MAX);
+        while visit(&url, &line, "").await.text() != expected {
+            polls.next().expect(key);
+            sleep(POLL_INTERVAL).await;
+        }
+    }
+
+    cluster.operate(&["functions", "delete", "hello"]);
+    sleep(SPREAD).await;
+    assert_eq!(visit(&url, "GET /a", "").await.code(), "not_found");
+}

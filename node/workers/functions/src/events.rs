@@ -1,0 +1,166 @@
+//! Consumer of the event logs that this node leads: each event becomes a job for each function that has subscribed to it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use base::jobs::api::{
+    ENQUEUED_MAX, Enqueue, JobId, NewJob, PAYLOAD_BYTES_MAX, PartitionId, Unique,
+};
+use cluster::events::{EventView, ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
+use cluster::slots::{META, ShardId};
+use entity::{Id, Offset, Problem, Refusal, Time};
+use futures::future::join_all;
+use runtime::calls::{ask, ask_recent, call};
+use runtime::client::Client;
+use tokio::time::sleep;
+use upstreams::functions::api::{FunctionJob, FunctionView, ListFunctions, calls_queue};
+use upstreams::upstreams::api::CatalogId;
+
+/// Its name among the consumers of a shard.
+const CONSUMER: &str = "functions";
+
+/// Poll interval for events.
+const PERIOD: Duration = Duration::from_millis(250);
+
+/// Poll interval for a first subscription. No event is lost meanwhile.
+const IDLE_PERIOD: Duration = Duration::from_secs(2);
+
+/// For so long an event that is read again makes no second job.
+const UNIQUE_SECONDS: u32 = 600;
+
+/// Consumes until the node ends.
+pub(crate) async fn consume(client: Client) {
+    let (mut period, mut was_subscribed) = (IDLE_PERIOD, false);
+    loop {
+        sleep(period).await;
+        // Nodes of release 2 have no functions.
+        if client.router().roster().release() < entity::Release(3) {
+            continue;
+        }
+        let listed = ask_recent(&client, [(CatalogId::ONLY, ListFunctions {})]).await;
+        let Some(Ok(list)) = listed.ok().and_then(|mut it| it.pop()) else { continue };
+        let since = list.functions.iter().flat_map(|it| &it.events).map(|it| it.since).min();
+        period = if since.is_some() { PERIOD } else { IDLE_PERIOD };
+        if !std::mem::replace(&mut was_subscribed, since.is_some()) && since.is_none() {
+            continue;
+        }
+        let hosted = client.router().all_hosted().into_iter();
+        let led = hosted.filter(|(shard, it)| it.inbox.is_some() && *shard != META);
+        let steps = led.map(|(shard, _)| step(&client, shard, since));
+        for result in join_all(steps).await {
+            match result {
+                Ok(true) => period = Duration::ZERO,
+                Ok(false) => {}
+                Err(error) => {
+                    tracing::warn!(
+                        error = error.detail,
+                        "delivering events to functions failed; trying again"
+                    );
+                    was_subscribed = true;
+                }
+            }
+        }
+    }
+}
+
+/// Handles one page, and says whether there is more.
+async fn step(client: &Client, shard: ShardId, since: Option<Time>) -> Result<bool, Problem> {
+    let consumer = CONSUMER.to_owned();
+    let Some(since) = since else {
+        let Ok(()) =
+            call(client, &shard, &ForgetConsumer { consumer }).await.map_err(|it| it.problem())?;
+        return Ok(false);
+    };
+    let Ok(log) = ask(client, &shard, &ListConsumers {}).await.map_err(|it| it.problem())?;
+    let position = match log.consumers.iter().find(|it| it.name == CONSUMER) {
+        Some(own) if own.lag == 0 => return Ok(false),
+        Some(own) => {
+            if own.is_behind {
+                tracing::error!(shard = shard.0, "events have expired before functions got them");
+            }
+            own.position
+        }
+        None => {
+            last_before(client, shard, log.first.0.saturating_sub(1)..log.last.0, since).await?
+        }
+    };
+    let Ok(page) = ask(client, &shard, &ReadEvents { after: Some(position) })
+        .await
+        .map_err(|it| it.problem())?;
+    // Not from the cache: a subscription that is younger than that must not miss these.
+    let Ok(list) =
+        ask(client, &CatalogId::ONLY, &ListFunctions {}).await.map_err(|it| it.problem())?;
+    enqueue(client, page.events.iter().flat_map(|it| jobs(shard, it, &list.functions)).collect())
+        .await?;
+    let position = page.events.last().map_or(page.last, |it| it.offset);
+    let stored = call(client, &shard, &StorePosition { consumer, position })
+        .await
+        .map_err(|it| it.problem())?;
+    stored.map_err(|it| it.problem())?;
+    Ok(page.next.is_some())
+}
+
+/// Bisects a log for the position behind which the events from a time on are.
+async fn last_before(
+    client: &Client,
+    shard: ShardId,
+    mut range: std::ops::Range<u64>,
+    since: Time,
+) -> Result<Offset, Problem> {
+    while !range.is_empty() {
+        let middle = range.start.midpoint(range.end);
+        let Ok(page) = ask(client, &shard, &ReadEvents { after: Some(Offset(middle)) })
+            .await
+            .map_err(|it| it.problem())?;
+        let is_early = page.events.first().is_some_and(|it| it.at < since);
+        range = if is_early { middle + 1..range.end } else { range.start..middle };
+    }
+    Ok(Offset(range.start))
+}
+
+fn jobs(shard: ShardId, event: &EventView, functions: &[FunctionView]) -> Vec<NewJob> {
+    let wants = |it: &&FunctionView| {
+        it.events.iter().any(|it| it.name == event.name && it.since <= event.at)
+    };
+    let job = |function: &FunctionView| {
+        let key = format!("{}@{}.{}", function.name, shard.0, event.offset.0);
+        // An event that is read again has the same id, by which a function can tell.
+        let bits = u64::from_be_bytes(entity::digest::sha256(key.as_bytes()).as_chunks().0[0]);
+        let body = serde_json::from_str(&event.body).ok();
+        let call = FunctionJob { function: function.name.clone(), cause: event.name.clone(), body };
+        let job = NewJob::new(JobId(Id::random(event.at, bits)), &call);
+        if job.check().is_err() {
+            tracing::error!(key, event = event.name, "an event is too large for a function");
+            return None;
+        }
+        Some(NewJob { unique: Some(Unique { key, seconds: UNIQUE_SECONDS }), ..job })
+    };
+    functions.iter().filter(wants).filter_map(job).collect()
+}
+
+/// Enqueues with few commands, side by side.
+async fn enqueue(client: &Client, jobs: Vec<NewJob>) -> Result<(), Problem> {
+    let mut batches = BTreeMap::<PartitionId, Vec<Vec<NewJob>>>::new();
+    let bytes = |it: &NewJob| it.payload.len() + 200;
+    for job in jobs {
+        let batches = batches.entry(job.partition(&calls_queue())).or_default();
+        let has_room = |it: &&mut Vec<NewJob>| {
+            it.len() < ENQUEUED_MAX
+                && it.iter().chain([&job]).map(bytes).sum::<usize>() <= PAYLOAD_BYTES_MAX
+        };
+        match batches.last_mut().filter(has_room) {
+            Some(batch) => batch.push(job),
+            None => batches.push(vec![job]),
+        }
+    }
+    let send = |(partition, batches): (PartitionId, Vec<Vec<NewJob>>)| async move {
+        for jobs in batches {
+            call(client, &partition, &Enqueue { jobs })
+                .await
+                .map_err(|it| it.problem())?
+                .map_err(|it| it.problem())?;
+        }
+        Ok::<_, Problem>(())
+    };
+    join_all(batches.into_iter().map(send)).await.into_iter().collect()
+}

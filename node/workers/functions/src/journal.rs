@@ -1,0 +1,173 @@
+//! Log and metrics of calls. Each node keeps the latest calls of each function in memory; its own log has all output.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::future::ready;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use entity::{Method, Problem, Time};
+use futures::future::join_all;
+use gateway::action::{Action, Nothing};
+use gateway::metrics::Metrics;
+use gateway::part::Mount;
+use isolate::{Call, Failure, LogLine};
+use prometheus::{HistogramOpts, HistogramVec};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use tasks::Shared;
+use upstreams::functions::api::FUNCTIONS_MAX;
+
+use crate::runner::Runner;
+
+/// Calls of a function that a node keeps, and that a list has.
+const CALLS_MAX: usize = 50;
+
+/// Output of a call that is kept, in bytes.
+const KEPT_BYTES_MAX: usize = 4_096;
+
+/// Longest trigger, in bytes.
+const TRIGGER_BYTES_MAX: usize = 200;
+
+/// What nodes call to read the calls of another.
+const SERVICE: &str = "functions.calls";
+
+/// How long a node is asked. Operators look above all when one does not answer.
+const ANSWER_MAX: Duration = Duration::from_secs(1);
+
+/// The calls of a node.
+pub(crate) struct Journal {
+    latest: Shared<BTreeMap<String, VecDeque<FunctionCall>>>,
+    seconds: HistogramVec,
+}
+
+/// A call that has ended.
+#[derive(Clone, Deserialize, JsonSchema, Serialize)]
+pub(crate) struct FunctionCall {
+    /// When it began.
+    at: Time,
+    version: u32,
+    /// Method and URL without the query, the name of the event or sender, or the rule of the schedule.
+    trigger: String,
+    /// That of its response.
+    pub(crate) status: Option<u16>,
+    /// How long it took, with `waitUntil`.
+    micros: u64,
+    /// Why it has failed.
+    error: Option<String>,
+    /// The start of its output, each line with its level.
+    log: Vec<String>,
+}
+
+/// The latest calls of a function.
+#[derive(JsonSchema, Serialize)]
+struct FunctionCalls {
+    /// Newest first.
+    calls: Vec<FunctionCall>,
+    /// Nodes that have not answered.
+    silent_nodes: u32,
+}
+
+impl Journal {
+    pub(crate) fn new(metrics: &Metrics) -> Self {
+        let opts = HistogramOpts::new("roost_function_seconds", "Calls of functions by outcome.");
+        let seconds = HistogramVec::new(opts, &["function", "outcome"]).expect("sound names");
+        metrics.add(seconds.clone());
+        Self { latest: Shared::default(), seconds }
+    }
+
+    pub(crate) fn begin(version: u32, call: &Call, at: Time) -> FunctionCall {
+        let mut trigger = match call {
+            Call::Fetch(it) => {
+                format!("{} {}", it.method, it.url.split('?').next().unwrap_or_default())
+            }
+            Call::Scheduled { cron, .. } => format!("scheduled {cron}"),
+            Call::Queue { queue, .. } => format!("queue {queue}"),
+        };
+        trigger.truncate(trigger.floor_char_boundary(TRIGGER_BYTES_MAX));
+        FunctionCall { at, version, trigger, status: None, micros: 0, error: None, log: Vec::new() }
+    }
+
+    pub(crate) fn end(
+        &self,
+        function: &str,
+        mut call: FunctionCall,
+        took: Duration,
+        result: &Result<(), Failure>,
+        lines: Vec<LogLine>,
+    ) {
+        let (trigger, mut room) = (&call.trigger, KEPT_BYTES_MAX);
+        for LogLine { level, text } in lines {
+            tracing::info!(function, trigger, level, text, "function output");
+            if room > 0 {
+                let line = format!("{level}: {}", &text[..text.floor_char_boundary(room)]);
+                room = room.saturating_sub(line.len());
+                call.log.push(line);
+            }
+        }
+        let outcome = match result {
+            Ok(()) => "ok",
+            Err(Failure::Exception(_)) => "exception",
+            Err(Failure::Cpu | Failure::Memory | Failure::Timeout) => "limit",
+            Err(Failure::Busy) => "busy",
+            Err(Failure::Crashed(_)) => "crash",
+        };
+        call.error = result.as_ref().err().map(ToString::to_string);
+        if let Some(error) = &call.error {
+            tracing::warn!(function, trigger, error, "function failed");
+        }
+        self.seconds.with_label_values(&[function, outcome]).observe(took.as_secs_f64());
+        call.micros = took.as_micros().try_into().unwrap_or(u64::MAX);
+        self.latest.with(|all| {
+            // Those of deleted functions go in the end.
+            if all.len() > FUNCTIONS_MAX {
+                let oldest = all.iter().min_by_key(|it| it.1.front().map(|it| it.at));
+                all.remove(&oldest.map(|it| it.0.clone()).unwrap_or_default());
+            }
+            let calls = all.entry(function.to_owned()).or_default();
+            calls.truncate(CALLS_MAX - 1);
+            calls.push_front(call);
+        });
+    }
+
+    fn encoded(&self, function: &[u8]) -> Vec<u8> {
+        let calls = self.latest.with(|it| it.get(&*String::from_utf8_lossy(function)).cloned());
+        serde_json::to_vec(&calls.unwrap_or_default()).expect("it is plain data")
+    }
+}
+
+/// Adds the route with the calls of all nodes.
+pub(crate) fn show(node: &mut Mount<'_>, runner: &Arc<Runner>) {
+    let action = Action {
+        name: "ListFunctionCalls",
+        method: Method::Get,
+        path: "/v1/operator/functions/{name}/calls",
+        summary: "Asks all nodes for the latest 50 calls of a function, with their output.",
+        problems: &[],
+    };
+    node.action(&action, runner, |runner, name, Nothing {}| gather(runner, name));
+    let runner = Arc::clone(runner);
+    node.gateway.client.supervisor().keep(SERVICE, move || {
+        let runner = Arc::clone(&runner);
+        async move {
+            let answer = |name: Bytes| ready(runner.journal.encoded(&name));
+            runner.gateway.client.node().rpc().serve(SERVICE, answer).await;
+        }
+    });
+}
+
+async fn gather(runner: Arc<Runner>, name: String) -> Result<FunctionCalls, Problem> {
+    let (client, name) = (&runner.gateway.client, Bytes::from(name));
+    let nodes: Vec<_> = client.router().roster().nodes.keys().copied().collect();
+    let ask = |node| client.node().rpc().call(node, SERVICE, name.clone(), ANSWER_MAX);
+    let mut all = FunctionCalls { calls: Vec::new(), silent_nodes: 0 };
+    for answer in join_all(nodes.into_iter().map(ask)).await {
+        match answer.ok().and_then(|it| serde_json::from_slice::<Vec<_>>(&it).ok()) {
+            Some(calls) => all.calls.extend(calls),
+            None => all.silent_nodes += 1,
+        }
+    }
+    all.calls.sort_by_key(|it| std::cmp::Reverse(it.at));
+    all.calls.truncate(CALLS_MAX);
+    Ok(all)
+}

@@ -1,0 +1,19 @@
+//! Runs the operator's JavaScript for requests, events and schedules.
+//!
+//! - `part`: settings, and what it adds to a node
+//! - `deploy`: loads a new version before it is stored
+//! - `runner`: the processes of each version; calls for requests and jobs
+//! - `host`: what a function may ask of its node: `fetch`, stores and queues
+//! - `messages`: HTTP messages to and from a function
+//! - `events`: consumer that makes jobs of events
+//! - `journal`: log and metrics of calls
+
+mod deploy;
+mod events;
+mod host;
+mod journal;
+mod messages;
+mod part;
+mod runner;
+
+pub use part::FunctionsPart;
