@@ -27,8 +27,8 @@ const METHODS: HeaderValue = HeaderValue::from_static("GET, HEAD, POST, PUT, PAT
 
 /// Headers of requests that need a preflight.
 const HEADERS: HeaderValue = HeaderValue::from_static(
-    "authorization, content-type, idempotency-key, roost-consistency, roost-max-age-ms, roost-session, tus-resumable, \
-     upload-checksum, upload-concat, upload-defer-length, upload-length, upload-metadata, upload-offset, x-http-method-override",
+    "authorization, content-type, idempotency-key, if-none-match, roost-consistency, roost-max-age-ms, roost-session, tus-resumable, \
+     upload-checksum, upload-concat, upload-defer-length, upload-length, upload-metadata, upload-offset, x-api-key, x-http-method-override",
 );
 
 /// How long a browser may keep the answer to a preflight, in seconds: two hours, the longest that Chromium does.

@@ -35,8 +35,8 @@ async fn browsers_learn_which_pages_may_call_the_api() {
         ("access-control-allow-methods", "GET, HEAD, POST, PUT, PATCH, DELETE"),
         (
             "access-control-allow-headers",
-            "authorization, content-type, idempotency-key, roost-consistency, roost-max-age-ms, roost-session, tus-resumable, \
-             upload-checksum, upload-concat, upload-defer-length, upload-length, upload-metadata, upload-offset, x-http-method-override",
+            "authorization, content-type, idempotency-key, if-none-match, roost-consistency, roost-max-age-ms, roost-session, tus-resumable, \
+             upload-checksum, upload-concat, upload-defer-length, upload-length, upload-metadata, upload-offset, x-api-key, x-http-method-override",
         ),
         ("access-control-max-age", "7200"),
         ("vary", "Origin"),

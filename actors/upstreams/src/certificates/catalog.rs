@@ -16,7 +16,7 @@ use crate::syntax::is_host;
 
 type Cx<'a> = Context<'a, CertificateCatalog>;
 
-/// Pause after the first failure, and the least before a renewal. Let's Encrypt allows five failures in an hour.
+/// Pause after the first failure. Let's Encrypt allows five failures in an hour.
 const RETRY_MIN: Duration = Duration::from_mins(5);
 
 /// How often the pause doubles: up to about five hours.
@@ -54,7 +54,11 @@ impl Handle<OrderCertificate> for CertificateCatalog {
         cx: &mut Cx<'_>,
     ) -> Result<CertificateView, CertificateError> {
         let is_address = host.rsplit('.').next().is_some_and(|it| it.parse::<u8>().is_ok());
-        if !is_host(&host) || is_address || host.contains(['[', '_']) {
+        if !is_host(&host)
+            || is_address
+            || host.contains(['[', '_'])
+            || host.split('.').any(|it| it.trim_matches('-') != it)
+        {
             return Err(CertificateError::Host);
         }
         let row = match find(&host, cx) {
@@ -97,7 +101,8 @@ impl Handle<ReportOrder> for CertificateCatalog {
             OrderProgress::Challenged(challenge) => row.challenge = Some(challenge),
             OrderProgress::Issued(issued) => {
                 let pause = issued.expires_at.since(cx.now()) / 3 * 2;
-                row.view.renews_at = Some(cx.now() + pause.max(RETRY_MIN));
+                row.view.renews_at =
+                    Some(cx.now() + if pause.is_zero() { RETRY_MIN } else { pause });
                 (row.view.expires_at, row.view.error) = (Some(issued.expires_at), None);
                 (row.issued, row.failures) = (Some(issued), 0);
             }

@@ -4,7 +4,8 @@ use entity::data;
 
 use crate::json::AnyJson;
 
-/// Requests that go to an upstream. Of the routes that fit, the one with the longest path counts, then one with a header.
+/// Requests that go to an upstream. Of the routes that fit, the one with the longest path counts, then one with a header, then
+/// one with methods.
 #[data]
 #[derive(Default)]
 pub struct ProxyRoute {
@@ -12,6 +13,9 @@ pub struct ProxyRoute {
     pub host: String,
     /// Whole segments that the path begins with, such as `/shop`; any path when not given. At most 1,024 bytes.
     pub path: Option<String>,
+    /// Methods in capitals, at most as many as fit; any method when not given. `GET` includes `HEAD`.
+    #[serde(default)]
+    pub methods: Vec<String>,
     /// A header that the request has.
     pub header: Option<HeaderMatch>,
     /// What the server sees in place of `path`: `/` removes it. At most 1,024 bytes.
@@ -74,7 +78,7 @@ pub struct FieldRule {
 pub enum FieldAction {
     /// It is removed.
     Remove,
-    /// It gets this value, in each object that could have it.
+    /// It gets this value. Objects on the way to it are created.
     Set(AnyJson),
     /// It gets this name, at most as long as fits, within its object.
     Rename(String),
@@ -129,6 +133,12 @@ impl ProxyRoute {
     /// Its path without a slash at the end.
     pub fn prefix(&self) -> &str {
         self.path.as_deref().unwrap_or_default().trim_end_matches('/')
+    }
+
+    /// Whether it takes requests of a method.
+    pub fn takes(&self, method: &str) -> bool {
+        self.methods.is_empty()
+            || self.methods.iter().any(|it| it == method || (&**it, method) == ("GET", "HEAD"))
     }
 
     /// Whether a request needs a session, an API key or a JWT.

@@ -43,7 +43,11 @@ impl SetUpstream {
         for (at, route) in self.routes.iter().enumerate() {
             route.check()?;
             let is_own = !self.routes[..at].iter().any(|it| it.collides(route));
-            need(is_own, "routes", "routes that differ in host, path or the value of one header")?;
+            need(
+                is_own,
+                "routes",
+                "routes that differ in host, path, methods or the value of one header",
+            )?;
         }
         for (at, server) in self.servers.iter().enumerate() {
             let is_sound = is_url(&server.url) && server.url.starts_with("tcp:") == is_tcp;
@@ -132,7 +136,10 @@ impl ProxyRoute {
             (Some(own), Some(other)) => own.name != other.name || own.value == other.value,
             (own, other) => own == other,
         };
-        self.host == other.host && self.prefix() == other.prefix() && is_alike
+        let overlaps = |one: &Self, two: &Self| one.methods.iter().any(|it| two.takes(it));
+        let shares_method = self.methods.is_empty() == other.methods.is_empty()
+            && (self.methods.is_empty() || overlaps(self, other) || overlaps(other, self));
+        self.host == other.host && self.prefix() == other.prefix() && is_alike && shares_method
     }
 
     fn check(&self) -> Checked {
@@ -144,6 +151,9 @@ impl ProxyRoute {
         };
         need(is_host(&self.host), "routes.host", "a host in lower case, without a port")?;
         need(self.path.as_deref().is_none_or(is_path), "routes.path", PATH)?;
+        let is_method =
+            |it: &String| !it.is_empty() && it.bytes().all(|it| it.is_ascii_uppercase());
+        need(self.methods.iter().all(is_method), "routes.methods", "methods in capitals")?;
         need(self.rewrite.as_deref().is_none_or(is_path), "routes.rewrite", PATH)?;
         need(self.header.as_ref().is_none_or(is_match), "routes.header", HEADER)?;
         let expected = format!(

@@ -164,24 +164,24 @@ impl Pool {
         excluded: &[Arc<str>],
         now: Duration,
     ) -> Result<Lease, NoServer> {
-        let (mut best, mut total, mut refusal) = (None, 0.0, NoServer::Unavailable);
-        for (at, server) in self.servers.iter_mut().enumerate() {
-            if !server.serves(version, now) || excluded.contains(&server.member.url) {
-                continue;
-            }
-            if server.requests >= self.policy.requests_max {
-                refusal = NoServer::Overloaded;
-                continue;
-            }
-            let weight = server.weight(self.policy.slow_start, now);
-            server.credit += weight;
-            total += weight;
-            let rank = (server.score(selection, weight), server.credit);
-            if best.is_none_or(|(other, _)| rank > other) {
-                best = Some((rank, at));
-            }
+        let Policy { requests_max, slow_start, .. } = self.policy;
+        let serves = |it: &Server| it.serves(version, now) && !excluded.contains(&it.member.url);
+        let score = |it: &Server| {
+            (serves(it) && it.requests < requests_max)
+                .then(|| it.score(selection, it.weight(slow_start, now)))
+        };
+        let Some(top) = self.servers.iter().filter_map(score).max_by(f64::total_cmp) else {
+            let is_full = self.servers.iter().any(serves);
+            return Err(if is_full { NoServer::Overloaded } else { NoServer::Unavailable });
+        };
+        // Only the best ones take turns: a server that was busy has saved none up.
+        let (mut best, mut total) = (None::<&mut Server>, 0.0);
+        for server in self.servers.iter_mut().filter(|it| score(it).is_some_and(|it| it >= top)) {
+            let weight = server.weight(slow_start, now);
+            (server.credit, total) = (server.credit + weight, total + weight);
+            best = best.filter(|it| it.credit >= server.credit).or(Some(server));
         }
-        let server = &mut self.servers[best.ok_or(refusal)?.1];
+        let server = best.expect("one has the top score");
         server.credit -= total;
         server.requests += 1;
         Ok(Lease {
@@ -334,7 +334,16 @@ mod tests {
         let mut pool = pool(&[1, 2]);
         let mut lease = || pool.lease("", Selection::LeastConnections, &[], Duration::ZERO);
         let held: String = (0..8).map(|_| lease().unwrap().url.to_string()).collect();
-        assert_eq!((&*held, lease().unwrap_err()), ("babbabaa", NoServer::Overloaded));
+        assert_eq!((&*held, lease().unwrap_err()), ("bababbaa", NoServer::Overloaded));
+    }
+
+    #[test]
+    fn a_server_that_was_busy_makes_up_no_turns() {
+        let mut pool = pool(&[1, 1]);
+        let mut held = pool.lease("", Selection::LeastConnections, &[], Duration::ZERO).unwrap();
+        assert_eq!(picks(&mut pool, |_| Selection::LeastConnections, 4, 0), "bbbb");
+        pool.release(&mut held, Duration::ZERO);
+        assert_eq!(picks(&mut pool, |_| Selection::LeastConnections, 4, 0), "baba");
     }
 
     #[test]

@@ -121,7 +121,10 @@ impl Claims {
 
     /// The words of the claim `scope` or `scp`.
     pub fn scopes(&self) -> impl Iterator<Item = &str> {
-        let words = self.texts("scope").chain(self.texts("scp")).flat_map(|it| it.split(' '));
+        let words = ["scope", "scp"].into_iter().flat_map(|name| {
+            let is_list = self.text(name).is_none();
+            self.texts(name).flat_map(move |it| it.split(move |it| it == ' ' && !is_list))
+        });
         words.filter(|it| !it.is_empty() && it.bytes().all(|it| it.is_ascii_graphic()))
     }
 

@@ -113,7 +113,10 @@ impl Rules {
         parser.parse_file(setup)?;
         parser.parse(include_str!("defaults.conf"))?;
         files.iter().try_for_each(|file| parser.parse_file(file))?;
-        let markers = CompiledRuleset::compile(parser.into_directives())?;
+        // The engine would report the patterns that `adapt` repairs as rules that never match.
+        let compile = || CompiledRuleset::compile(parser.into_directives());
+        let markers =
+            tracing::subscriber::with_default(tracing::subscriber::NoSubscriber::new(), compile)?;
         let phases = [Phase::RequestHeaders, Phase::RequestBody].map(|phase| {
             (phase, markers.rules_for_phase(phase).iter().map(compatibility::adapt).collect())
         });

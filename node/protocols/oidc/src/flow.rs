@@ -8,7 +8,7 @@ use axum::http::{Request, StatusCode};
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use base64::Engine;
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD};
-use entity::digest::{hex, sha256};
+use entity::digest::{DIGEST_BYTES, hex, sha256};
 use entity::route::Access;
 use entity::{Problem, ProblemClass};
 use form_urlencoded::{Serializer, byte_serialize};
@@ -61,7 +61,8 @@ pub(crate) async fn begin(flow: Arc<Flow>, request: AdapterRequest) -> Result<Re
         Ok(metadata) => metadata,
         Err(error) => return Ok(attempt.fail("provider_failed", &error.to_string())),
     };
-    let secret = hex(&request.gateway.driver.ports.secret());
+    let secret =
+        attempt.secret().map_or_else(|| hex(&request.gateway.driver.ports.secret()), str::to_owned);
     let (endpoint, [state, nonce, verifier]) =
         (metadata.authorization_endpoint, attempt.derive(&secret));
     let query = form(&[
@@ -75,15 +76,15 @@ pub(crate) async fn begin(flow: Arc<Flow>, request: AdapterRequest) -> Result<Re
         ("code_challenge_method", "S256"),
     ]);
     let url = format!("{endpoint}{}{query}", if endpoint.contains('?') { '&' } else { '?' });
-    Ok(redirect(url, [attempt.flow_cookie(&secret, FLOW_TTL)]))
+    // `Lax`, because the browser comes back from another site.
+    let cookie = format!("{FLOW_COOKIE}={secret}; Path=/oidc; SameSite=Lax");
+    Ok(redirect(url, [attempt.cookie(&cookie, FLOW_TTL)]))
 }
 
 pub(crate) async fn finish(flow: Arc<Flow>, request: AdapterRequest) -> Result<Response, Problem> {
     let attempt = Attempt::enter(&flow, &request).await?;
     let query = gateway::query::parameters(request.head.uri.query().unwrap_or_default())?;
-    let cookies = request.head.headers.get_all(COOKIE).iter().filter_map(|it| it.to_str().ok());
-    let mut pairs = cookies.flat_map(|it| it.split(';')).filter_map(|it| it.trim().split_once('='));
-    let derived = pairs.find(|it| it.0 == FLOW_COOKIE).map(|it| attempt.derive(it.1));
+    let derived = attempt.secret().map(|it| attempt.derive(it));
     let Some([_, nonce, verifier]) = derived.filter(|it| query.get("state") == Some(&it[0])) else {
         return Ok(attempt.fail("provider_state", "the state is not that of this browser"));
     };
@@ -103,7 +104,7 @@ pub(crate) async fn finish(flow: Arc<Flow>, request: AdapterRequest) -> Result<R
     let ticket = attempt.pass.run_anew(|cx| issue_ticket(name, subject, label, cx)).await?;
     let ticket =
         attempt.cookie(&format!("{TICKET_COOKIE}={ticket}; Path=/v1; SameSite=Strict"), TICKET_TTL);
-    Ok(redirect(APP_PAGE.to_owned(), [ticket, attempt.flow_cookie("", Duration::ZERO)]))
+    Ok(redirect(APP_PAGE.to_owned(), [ticket]))
 }
 
 impl<'a> Attempt<'a> {
@@ -114,6 +115,15 @@ impl<'a> Attempt<'a> {
         let provider = flow.providers.iter().find(|it| Some(&*it.name) == name);
         let provider = provider.ok_or_else(|| NOT_FOUND.because("There is no such provider."))?;
         Ok(Self { flow, provider, request, pass })
+    }
+
+    /// The secret of the browser, which all its tabs share.
+    fn secret(&self) -> Option<&str> {
+        let cookies =
+            self.request.head.headers.get_all(COOKIE).iter().filter_map(|it| it.to_str().ok());
+        let mut pairs =
+            cookies.flat_map(|it| it.split(';')).filter_map(|it| it.trim().split_once('='));
+        pairs.find(|it| it.0 == FLOW_COOKIE && it.1.len() == 2 * DIGEST_BYTES).map(|it| it.1)
     }
 
     /// State, nonce and PKCE verifier. Each provider has its own, so that none can pass its response off as another's.
@@ -165,12 +175,12 @@ impl<'a> Attempt<'a> {
         let token = tokens["id_token"].as_str().ok_or_else(missing)?;
         let now = Duration::from_micros(self.request.gateway.client.now().0);
         let expected = Expected { issuer, audience: client_id, jwks_url: None, now };
-        self.flow.issuers.verify(token, &expected).await.map_err(|it| it.to_string())
-    }
-
-    /// `Lax`, because the browser comes back from another site.
-    fn flow_cookie(&self, secret: &str, ttl: Duration) -> String {
-        self.cookie(&format!("{FLOW_COOKIE}={secret}; Path=/oidc; SameSite=Lax"), ttl)
+        let claims =
+            self.flow.issuers.verify(token, &expected).await.map_err(|it| it.to_string())?;
+        let is_own = claims.text("azp").is_none_or(|it| it == client_id);
+        is_own
+            .then_some(claims)
+            .ok_or_else(|| "the ID token was issued to another client".to_owned())
     }
 
     fn cookie(&self, start: &str, ttl: Duration) -> String {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::body::Body as AxumBody;
 use axum::http::header::{
-    ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, ETAG, RANGE, TRANSFER_ENCODING,
+    ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, RANGE, TRANSFER_ENCODING,
 };
 use axum::http::{HeaderMap, Response};
 use entity::Problem;
@@ -63,8 +63,10 @@ pub(crate) async fn rewrite_response(
     }
     let (mut head, body) = response.into_parts();
     let bytes = read_whole(body, BYTES_MAX).await.map_err(|it| it.to_string())?;
-    head.headers.remove(ETAG);
-    head.headers.remove(CONTENT_LENGTH);
+    for name in ["content-digest", "content-length", "content-md5", "digest", "etag", "repr-digest"]
+    {
+        head.headers.remove(name);
+    }
     if bytes.is_empty() {
         return Ok(Response::from_parts(head, http_cache::empty()));
     }
@@ -75,7 +77,7 @@ pub(crate) async fn rewrite_response(
 fn is_json(headers: &HeaderMap) -> bool {
     let types = headers.get_all(CONTENT_TYPE).iter().filter_map(|it| it.to_str().ok());
     let mut types = types.filter_map(|it| it.split(';').next()).map(|it| it.trim().to_lowercase());
-    types.any(|it| it == "application/json" || it.ends_with("+json"))
+    types.any(|it| it.ends_with("/json") || it.ends_with("+json"))
 }
 
 fn rewrite(body: &[u8], rules: &[FieldRule]) -> Result<String, String> {
@@ -85,7 +87,7 @@ fn rewrite(body: &[u8], rules: &[FieldRule]) -> Result<String, String> {
     let rewritten = from_slice::<Box<RawValue>>(body).and_then(|value| {
         rules.iter().try_fold(value, |value, rule| apply(&value, &rule.field, &rule.action))
     });
-    rewritten.map(|it| it.get().to_owned()).map_err(|error| format!("it is no JSON: {error}"))
+    rewritten.map(|it| it.get().to_owned()).map_err(|error| error.to_string())
 }
 
 /// Values are kept as text, so that numbers of any size stay as they are.
@@ -97,12 +99,24 @@ fn apply(value: &RawValue, field: &str, action: &FieldAction) -> Result<Box<RawV
         return to_raw_value(&items.collect::<Result<Vec<_>, _>>()?);
     }
     if !text.starts_with('{') {
-        return Ok(value.to_owned());
+        let is_set = matches!(action, FieldAction::Set(_));
+        let lost = || serde::de::Error::custom(format_args!("{field} has no object to be set in"));
+        return if is_set { Err(lost()) } else { Ok(value.to_owned()) };
     }
     let mut object: BTreeMap<String, Box<RawValue>> = from_str(text)?;
     let (name, rest) = field.split_once('.').map_or((field, None), |it| (it.0, Some(it.1)));
-    // Some servers read names in any letter case.
-    let found: Vec<_> = object.extract_if(.., |it, _| it.eq_ignore_ascii_case(name)).collect();
+    // Some servers read names in any letter case, Go's also `ſ` as `s`.
+    let mut take = |name: &str| {
+        let fold = |it: &str| it.to_lowercase().to_uppercase();
+        let name = fold(name);
+        object.extract_if(.., |it, _| fold(it) == name).collect::<Vec<_>>()
+    };
+    let mut found = take(name);
+    match action {
+        FieldAction::Set(_) if found.is_empty() => found.push((name.to_owned(), from_str("{}")?)),
+        FieldAction::Rename(to) if rest.is_none() && !found.is_empty() => drop(take(to)),
+        FieldAction::Remove | FieldAction::Set(_) | FieldAction::Rename(_) => {}
+    }
     match (rest, action) {
         (Some(rest), _) => {
             for (name, inner) in found {
@@ -129,8 +143,15 @@ mod tests {
         let cases = [
             ("a", r#""remove""#, r#" {"a":1,"\u0061":2,"A":3,"b":1e999}"#, Some(r#"{"b":1e999}"#)),
             ("a.b", r#""remove""#, r#"[{"a":[{"b":1}, 2]}, null]"#, Some(r#"[{"a":[{},2]},null]"#)),
-            ("a.b", r#"{"set":null}"#, r#"[{"a":{}},{}]"#, Some(r#"[{"a":{"b":null}},{}]"#)),
-            ("a", r#"{"rename":"b"}"#, r#"{"a":"한\n","b":2}"#, Some(r#"{"b":"한\n"}"#)),
+            (
+                "a.b",
+                r#"{"set":null}"#,
+                r#"[{"a":{}},{}]"#,
+                Some(r#"[{"a":{"b":null}},{"a":{"b":null}}]"#),
+            ),
+            ("a.b", r#"{"set":1}"#, r#"{"a":null}"#, None),
+            ("is", r#""remove""#, r#"{"iſ":1}"#, Some("{}")),
+            ("a", r#"{"rename":"b"}"#, r#"{"a":"한\n","B":2}"#, Some(r#"{"b":"한\n"}"#)),
             ("a", r#""remove""#, r#"{"a":1}{"a":2}"#, None),
             ("a", r#""remove""#, &("[".repeat(33) + &"]".repeat(33)), None),
         ];

@@ -117,8 +117,9 @@ impl ReverseProxy {
 
     /// Whether a request is for an upstream.
     pub(crate) fn takes(&self, host: &str, request: &Request<AxumBody>) -> bool {
-        self.routes.with(|it| it.find(host, request.uri().path(), request.headers()).err())
-            != Some(NoRoute::Unknown)
+        self.routes.with(|it| {
+            it.find(host, request.method(), request.uri().path(), request.headers()).err()
+        }) != Some(NoRoute::Unknown)
     }
 
     /// Gets the response, from the cache if the route wants that.
@@ -167,7 +168,9 @@ pub(crate) async fn forward(
     body: AxumBody,
 ) -> Result<Response<AxumBody>, Problem> {
     let (host, head) = (request.peer.host.as_deref().unwrap_or_default(), &request.head);
-    let route = proxy.routes.with(|it| it.find(host, head.uri.path(), &head.headers).cloned());
+    let route = proxy
+        .routes
+        .with(|it| it.find(host, &head.method, head.uri.path(), &head.headers).cloned());
     let route = route.map_err(|it| match it {
         NoRoute::Ambiguous => PATH
             .because("The path is ambiguous; send it without dot segments and needless encoding."),

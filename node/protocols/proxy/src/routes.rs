@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use axum::http::HeaderMap;
+use axum::http::{HeaderMap, Method};
 use percent_encoding::percent_decode_str;
 use upstreams::upstreams::api::{HeaderMatch, ProxyRoute};
 
@@ -42,8 +42,13 @@ impl Routes {
             }
         }
         for routes in hosts.values_mut() {
-            routes
-                .sort_by_key(|it| (usize::MAX - it.rule.prefix().len(), it.rule.header.is_none()));
+            routes.sort_by_key(|it| {
+                (
+                    usize::MAX - it.rule.prefix().len(),
+                    it.rule.header.is_none(),
+                    it.rule.methods.is_empty(),
+                )
+            });
         }
         Self(hosts)
     }
@@ -51,6 +56,7 @@ impl Routes {
     pub(crate) fn find(
         &self,
         host: &str,
+        method: &Method,
         path: &str,
         headers: &HeaderMap,
     ) -> Result<&Arc<Route>, NoRoute> {
@@ -62,6 +68,7 @@ impl Routes {
                 let (start, rest) = path.split_at_checked(prefix.len()).unwrap_or(("", "-"));
                 is_equal(start, prefix)
                     && (rest.is_empty() || rest.starts_with('/'))
+                    && it.rule.takes(method.as_str())
                     && header.is_none_or(|it| has(headers, it))
             })
         };

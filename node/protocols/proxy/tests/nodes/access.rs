@@ -26,7 +26,9 @@ async fn an_api_key_passes_with_its_scopes_until_it_is_deleted() {
     let (rig, server) = (rig().await, Server::start("a"));
     let route =
         json!({ "host": "shop.example", "api_key": { "scopes": ["read"] }, "needs_session": true });
-    set(&rig, json!({ "routes": [route], "servers": [{ "url": server.url }] })).await;
+    let preflight = json!({ "host": "shop.example", "methods": ["OPTIONS"] });
+    set(&rig, json!({ "routes": [route, preflight], "servers": [{ "url": server.url }] })).await;
+    assert_eq!(visit(&rig, "OPTIONS /", "").await.status, 200);
     let create =
         |scopes| manage(&rig, "POST", "api-keys", json!({ "name": "erp", "scopes": scopes }));
     let (reader, writer) = (create(json!(["read", "b"])).await, create(json!(["write"])).await);
@@ -77,6 +79,7 @@ async fn a_jwt_passes_if_its_issuer_has_signed_it_for_this_audience() {
         (json!({ "aud": "other" }), "token_invalid"),
         (json!({ "iss": "http://127.0.0.1:1" }), "token_invalid"),
         (json!({ "sub": "a\r\nb: c" }), "token_invalid"),
+        (json!({ "scope": ["x read"] }), "scope_missing"),
         (json!({ "scope": "reader" }), "scope_missing"),
     ] {
         assert_eq!(
