@@ -1,0 +1,60 @@
+//! Character encodings: declarations and detection.
+
+use std::borrow::Cow;
+use std::str::from_utf8;
+
+use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
+use encoding_rs::{Encoding, UTF_8};
+
+/// Bytes searched for a `meta` element. The standard says 1,024, which many pages exceed.
+const PRESCAN_BYTES_MAX: usize = 4 << 10;
+
+/// Bytes that detection reads, from the first one that is not ASCII.
+const SAMPLE_BYTES_MAX: usize = 16 << 10;
+
+/// Decodes by the byte order mark, the first plausible declaration, or detection. It also returns the encoding.
+pub(crate) fn decode(
+    body: &[u8],
+    declared: impl IntoIterator<Item = &'static Encoding>,
+) -> (Cow<'_, str>, &'static Encoding) {
+    let mut candidates = declared.into_iter().chain([UTF_8]);
+    let encoding =
+        candidates.find(|it| *it != UTF_8 || is_utf8(body)).unwrap_or_else(|| detect(body));
+    let (text, encoding, _) = encoding.decode(body);
+    (text, encoding)
+}
+
+/// Reads the `charset` parameter of a `Content-Type`, or the attribute of a tag.
+pub(crate) fn in_parameters(text: &str) -> Option<&'static Encoding> {
+    let text = text.to_ascii_lowercase();
+    let value = text.split_once("charset")?.1.trim_start().strip_prefix('=')?;
+    let label = value.split(['"', '\'', ';', '/', ',', ' ']).find(|it| !it.is_empty())?;
+    Encoding::for_label_no_replacement(label.as_bytes())
+}
+
+/// Finds the declaration in a `meta` element.
+pub(crate) fn in_meta(html: &[u8]) -> Option<&'static Encoding> {
+    let start =
+        String::from_utf8_lossy(&html[..html.len().min(PRESCAN_BYTES_MAX)]).to_ascii_lowercase();
+    let encoding =
+        start.split("<meta").skip(1).find_map(|it| in_parameters(it.split_once('>')?.0))?;
+    // What was readable as ASCII is not UTF-16.
+    Some(encoding.output_encoding())
+}
+
+/// Tolerates a truncated end and stray bytes. In legacy encodings, invalid sequences outnumber valid ones.
+fn is_utf8(body: &[u8]) -> bool {
+    if from_utf8(body).err().is_none_or(|it| it.error_len().is_none()) {
+        return true;
+    }
+    let valid = body.utf8_chunks().flat_map(|it| it.valid().chars()).filter(|it| !it.is_ascii());
+    valid.count() >= 2 * body.utf8_chunks().filter(|it| !it.invalid().is_empty()).count()
+}
+
+fn detect(body: &[u8]) -> &'static Encoding {
+    let end = body.len().min(Encoding::ascii_valid_up_to(body) + SAMPLE_BYTES_MAX);
+    let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
+    // The body may be truncated within a character, so its end is not announced.
+    detector.feed(&body[..end], false);
+    detector.guess(None, Utf8Detection::Deny)
+}

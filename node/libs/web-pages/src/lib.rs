@@ -1,0 +1,28 @@
+//! The formats that a web crawler reads and writes, as functions on bytes: no network, clock or randomness.
+//!
+//! - `urls`: normalisation, crawler traps and URL patterns.
+//! - `robots`, `sitemaps`: robots.txt and sitemaps.
+//! - `compression`, `charset`: from a response body to a string.
+//! - `page`: what is extracted from a document, by `html`, `text` or `pdf`. Only `pdf` does I/O: it starts a process.
+//! - `simhash`: fingerprints for near-duplicate detection.
+//! - `warc`: the archive of responses.
+
+mod charset;
+mod compression;
+mod html;
+mod page;
+mod pdf;
+mod robots;
+mod simhash;
+mod sitemaps;
+mod text;
+mod urls;
+mod warc;
+
+pub use compression::decompress;
+pub use page::{Kind, LINKS_MAX, Page, TEXT_BYTES_MAX, kind, read};
+pub use pdf::{PDF_WORKER_ARGUMENT, pdf_text, serve_pdf};
+pub use robots::Robots;
+pub use sitemaps::{Sitemap, sitemap};
+pub use urls::{URL_BYTES_MAX, is_trap, normalize, pattern};
+pub use warc::Warc;

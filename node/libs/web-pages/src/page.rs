@@ -1,0 +1,137 @@
+//! The kinds of documents, and what is extracted from them.
+
+use crate::robots::AGENT;
+use crate::{charset, html, text};
+
+/// Most text that is kept of a page, so that it fits into a row with room to spare.
+pub const TEXT_BYTES_MAX: usize = 16_000;
+
+/// Most links that are kept of a page: as many as a sitemap may have.
+pub const LINKS_MAX: usize = 50_000;
+
+/// Bytes that sniffing reads. Source: WHATWG MIME Sniffing, 5.2.
+const SNIFF_BYTES_MAX: usize = 1_445;
+
+/// What a document says. Texts have collapsed whitespace and no control characters, and URLs are normalised.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Page {
+    /// The `og:title` or else the `title`, at most 300 characters. Only HTML has one.
+    pub title: String,
+    /// The `og:description` or else the `description`, at most 500 characters.
+    pub description: String,
+    /// The `og:image` or else the `twitter:image`.
+    pub picture: Option<String>,
+    /// The visible text, without navigation if the markup tells, cut at [`TEXT_BYTES_MAX`].
+    pub text: String,
+    /// The links that may be followed, each once, in document order, at most [`LINKS_MAX`].
+    pub links: Vec<String>,
+    /// The canonical URL, which may be of any host.
+    pub canonical: Option<String>,
+    /// Whether the page or its header forbids indexing.
+    pub is_noindex: bool,
+    /// The fingerprint of all visible text, unless that is too short. Near-duplicates differ in few bits.
+    pub simhash: Option<u64>,
+}
+
+/// A format that can be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// HTML or XHTML.
+    Html,
+    /// Plain text.
+    Text,
+    /// PDF, whose text comes from [`pdf_text`](crate::pdf_text).
+    Pdf,
+}
+
+/// Returns the kind of a response by its `Content-Type`, or by sniffing if it has none.
+pub fn kind(content_type: Option<&str>, body: &[u8]) -> Option<Kind> {
+    let essence = content_type.and_then(|it| it.split([';', ',']).next()).unwrap_or_default();
+    match essence.trim().to_ascii_lowercase().as_str() {
+        "text/html" | "application/xhtml+xml" => Some(Kind::Html),
+        "text/plain" | "text/markdown" => Some(Kind::Text),
+        "application/pdf" | "application/x-pdf" => Some(Kind::Pdf),
+        "application/octet-stream" => sniff(body).filter(|it| *it == Kind::Pdf),
+        "" => sniff(body),
+        _ => None,
+    }
+}
+
+/// Reads a document in any charset. `robots_tag` has the values of the header `X-Robots-Tag`.
+///
+/// The body of a PDF is the result of [`pdf_text`](crate::pdf_text).
+pub fn read(
+    kind: Kind,
+    url: &str,
+    content_type: Option<&str>,
+    robots_tag: &[&str],
+    body: &[u8],
+) -> Page {
+    let mut directives = Directives::default();
+    for value in robots_tag {
+        directives.add(value);
+    }
+    let declared = content_type.and_then(charset::in_parameters);
+    let mut page = match kind {
+        Kind::Html => html::read(url, body, declared, &mut directives),
+        Kind::Text => text::read(&charset::decode(body, declared).0),
+        Kind::Pdf => text::read(&String::from_utf8_lossy(body)),
+    };
+    page.is_noindex = directives.is_noindex;
+    if directives.is_nofollow {
+        page.links.clear();
+    }
+    page
+}
+
+/// The robots directives of headers and `meta` elements that apply to us.
+#[derive(Default)]
+pub(crate) struct Directives {
+    is_noindex: bool,
+    is_nofollow: bool,
+}
+
+impl Directives {
+    /// Adds a list of directives. A prefix `agent:` holds until the next one.
+    pub(crate) fn add(&mut self, list: &str) {
+        let mut applies = true;
+        for mut item in list.to_ascii_lowercase().split(',').map(str::trim) {
+            if let Some((name, rest)) = item.split_once(':')
+                && !(name.starts_with("max-")
+                    || name == "unavailable_after"
+                    || name.trim().contains(' '))
+            {
+                (applies, item) = (name.trim() == AGENT, rest);
+            }
+            for word in item.split([' ', ';']).filter(|_| applies) {
+                self.is_noindex |= word == "noindex" || item.trim() == "none";
+                self.is_nofollow |= word == "nofollow" || item.trim() == "none";
+            }
+        }
+    }
+}
+
+fn sniff(body: &[u8]) -> Option<Kind> {
+    let (start, _) = charset::decode(&body[..body.len().min(SNIFF_BYTES_MAX)], []);
+    let start = start.trim_start().to_ascii_lowercase();
+    let tags = [
+        "<!doctype html",
+        "<html",
+        "<head",
+        "<body",
+        "<title",
+        "<script",
+        "<div",
+        "<p>",
+        "<h1",
+        "<a ",
+    ];
+    if start.starts_with("%pdf-") {
+        Some(Kind::Pdf)
+    } else if start.starts_with('<') {
+        tags.iter().any(|it| start.contains(it)).then_some(Kind::Html)
+    } else {
+        let is_binary = start.bytes().any(|it| it < b' ' && !it.is_ascii_whitespace());
+        (!start.is_empty() && !is_binary).then_some(Kind::Text)
+    }
+}

@@ -1,0 +1,25 @@
+//! Plain text documents, and the cleaning of all extracted text.
+
+use crate::page::{Page, TEXT_BYTES_MAX};
+use crate::simhash::simhash;
+
+pub(crate) fn read(text: &str) -> Page {
+    Page { text: clean(text), simhash: simhash(text), ..Page::default() }
+}
+
+/// Collapses whitespace and control characters into single spaces, and cuts at [`TEXT_BYTES_MAX`].
+pub(crate) fn clean(text: &str) -> String {
+    let mut clean = String::with_capacity(text.len().min(TEXT_BYTES_MAX));
+    for word in
+        text.split(|it: char| it.is_whitespace() || it.is_control()).filter(|it| !it.is_empty())
+    {
+        let end = word.floor_char_boundary(TEXT_BYTES_MAX.saturating_sub(clean.len()));
+        clean.push_str(&word[..end]);
+        if end < word.len() {
+            break;
+        }
+        clean.push(' ');
+    }
+    clean.truncate(clean.trim_end().len());
+    clean
+}

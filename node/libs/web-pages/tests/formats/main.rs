@@ -1,0 +1,8 @@
+//! Tables of cases for each format.
+
+mod bodies;
+mod pages;
+mod pdf;
+mod robots;
+mod urls;
+mod warc;

@@ -1,0 +1,136 @@
+//! Text, links, metadata, charsets and fingerprints.
+
+use encoding_rs::{EUC_KR, UTF_8, WINDOWS_1252};
+use web_pages::{Kind, LINKS_MAX, Page, TEXT_BYTES_MAX, read};
+
+fn page(html: &str) -> Page {
+    read(Kind::Html, "http://h/d/", None, &[], html.as_bytes())
+}
+
+#[test]
+fn visible_text_is_extracted() {
+    let long = "a&amp;".repeat(1_000);
+    let article = format!("x<article><header>H</header>{long}<nav>n</nav></article>y");
+    for (html, expected) in [
+        ("<title>T</title><p>a\n\0 <b>b</b>c</P></a>d<br>e", "a bc d e"),
+        ("<script>a='</p>'</script><style>b{}</style>c<!-- </p> -->d", "cd"),
+        ("&lt;&#54620;&#xAE00;&nbsp;&eacute; 1 < 2", "<한글 é 1 < 2"),
+        ("<div hidden><div>a</div>b</div>c<svg/>d<svg><title>e</title></svg>", "c d"),
+        ("<header>a</header><div role=navigation>b</div>c<main>d</main><footer>e", "c d"),
+        ("<nav>only</nav>", "only"),
+        (&article, &format!("H {}", "a&".repeat(1_000))),
+    ] {
+        assert_eq!(page(html).text, expected, "{html}");
+    }
+}
+
+#[test]
+fn links_are_extracted() {
+    for (html, expected) in [
+        ("<a href=b><A HREF='a#x'><area href=./b><a>", "/d/b /d/a"),
+        ("<a href='/?a=1&amp;b=2&copy=3'><a href='javascript:f()'>", "/?a=1&b=2&copy=3"),
+        ("<a href=a><base href=/x/><base href=/y/><frame src=b><iframe src=c>", "/x/a /x/b /x/c"),
+        ("<meta http-equiv=Refresh content=\"0; URL='/a?b=c'\">", "/a?b=c"),
+        ("<a rel='ugc NoFollow' href=a><!-- <a href=b> -->", ""),
+        ("<a href=a><meta name=ROBOTS content='index, nofollow'>", ""),
+        ("<a href=a><meta name=otherbot content=nofollow>", "/d/a"),
+        ("<meta charset=euc-kr><a href='/?q=&#54620;'>", "/?q=%C7%D1"),
+    ] {
+        assert_eq!(page(html).links.join(" ").replace("http://h", ""), expected, "{html}");
+    }
+}
+
+#[test]
+fn metadata_is_extracted() {
+    let plain = page(
+        "<title> A &amp;\nB </title><meta name=description content=D><meta name=twitter:image content=t.png>\
+         <link rel=canonical href=file:///a>",
+    );
+    let picture = Some("http://h/d/t.png".to_owned());
+    assert_eq!(
+        plain,
+        Page { title: "A & B".into(), description: "D".into(), picture, ..Page::default() }
+    );
+    let long = "한".repeat(600);
+    let rich = page(&format!(
+        "<title>T</title><meta property=og:title content={long}><meta property=og:description content={long}>\
+         <link rel=canonical href=/c><meta name=roost content=noindex>"
+    ));
+    assert_eq!((rich.title.chars().count(), rich.description.chars().count()), (300, 500));
+    assert_eq!((rich.canonical.as_deref(), rich.is_noindex), (Some("http://h/c"), true));
+}
+
+#[test]
+fn robots_headers_are_obeyed() {
+    let cases: [(&[&str], bool, usize); 6] = [
+        (&["NoIndex"], true, 1),
+        (&["roost: none"], true, 0),
+        (&["otherbot: noindex, nofollow"], false, 1),
+        (&["otherbot: noindex", "nofollow"], false, 0),
+        (&["max-image-preview: none"], false, 1),
+        (&["unavailable_after: Fri, 25 Jun 2010 15:00:00 GMT, noindex"], true, 1),
+    ];
+    for (values, is_noindex, links) in cases {
+        let page = read(Kind::Html, "http://h/", None, values, b"<a href=a>");
+        assert_eq!((page.is_noindex, page.links.len()), (is_noindex, links), "{values:?}");
+    }
+}
+
+#[test]
+fn charsets_are_declared_or_detected() {
+    let korean = "오늘은 날씨가 좋아서 공원에 산책을 갔습니다";
+    for (header, start, encoding, text) in [
+        ("text/html; charset=\"EUC-KR\"", "<meta charset=latin1>", EUC_KR, "한"),
+        (
+            "text/html",
+            "<meta http-equiv=content-type content='text/html; charset=euc-kr'>",
+            EUC_KR,
+            "한",
+        ),
+        ("text/html; charset=latin1", "\u{FEFF}", UTF_8, korean),
+        ("text/html", "<meta charset=utf-16>", UTF_8, korean),
+        ("text/html", "", EUC_KR, korean),
+        ("text/html; charset=utf-8", "", EUC_KR, korean),
+        ("text/html; charset=utf-8", "", WINDOWS_1252, "Un café à la crème."),
+    ] {
+        let html = format!("{start}{text}");
+        assert_eq!(
+            read(Kind::Html, "http://h/", Some(header), &[], &encoding.encode(&html).0).text,
+            text
+        );
+    }
+    let text = |body: &[u8]| read(Kind::Text, "http://h/", None, &[], body).text;
+    assert_eq!(text(b"\xFF\xFEa\0\x5C\xD5"), "a한");
+    assert_eq!(text(&"한글".as_bytes()[..5]), "한\u{FFFD}");
+    assert_eq!(text(&[b"\xFF", korean.as_bytes()].concat()), format!("\u{FFFD}{korean}"));
+}
+
+#[test]
+fn near_duplicates_have_near_simhashes() {
+    for (first, letters, space) in [('a', 26, " "), ('가', 2_000, " "), ('一', 2_000, "")] {
+        let letter =
+            |it: u32| char::from_u32(u32::from(first) + it.pow(2) % 65_521 % letters).unwrap();
+        let word =
+            |it: u32| String::from_iter([letter(it), letter(it + 9_000), letter(it + 20_000)]);
+        let text = |start: u32| (start..start + 3_000).map(word).collect::<Vec<_>>().join(space);
+        let hash = |html: String| page(&html).simhash.unwrap();
+        let original = hash(text(0) + " 12:30");
+        assert_eq!(original, hash(text(0) + " 9:45"));
+        assert!((original ^ hash(text(0) + " one more line")).count_ones() <= 3, "{first}");
+        assert!((original ^ hash(text(0) + &text(4_000))).count_ones() > 3, "{first}");
+    }
+    assert_eq!(page("Not found").simhash, None);
+    let words = ('a'..='z').chain('一'..='下').map(String::from).collect::<Vec<_>>().join(" ");
+    assert_eq!(page(&words).simhash, Some(524_447_359_933_779_283), "the hash is stored");
+}
+
+#[test]
+fn large_documents_are_bounded() {
+    assert_eq!(
+        page(&format!("{}deep{}", "<div>".repeat(400_000), "</p>".repeat(10_000))).text,
+        "deep"
+    );
+    assert_eq!(page(&"한".repeat(TEXT_BYTES_MAX)).text.len(), TEXT_BYTES_MAX - 1);
+    let links: Vec<_> = (0..=LINKS_MAX).map(|it| format!("<a href={it}>")).collect();
+    assert_eq!(page(&links.concat()).links.len(), LINKS_MAX);
+}
