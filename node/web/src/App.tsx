@@ -52,6 +52,7 @@ const ResetCode = later(async () => (await account()).ResetCode, <Ghosts />);
 
 const security = () => import('./security/pages');
 const Security = later(async () => (await security()).Security, <Ghosts />);
+const ProviderReturn = later(async () => (await security()).ProviderReturn);
 const ForgotPassword = later(async () => (await security()).ForgotPassword);
 const ResetPassword = later(async () => (await security()).ResetPassword);
 
@@ -78,6 +79,7 @@ const SEQ = /^[1-9]\d{0,14}$/;
 
 const FOR_ALL: Routes<ComponentChildren> = {
   '/login': () => <Enter />,
+  '/login/provider': () => <ProviderReturn />,
   '/join': () => <Join />,
   '/about': () => <About />,
   '/forgot-password': () => <ForgotPassword />,

@@ -38,6 +38,11 @@ export async function logIn(credentials: Credentials & { code?: string }) {
   await enter(await call('post', '/v1/sessions', { body: { ...credentials, label: deviceName() } }));
 }
 
+/** Logs in with the ticket of a browser that has returned from a provider. */
+export async function logInByIdentity(code?: string) {
+  await enter(await call('post', '/v1/identity-sessions', { body: { ...(code && { code }), label: deviceName() } }));
+}
+
 /** Registers an account, and says whether it is logged in. One that waits for approval gets no token. */
 export async function join(fields: Credentials & { invitation?: string; reason?: string }) {
   const registered = await call('post', '/v1/accounts', { body: { ...fields, label: deviceName() } });

@@ -15,6 +15,7 @@ const SEARCH_MS = 500;
 const GUEST = {
   welcome: '/',
   login: '/login',
+  'login-provider': '/login/provider?error=provider_denied',
   join: '/join',
   about: '/about',
   reset: '/reset-code',
@@ -194,23 +195,27 @@ async function tour(pages, isMember) {
   await context.close();
 }
 
-/** Looks at the console's page of search. */
-async function tourConsole(token) {
+/** Looks at a page of the console, once it shows `selector`. */
+async function tourConsole(token, name, selector) {
   const page = await browser.newPage({ locale: process.env.ROOST_LOCALE ?? 'en-GB' });
-  await page.goto(`${base}/console/search`);
+  await page.goto(`${base}/console/${name}`);
   await page.fill('#token', token);
   await page.press('#token', 'Enter');
-  await page.waitForSelector('[data-node]');
+  await page.waitForSelector(selector);
   for (const theme of ['light', 'dark']) {
     await page.emulateMedia({ colorScheme: theme });
     for (const width of WIDTHS) {
       await page.setViewportSize({ width, height: 900 });
-      await look(page, 'console-search', theme, width);
+      await look(page, `console-${name}`, theme, width);
     }
   }
 }
 
-if (process.env.ROOST_TEST_OPERATOR_TOKEN) await tourConsole(process.env.ROOST_TEST_OPERATOR_TOKEN);
+const operatorToken = process.env.ROOST_TEST_OPERATOR_TOKEN;
+if (operatorToken) {
+  await tourConsole(operatorToken, 'search', '[data-node]');
+  await tourConsole(operatorToken, 'gateway', '#findings small:not(:empty)');
+}
 await tour(GUEST, false);
 await tour(MEMBER, true);
 await browser.close();

@@ -16,6 +16,7 @@ const { decode } = await load('pictures/blurhash.ts');
 const { clock, positionFor, previewAt } = await load('videos/time.ts');
 const { commandOf, speedAfter } = await load('videos/keys.ts');
 const { rowsOf, runningTasks } = await load('pages/console/tasks.ts');
+const { trafficOf } = await load('pages/console/gateway/traffic.ts');
 const { endsSoon, movedTo } = await load('videos/address.ts');
 const { labelOf, marksOf } = await load('posts/markup.ts');
 const { contained, isolated } = await load('userText.ts');
@@ -398,4 +399,26 @@ test('a chain of single answers loads deeper than a branching thread', () => {
     [9, 1],
   ].map((it) => posts.opensItself(...it));
   assert.deepEqual(opens, [true, false, true, false]);
+});
+
+test('the traffic of a route is the difference of its counters within one run of one node', () => {
+  const sample = (second, requests, errors = 0, node = 1) => {
+    const routes = requests ? { 'a.test': { requests, errors, seconds: requests / 4 } } : {};
+    return { at: second * 1_000, node, upstreams: [{ name: 'shop', routes }] };
+  };
+  const busy = { perSecond: 4, errorPercent: 25, latencyMs: 250 };
+  const cases = {
+    'no sample': [[], null],
+    'one sample': [[sample(0, 8)], null],
+    'two samples': [[sample(0, 8, 1), sample(2, 16, 3)], busy],
+    'first requests': [[sample(0, 0), sample(2, 8, 2)], busy],
+    idle: [[sample(0, 8), sample(1, 8)], { perSecond: 0, errorPercent: null, latencyMs: null }],
+    'beyond the window': [[sample(0, 1), sample(20, 8), sample(22, 16, 2)], busy],
+    restart: [[sample(0, 9), sample(1, 8), sample(3, 16, 2)], busy],
+    'another node': [[sample(0, 8), sample(1, 16, 0, 2)], null],
+    'restored upstream': [[{ at: 0, node: 1, upstreams: [] }, sample(1, 800)], null],
+  };
+  for (const [name, [samples, traffic]] of Object.entries(cases)) {
+    assert.deepEqual(trafficOf(samples, 'shop', 'a.test'), traffic, name);
+  }
 });

@@ -402,6 +402,86 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/ofrep/v1/evaluate/flags": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Evaluates all flags for a `context`.
+         * @description Evaluates all flags for a `context`.
+         */
+        post: operations["EvaluateFlags"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/ofrep/v1/evaluate/flags/{key}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Evaluates a flag for a `context`.
+         * @description Evaluates a flag for a `context`.
+         */
+        post: operations["EvaluateFlag"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/oidc/{provider}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Sends a browser to a provider.
+         * @description Sends a browser to a provider.
+         */
+        get: operations["BeginProviderLogIn"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/oidc/{provider}/callback": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Takes a browser back from a provider, and sends it to the app with a ticket in a cookie.
+         * @description Takes a browser back from a provider, and sends it to the app with a ticket in a cookie.
+         */
+        get: operations["FinishProviderLogIn"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/openapi.json": {
         parameters: {
             query?: never;
@@ -1363,6 +1443,26 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/identity-sessions": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Starts a session for a browser that has returned from a provider with a linked identity.
+         * @description Starts a session for a browser that has returned from a provider with a linked identity.
+         */
+        post: operations["LogInByIdentity"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/ids": {
         parameters: {
             query?: never;
@@ -1415,6 +1515,23 @@ export interface paths {
          * @description Draws a link as a QR code, in SVG.
          */
         get: operations["DrawLink"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/login-providers": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Lists the OpenID Connect providers with which users can log in. */
+        get: operations["ListLoginProviders"];
         put?: never;
         post?: never;
         delete?: never;
@@ -1857,6 +1974,50 @@ export interface paths {
         put: operations["PutHandle"];
         post?: never;
         delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/me/identities": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for the identities that log in to the caller's account.
+         * @description Asks for the identities that log in to the caller's account.
+         */
+        get: operations["ListIdentities"];
+        put?: never;
+        /**
+         * Links the identity with which the browser has returned from a provider to the caller's account.
+         * @description Links the identity with which the browser has returned from a provider to the caller's account.
+         */
+        post: operations["LinkIdentity"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/me/identities/{identity}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Unlinks an identity: it no longer logs in. Sessions stay. A repeat changes nothing.
+         * @description Unlinks an identity: it no longer logs in. Sessions stay. A repeat changes nothing.
+         */
+        delete: operations["UnlinkIdentity"];
         options?: never;
         head?: never;
         patch?: never;
@@ -3181,6 +3342,50 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/operator/api-keys": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for the keys, oldest first.
+         * @description Asks for the keys, oldest first.
+         */
+        get: operations["ListApiKeys"];
+        put?: never;
+        /**
+         * Creates an API key. Its secret is shown only in this reply.
+         * @description Creates an API key. Its secret is shown only in this reply.
+         */
+        post: operations["CreateApiKey"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/api-keys/{id}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Deletes a key: all nodes refuse it within a second. A repeat changes nothing.
+         * @description Deletes a key: all nodes refuse it within a second. A repeat changes nothing.
+         */
+        delete: operations["DeleteApiKey"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/operator/backups": {
         parameters: {
             query?: never;
@@ -3301,6 +3506,50 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/operator/certificates": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for the hosts with certificates.
+         * @description Asks for the hosts with certificates.
+         */
+        get: operations["ListCertificates"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/certificates/{host}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Orders a certificate for a host, and renews it from then on. A repeat changes nothing, but tries a failed order again.
+         * @description Orders a certificate for a host, and renews it from then on. A repeat changes nothing, but tries a failed order again.
+         */
+        put: operations["OrderCertificate"];
+        post?: never;
+        /**
+         * Deletes a certificate, without revoking it. A repeat changes nothing.
+         * @description Deletes a certificate, without revoking it. A repeat changes nothing.
+         */
+        delete: operations["DeleteCertificate"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/operator/consumers": {
         parameters: {
             query?: never;
@@ -3312,6 +3561,176 @@ export interface paths {
         get: operations["Consumers"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/flags": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for all flags.
+         * @description Asks for all flags.
+         */
+        get: operations["ListFlags"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/flags/{key}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for a flag.
+         * @description Asks for a flag.
+         */
+        get: operations["ReadFlag"];
+        /**
+         * Creates or replaces a flag: it holds on all nodes within a second.
+         * @description Creates or replaces a flag: it holds on all nodes within a second.
+         */
+        put: operations["SetFlag"];
+        post?: never;
+        /**
+         * Deletes a flag. A repeat changes nothing.
+         * @description Deletes a flag. A repeat changes nothing.
+         */
+        delete: operations["DeleteFlag"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/functions": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for all functions.
+         * @description Asks for all functions.
+         */
+        get: operations["ListFunctions"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/functions/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        /**
+         * Deletes a function with its versions and secrets. A repeat changes nothing.
+         * @description Deletes a function with its versions and secrets. A repeat changes nothing.
+         */
+        delete: operations["DeleteFunction"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/functions/{name}/active": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Makes a version the active one: it holds on all nodes within a second.
+         * @description Makes a version the active one: it holds on all nodes within a second.
+         */
+        put: operations["ActivateFunction"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/functions/{name}/calls": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Asks all nodes for the latest 50 calls of a function, with their output. */
+        get: operations["ListFunctionCalls"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/functions/{name}/secrets/{secret}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Sets a secret, which all versions of a function find in `env`. No route shows its value.
+         * @description Sets a secret, which all versions of a function find in `env`. No route shows its value.
+         */
+        put: operations["SetFunctionSecret"];
+        post?: never;
+        /**
+         * Deletes a secret. A repeat changes nothing.
+         * @description Deletes a secret. A repeat changes nothing.
+         */
+        delete: operations["DeleteFunctionSecret"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/functions/{name}/versions": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for the versions of a function that are kept.
+         * @description Asks for the versions of a function that are kept.
+         */
+        get: operations["ListFunctionVersions"];
+        put?: never;
+        /** Adds a version of a function, and creates that if need be. It is called on all nodes within a second. */
+        post: operations["DeployFunction"];
         delete?: never;
         options?: never;
         head?: never;
@@ -4214,6 +4633,111 @@ export interface paths {
         get: operations["ListStorePorts"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/upstreams": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for the upstreams that operators have set. Those of the settings are not among them.
+         * @description Asks for the upstreams that operators have set. Those of the settings are not among them.
+         */
+        get: operations["ListUpstreams"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/upstreams/{name}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for an upstream.
+         * @description Asks for an upstream.
+         */
+        get: operations["ReadUpstream"];
+        /**
+         * Creates or replaces an upstream: it holds on all nodes within two seconds. It has at most 9,000 bytes.
+         * @description Creates or replaces an upstream: it holds on all nodes within two seconds. It has at most 9,000 bytes.
+         */
+        put: operations["SetUpstream"];
+        post?: never;
+        /**
+         * Removes an upstream. Requests in flight go on. A repeat changes nothing.
+         * @description Removes an upstream. Requests in flight go on. A repeat changes nothing.
+         */
+        delete: operations["DeleteUpstream"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/upstreams/{name}/health": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** Asks how the servers of an upstream stand, as the node that answers sees them. */
+        get: operations["ReadUpstreamHealth"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/upstreams/{name}/release": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Says which servers of an upstream get its requests: switches between blue and green, starts or ends a canary.
+         * @description Says which servers of an upstream get its requests: switches between blue and green, starts or ends a canary.
+         */
+        put: operations["SetUpstreamRelease"];
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/operator/upstreams/{name}/rollback": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Takes back the last change of an upstream, also its creation or deletion. That is a change too.
+         * @description Takes back the last change of an upstream, also its creation or deletion. That is a change too.
+         */
+        post: operations["RollBackUpstream"];
         delete?: never;
         options?: never;
         head?: never;
@@ -5257,6 +5781,8 @@ export interface paths {
 export type webhooks = Record<string, never>;
 export interface components {
     schemas: {
+        /** @description Why a canary is removed. */
+        AbortReason: "errors" | "latency";
         /** @description An access key. */
         AccessKeyView: {
             /**
@@ -5373,6 +5899,32 @@ export interface components {
              * @description How many users have been told.
              */
             told: number;
+        };
+        /** @description A key without its secret. */
+        ApiKey: {
+            /**
+             * Format: date-time
+             * @description When it is deleted.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            expires_at?: string | null;
+            /**
+             * @description Names the key.
+             * @example 0000000000000g000000000001
+             */
+            id: string;
+            /** @description Names its holder to servers, at most 63 characters. */
+            name: string;
+            /** @description The scopes that it grants, at most 50. */
+            scopes: string[];
+        };
+        /** @description API keys that may pass. */
+        ApiKeyRule: {
+            /**
+             * @description Scopes that the key needs, all of them; at most 50.
+             * @default []
+             */
+            scopes: string[];
         };
         /**
          * @description A picture or a video of a post: what is needed to show it before it is loaded. The address of a picture is
@@ -5496,8 +6048,27 @@ export interface components {
              */
             written_bytes: number;
         };
+        /** @description How a server is chosen. All ways respect weights. */
+        Balancing: "round_robin" | "least_connections" | {
+            hash: components["schemas"]["ClientKey"];
+        };
         /** @description Bytes, at most a row of them. Its text fits into a URL as it is: other bytes are `~` and two hexadecimal digits. */
         Binary: string;
+        /** @description What a binding is. */
+        BindingTarget: {
+            text: string;
+        } | {
+            store: string;
+        } | {
+            /**
+             * @description Names a queue. One of the system is `service.queue`, of a-z, 0-9 and `_`; one of an account is the account's id, a
+             *     colon and a name of 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`.
+             * @example notifications.push
+             */
+            queue: string;
+        } | {
+            function: string;
+        };
         /** @description The copies of blobs on the disk of a node, as its repair has found them. */
         BlobCopies: {
             /**
@@ -5613,6 +6184,33 @@ export interface components {
             /** @description The shared cache, if there is one. */
             shared?: components["schemas"]["SharedCounts"] | null;
         };
+        /** @description A version on trial. It is removed when it does worse than the other one. */
+        Canary: {
+            /** @description It also gets all requests with this header. */
+            header?: components["schemas"]["HeaderMatch"] | null;
+            /**
+             * Format: uint32
+             * @description Its share of the requests, 0 to 100.
+             * @default 0
+             */
+            percent: number;
+            /**
+             * Format: uint32
+             * @description From when on a response is slow, in milliseconds: 1,000 when not given.
+             * @default 1000
+             */
+            slow_ms: number;
+            /** @description Keeps the requests with the same key on one version. */
+            sticky?: components["schemas"]["ClientKey"] | null;
+            /**
+             * Format: uint32
+             * @description By how many percentage points more of its requests may fail, or be slow: 5 when not given. With 100 it stays.
+             * @default 5
+             */
+            tolerance_percent: number;
+            /** @description Which one, at most 63 characters. */
+            version: string;
+        };
         /** @description State of a case. Cases that are dismissed, or whose subject is restored or suspended, are removed. */
         CaseState: "open" | "taken_down";
         /** @description A reported subject with its reports. */
@@ -5639,6 +6237,25 @@ export interface components {
             push: boolean;
             /** @description Whether a text message may tell it, to confirmed numbers. */
             sms: boolean;
+        };
+        /** @description How the certificate of a host stands. */
+        CertificateView: {
+            /** @description Why the last order has failed, at most 500 characters. */
+            error?: string | null;
+            /**
+             * Format: date-time
+             * @description When its certificate expires; none before the first one.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            expires_at?: string | null;
+            /** @description The host, at most 253 characters. */
+            host: string;
+            /**
+             * Format: date-time
+             * @description When the next order begins; none while one is under way.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            renews_at?: string | null;
         };
         /** @description How a device or an address is reached. */
         Channel: "web_push" | "apns" | "fcm" | "mail" | "sms";
@@ -5812,6 +6429,25 @@ export interface components {
              * @description How many.
              */
             votes: number;
+        };
+        /** @description Circuit breaker of each server. A request fails if it gets no response, or the status 502, 503 or 504. */
+        CircuitBreaker: {
+            /**
+             * Format: uint32
+             * @description Failures in a row that open it: 5 when not given. With 0 it never opens.
+             * @default 5
+             */
+            failures: number;
+            /**
+             * Format: uint32
+             * @description After how long one request probes the server: 10 when not given.
+             * @default 10
+             */
+            open_seconds: number;
+        };
+        /** @description What tells clients apart. A request that lacks it counts by its address. */
+        ClientKey: "address" | "user" | {
+            header: string;
         };
         /** @description Which comments come first. */
         CommentOrder: "oldest" | "newest";
@@ -6664,6 +7300,23 @@ export interface components {
         };
         /** @description How the posts of a page are sorted. */
         FeedOrder: "latest" | "ranked";
+        /** @description What happens to a field. */
+        FieldAction: "remove" | {
+            /**
+             * @description Any JSON value.
+             * @example true
+             */
+            set: unknown;
+        } | {
+            rename: string;
+        };
+        /** @description Changes a field of a JSON body. */
+        FieldRule: {
+            /** @description What happens to it. */
+            action: components["schemas"]["FieldAction"];
+            /** @description Names with dots between, such as `user.email`; at most 1,024 bytes. In an array it means each item. */
+            field: string;
+        };
         /** @description A file with its owner. */
         FileRef: {
             /**
@@ -6717,6 +7370,39 @@ export interface components {
             /** @description How far it is. */
             state: components["schemas"]["FileState"];
         };
+        /** @description An attribute of the context has one of some values. */
+        FlagCondition: {
+            /** @description Its name, such as `targetingKey`; at most as long as fits. */
+            attribute: string;
+            /** @description The values; at most as many as fit. Of an attribute that is a list, any item counts. */
+            one_of: unknown[];
+        };
+        /** @description Gives a variant to some of the contexts. */
+        FlagRule: {
+            /**
+             * Format: uint32
+             * @description The share of the targeting keys that it fits, 0 to 100: all when not given. A key stays in while it grows.
+             * @default 100
+             */
+            percent: number;
+            /** @description Which variant, at most 63 characters. */
+            variant: string;
+            /**
+             * @description Conditions that all have to hold; at most as many as fit.
+             * @default []
+             */
+            when: components["schemas"]["FlagCondition"][];
+        };
+        /** @description A value of a flag. */
+        FlagVariant: {
+            /** @description Its name: at most 63 characters of a-z, 0-9, `_` and `-`. */
+            name: string;
+            /**
+             * @description A boolean, a string, a number or an object.
+             * @example true
+             */
+            value: unknown;
+        };
         /** @description A user whom the caller follows. */
         FollowedPerson: {
             /**
@@ -6748,18 +7434,183 @@ export interface components {
              */
             user: string;
         };
+        /** @description A field of `env`. */
+        FunctionBinding: {
+            /** @description Its name: at most 63 letters, digits and `_`. */
+            name: string;
+            /** @description What it is. */
+            to: components["schemas"]["BindingTarget"];
+        };
+        /** @description A call that has ended. */
+        FunctionCall: {
+            /**
+             * Format: date-time
+             * @description When it began.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            at: string;
+            /** @description Why it has failed. */
+            error?: string | null;
+            /** @description The start of its output, each line with its level. */
+            log: string[];
+            /**
+             * Format: uint64
+             * @description How long it took, with `waitUntil`.
+             */
+            micros: number;
+            /**
+             * Format: uint16
+             * @description That of its response.
+             */
+            status?: number | null;
+            /** @description Method and URL without the query, the name of the event or sender, or the rule of the schedule. */
+            trigger: string;
+            /** Format: uint32 */
+            version: number;
+        };
+        /** @description The latest calls of a function. */
+        FunctionCalls: {
+            /** @description Newest first. */
+            calls: components["schemas"]["FunctionCall"][];
+            /**
+             * Format: uint32
+             * @description Nodes that have not answered.
+             */
+            silent_nodes: number;
+        };
+        /** @description What a version may use, and its limits. */
+        FunctionSettings: {
+            /**
+             * @description Hosts that `fetch` may ask, such as `api.example.com`, `*.example.com` or `*`; at most as many as fit.
+             * @default []
+             */
+            allowed_hosts: string[];
+            /**
+             * @description The fields of `env`; at most as many as fit into 24,000 bytes.
+             * @default []
+             */
+            bindings: components["schemas"]["FunctionBinding"][];
+            /**
+             * Format: uint32
+             * @description Calls that run at once on a node, each in a process, up to 256: 16 when not given.
+             * @default 16
+             */
+            concurrency: number;
+            /**
+             * Format: uint32
+             * @description Time that a call may compute, up to 300,000 ms: 1,000 when not given.
+             * @default 1000
+             */
+            cpu_ms: number;
+            /**
+             * @description Events that the handler `queue` gets, such as `posts.published`; at most 50.
+             * @default []
+             */
+            events: string[];
+            /**
+             * Format: uint32
+             * @description Memory of a process, 8 to 1,024 MiB: 128 when not given.
+             * @default 128
+             */
+            memory_mib: number;
+            /**
+             * Format: uint32
+             * @description Time that a call may take in all, up to 900 seconds: 30 when not given.
+             * @default 30
+             */
+            timeout_seconds: number;
+        };
+        /** @description A version of a function. It never changes. */
+        FunctionVersion: {
+            /**
+             * Format: uint32
+             * @description How many chunks that has.
+             */
+            chunks: number;
+            /**
+             * Format: date-time
+             * @description When it was added.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            created_at: string;
+            /** @description Its settings. */
+            settings: components["schemas"]["FunctionSettings"];
+            /**
+             * @description Names its source code.
+             * @example 0000000000000g000000000001
+             */
+            upload: string;
+            /**
+             * Format: uint32
+             * @description Its number, from 1.
+             */
+            version: number;
+        };
+        /** @description A function. */
+        FunctionView: {
+            /**
+             * Format: uint32
+             * @description The version that is called.
+             */
+            active_version: number;
+            /** @description The events that the active version gets, at most 50. */
+            events: components["schemas"]["Subscribed"][];
+            /**
+             * Format: uint32
+             * @description The newest one.
+             */
+            last_version: number;
+            /** @description Its name, at most 63 characters. */
+            name: string;
+            /** @description The names of its secrets, at most 50. */
+            secrets: string[];
+        };
+        /** @description The gateway of a node, for the console. */
+        GatewayLine: {
+            /** @description The latest findings of the firewall, oldest first. */
+            findings: components["schemas"]["WafFinding"][];
+            upstreams: components["schemas"]["UpstreamLine"][];
+        };
         /**
          * @description Names an account for people: 3 to 30 characters of a-z, 0-9 and `_`. Capital letters are accepted
          *     and become small ones.
          * @example ann
          */
         HandleName: string;
+        /** @description A header with a value. */
+        HeaderMatch: {
+            /** @description Its name in lower case, at most 63 characters. */
+            name: string;
+            /** @description Its whole value, at most 1,024 bytes. */
+            value: string;
+        };
+        /** @description Sets or removes a header. */
+        HeaderRule: {
+            /** @description Its name in lower case, at most 63 characters. */
+            name: string;
+            /** @description Its value, at most 1,024 bytes; none removes it. */
+            value?: string | null;
+        };
         /** @description How a cluster is doing. */
         Health: {
             /** @description How much of it matters to whom. */
             level: components["schemas"]["Level"];
             /** @description For people. */
             sentence: string;
+        };
+        /** @description Active health check. A server is down after two responses in a row without a status of 2xx or 3xx, and up after two with one. */
+        HealthCheck: {
+            /**
+             * Format: uint32
+             * @description The time between two checks, and the timeout of each: 5 when not given.
+             * @default 5
+             */
+            interval_seconds: number;
+            /**
+             * @description The path for `GET`, at most 1,024 bytes. None with the protocol `tcp`, where a connection is the check.
+             * @default
+             */
+            path: string;
         };
         /** @description A post with what is needed to show it. */
         HomeItem: {
@@ -6926,6 +7777,20 @@ export interface components {
             progress: components["schemas"]["Progress"];
             /** @description What it is doing. */
             stage: components["schemas"]["JobStage"];
+        };
+        /** @description JSON Web Tokens that may pass. */
+        JwtRule: {
+            /** @description A value of the claim `aud`, at most 1,024 bytes. */
+            audience: string;
+            /** @description The claim `iss`, at most 1,024 bytes. Its keys are found by `OpenID` discovery. */
+            issuer: string;
+            /** @description Where the keys are, for an issuer without discovery; at most 1,024 bytes. */
+            jwks_url?: string | null;
+            /**
+             * @description Scopes that the claim `scope` or `scp` needs, all of them; at most 50.
+             * @default []
+             */
+            scopes: string[];
         };
         /** @description A condition of a change. */
         KeyCondition: {
@@ -7142,6 +8007,18 @@ export interface components {
              */
             visits_max?: number | null;
         };
+        /** @description An identity as its user sees it. */
+        LinkedIdentity: {
+            /**
+             * @description Names it.
+             * @example 0000000000000g000000000001
+             */
+            identity: string;
+            /** @description The mail address or user name there, at most 100 characters. */
+            label: string;
+            /** @description The name of its provider in the settings, at most 63 characters. */
+            provider: string;
+        };
         /** @description A member of a list with what is needed to show them. */
         ListMember: {
             /**
@@ -7218,6 +8095,12 @@ export interface components {
              * @example 0000000000000g000000000001
              */
             invitation_revoked: string;
+        };
+        LoginProvider: {
+            /** @description What its button says. */
+            label: string;
+            /** @description A browser goes to `/oidc/NAME`. */
+            name: string;
         };
         /** @description Whether a category is mailed. */
         MailChoice: "off" | "now" | "digest";
@@ -7303,6 +8186,17 @@ export interface components {
              * @description Of two copies of a message, the one with the higher version holds.
              */
             version: number;
+        };
+        /** @description A version that gets copies of requests. Its responses are dropped. */
+        Mirror: {
+            /**
+             * Format: uint32
+             * @description The share that is copied, 0 to 100: all when not given.
+             * @default 100
+             */
+            percent: number;
+            /** @description Which one, at most 63 characters. */
+            version: string;
         };
         /** @description What becomes of runs that are late by more than a minute. */
         Missed: "once" | "skip" | "all";
@@ -7950,6 +8844,53 @@ export interface components {
              */
             total?: number | null;
         };
+        /** @description Requests that go to an upstream. Of the routes that fit, the one with the longest path counts, then one with a header. */
+        ProxyRoute: {
+            /** @description Whether it needs an API key. Of `needs_session`, `api_key` and `jwt`, any one that is set is enough. */
+            api_key?: components["schemas"]["ApiKeyRule"] | null;
+            /** @description A header that the request has. */
+            header?: components["schemas"]["HeaderMatch"] | null;
+            /** @description The host in lower case, without a port; at most 253 characters. */
+            host: string;
+            /**
+             * @description Whether responses pass through the edge cache.
+             * @default false
+             */
+            is_cached: boolean;
+            /** @description Whether it needs a JWT of an outside issuer. */
+            jwt?: components["schemas"]["JwtRule"] | null;
+            /**
+             * @description Whether the request needs the token of an account. The server gets the account in `Roost-User`, and no token.
+             * @default false
+             */
+            needs_session: boolean;
+            /** @description Whole segments that the path begins with, such as `/shop`; any path when not given. At most 1,024 bytes. */
+            path?: string | null;
+            /**
+             * @description Changes of the JSON of the request; at most as many as fit.
+             * @default []
+             */
+            request_fields: components["schemas"]["FieldRule"][];
+            /**
+             * @description Changes of the request; at most as many as fit.
+             * @default []
+             */
+            request_headers: components["schemas"]["HeaderRule"][];
+            /**
+             * @description Changes of the JSON of the response; at most as many as fit.
+             * @default []
+             */
+            response_fields: components["schemas"]["FieldRule"][];
+            /**
+             * @description Changes of the response; at most as many as fit.
+             * @default []
+             */
+            response_headers: components["schemas"]["HeaderRule"][];
+            /** @description What the server sees in place of `path`: `/` removes it. At most 1,024 bytes. */
+            rewrite?: string | null;
+            /** @description Whether the web application firewall inspects it. */
+            waf?: components["schemas"]["WafRule"] | null;
+        };
         /** @description A purge that was ordered. */
         Purge: {
             /**
@@ -8195,6 +9136,21 @@ export interface components {
              */
             units: number;
         };
+        /** @description Sums since the start of the node. */
+        RouteLine: {
+            /**
+             * Format: uint64
+             * @description Responses with a status of 5xx.
+             */
+            errors: number;
+            /** Format: uint64 */
+            requests: number;
+            /**
+             * Format: double
+             * @description Time to the heads of all responses.
+             */
+            seconds: number;
+        };
         /**
          * @description Routes: perhaps a method, then a path as `/openapi.json` has it. A `*` at its end stands for any rest.
          * @example POST /v1/sessions
@@ -8325,6 +9281,16 @@ export interface components {
             /** @description All nodes; none if search is off. */
             nodes: components["schemas"]["SearchNode"][];
         };
+        ServerHealth: {
+            /**
+             * Format: uint32
+             * @description Requests of this node in flight, with streams and sockets.
+             */
+            requests: number;
+            /** @description `up`, `draining`, `down` by its health check, or `open` or `half_open` by its breaker. */
+            state: string;
+            url: string;
+        };
         /** @description What the owner of a session sees of it. */
         SessionView: {
             /**
@@ -8346,6 +9312,42 @@ export interface components {
              * @example 0000000000000g000000000001
              */
             session: string;
+        };
+        /** @description Creates or replaces a flag: it holds on all nodes within a second. */
+        SetFlag: {
+            /** @description The variant where no rule fits, at most 63 characters. */
+            default_variant: string;
+            /**
+             * @description Whether it has its default variant whatever the rules say.
+             * @default false
+             */
+            is_disabled: boolean;
+            /**
+             * @description Whether clients without an API key may evaluate it, such as browsers.
+             * @default false
+             */
+            is_public: boolean;
+            /** @description Its key: at most 100 letters, digits, `_`, `-` and `.`. */
+            key: string;
+            /**
+             * @description The first one that fits counts; at most as many as fit.
+             * @default []
+             */
+            rules: components["schemas"]["FlagRule"][];
+            /**
+             * @description The values that it can have, all of one JSON type; at most as many as fit. `on` and `off` when not given.
+             * @default [
+             *       {
+             *         "name": "on",
+             *         "value": true
+             *       },
+             *       {
+             *         "name": "off",
+             *         "value": false
+             *       }
+             *     ]
+             */
+            variants: components["schemas"]["FlagVariant"][];
         };
         /** @description Sets a rule: it holds on all nodes within two seconds, instead of one of the settings with the same name. */
         SetLimit: {
@@ -8476,6 +9478,87 @@ export interface components {
             one: string;
             /** @description The title with two actors: 1 to 500 characters. */
             two: string;
+        };
+        /** @description Creates or replaces an upstream: it holds on all nodes within two seconds. It has at most 9,000 bytes. */
+        SetUpstream: {
+            /**
+             * @description How one of those is chosen: `round_robin` when not given.
+             * @default round_robin
+             */
+            balancing: components["schemas"]["Balancing"];
+            /**
+             * @description When a server that fails gets no requests for a while.
+             * @default {
+             *       "failures": 5,
+             *       "open_seconds": 10
+             *     }
+             */
+            breaker: components["schemas"]["CircuitBreaker"];
+            /** @description Requests by which each node watches the servers. */
+            health_check?: components["schemas"]["HealthCheck"] | null;
+            /**
+             * Format: uint32
+             * @description Longest silence within a response or on a WebSocket: 600 when not given.
+             * @default 600
+             */
+            idle_seconds: number;
+            /**
+             * @description Whether each request is a line in the log of its node.
+             * @default false
+             */
+            is_logged: boolean;
+            /** @description 1 to 63 characters of a-z, 0-9, `_` and `-`. */
+            name: string;
+            /**
+             * @description What the servers speak: `http1` when not given.
+             * @default http1
+             */
+            protocol: components["schemas"]["UpstreamProtocol"];
+            /**
+             * @description Which of the servers get requests.
+             * @default {
+             *       "canary": null,
+             *       "mirror": null,
+             *       "version": ""
+             *     }
+             */
+            release: components["schemas"]["UpstreamRelease"];
+            /**
+             * Format: uint32
+             * @description Most requests of a node to one server at once: 10,000 when not given.
+             * @default 10000
+             */
+            requests_max: number;
+            /**
+             * Format: uint32
+             * @description Most further attempts for a request, up to 5: 2 when not given.
+             * @default 2
+             */
+            retries: number;
+            /**
+             * @description Whether a server sees its own address in `Host`, instead of the host that the client has named.
+             * @default false
+             */
+            rewrites_host: boolean;
+            /**
+             * @description The requests that it gets; at least one route, and at most as many as fit. None with the protocol `tcp`.
+             * @default []
+             */
+            routes: components["schemas"]["ProxyRoute"][];
+            /** @description Where they go; at least one server, and at most as many as fit. */
+            servers: components["schemas"]["UpstreamServer"][];
+            /**
+             * Format: uint32
+             * @description How long the share of a new or recovered server takes to grow from a tenth to its weight.
+             * @default 0
+             */
+            slow_start_seconds: number;
+            /**
+             * Format: uint32
+             * @description Longest wait for the head of a response, from the last byte of the request on: 60 when not given.
+             * @default 60
+             */
+            timeout_seconds: number;
         };
         /** @description A node's part in a shard. */
         ShardCandidate: {
@@ -8936,6 +10019,21 @@ export interface components {
             /** @description What it holds; null while one of its shards has no leader. */
             usage?: components["schemas"]["StoreUsage"] | null;
         };
+        /** @description An upstream as it holds now. */
+        StoredUpstream: {
+            /** @description Why a node has taken its canary away, if that was the last change. */
+            aborted?: components["schemas"]["AbortReason"] | null;
+            /**
+             * Format: date-time
+             * @description When it was changed.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            changed_at: string;
+            /** @description Grows with each change. */
+            revision: components["schemas"]["Offset"];
+            /** @description What was set. */
+            upstream: components["schemas"]["SetUpstream"];
+        };
         /** @description The post that a notification concerns. */
         Subject: {
             /**
@@ -8975,6 +10073,17 @@ export interface components {
             file: string;
             /** @description Whether it is a picture. Other files have the size `original` only. */
             is_picture: boolean;
+        };
+        /** @description A subscription to an event. */
+        Subscribed: {
+            /** @description The name of the event, at most 63 characters. */
+            name: string;
+            /**
+             * Format: date-time
+             * @description Earlier events are not delivered.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            since: string;
         };
         /** @description A suggestion. */
         Suggestion: {
@@ -9198,6 +10307,50 @@ export interface components {
              */
             version: number;
         };
+        /** @description The servers of an upstream, as the node that answers sees them. */
+        UpstreamHealth: {
+            /** @description The revision that holds on this node. */
+            revision: components["schemas"]["Offset"];
+            servers: components["schemas"]["ServerHealth"][];
+        };
+        UpstreamLine: {
+            name: string;
+            /** @description By host and path. With TCP there is the one route `tcp`, which counts connections. */
+            routes: {
+                [key: string]: components["schemas"]["RouteLine"];
+            };
+            servers: components["schemas"]["ServerHealth"][];
+        };
+        /** @description What servers speak. */
+        UpstreamProtocol: "http1" | "http2" | "tcp";
+        /** @description Which servers get requests. */
+        UpstreamRelease: {
+            /** @description Another version that gets some of them. */
+            canary?: components["schemas"]["Canary"] | null;
+            /** @description Another version that gets copies of them. */
+            mirror?: components["schemas"]["Mirror"] | null;
+            /**
+             * @description The version that gets the requests, at most 63 characters; the servers without one when not given.
+             * @default
+             */
+            version: string;
+        };
+        /** @description A server of an upstream. */
+        UpstreamServer: {
+            /** @description `http://`, `https://` or `tcp://` with a host and perhaps a port, or `function://` with a name; at most 300 characters. */
+            url: string;
+            /**
+             * @description What it runs, such as `blue`; at most 63 characters.
+             * @default
+             */
+            version: string;
+            /**
+             * Format: uint32
+             * @description Its share, up to 1,000: 1 when not given. With 0 it is drained: it gets no new requests.
+             * @default 1
+             */
+            weight: number;
+        };
         /** @description Whether a notification may wait. */
         Urgency: "normal" | "urgent";
         /** @description The presence of a user, over all devices. */
@@ -9274,6 +10427,38 @@ export interface components {
         VideoState: "waiting" | "processing" | "ready" | "failed" | "cancelled";
         /** @description Who may read a post, besides its author. */
         Visibility: "public" | "followers" | "mentioned";
+        /** @description A request that counts as an attack. */
+        WafFinding: {
+            /**
+             * Format: date-time
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            at: string;
+            client: string;
+            is_blocked: boolean;
+            /** @description Without the query string. */
+            path: string;
+            /** @description The numbers of the rules that have matched. */
+            rules: number[];
+            upstream: string;
+        };
+        /** @description What an attack leads to. */
+        WafMode: "detect" | "block";
+        /** @description How the web application firewall treats a route. */
+        WafRule: {
+            /**
+             * @description Fields of the query, a form or JSON whose values are not inspected, such as `post.body`; at most as many as fit.
+             * @default []
+             */
+            free_text: string[];
+            /** @description What an attack leads to. */
+            mode: components["schemas"]["WafMode"];
+            /**
+             * @description Numbers of rules that do not apply; at most as many as fit.
+             * @default []
+             */
+            rules_off: number[];
+        };
         /** @description Names one life of the worker pool of a node. */
         WorkerId: {
             /**
@@ -9340,6 +10525,8 @@ export interface components {
             cache: components["schemas"]["CacheLine"];
             /** @description What it is called. */
             cluster: string;
+            /** @description The upstreams of the node that says so. */
+            gateway: components["schemas"]["GatewayLine"];
             /** @description All in all. */
             health: components["schemas"]["Health"];
             /** @description FoundationDB as the node that says so sees it, if it is the ledger. */
@@ -10732,7 +11919,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -10927,7 +12114,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -12819,6 +14006,539 @@ export interface operations {
                 };
             };
             /** @description `not_ready`, `overloaded` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    EvaluateFlags: {
+        parameters: {
+            query?: never;
+            header?: {
+                "X-Api-Key"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": Record<string, never>;
+            };
+        };
+        responses: {
+            /** @description The evaluation, as OFREP has it. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": Record<string, never>;
+                };
+            };
+            /** @description Nothing has changed since the response with `If-None-Match`. */
+            304: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description The context is refused. */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": Record<string, never>;
+                };
+            };
+            /** @description `api_key_invalid`, `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `too_long` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `api_key_field`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    EvaluateFlag: {
+        parameters: {
+            query?: never;
+            header?: {
+                "X-Api-Key"?: string;
+            };
+            path: {
+                key: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": Record<string, never>;
+            };
+        };
+        responses: {
+            /** @description The evaluation, as OFREP has it. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": Record<string, never>;
+                };
+            };
+            /** @description The context is refused. */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": Record<string, never>;
+                };
+            };
+            /** @description `api_key_invalid`, `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description There is no such flag. */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": Record<string, never>;
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `too_long` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `api_key_field`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    BeginProviderLogIn: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                provider: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The browser goes on. */
+            303: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    FinishProviderLogIn: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                provider: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The browser goes on. */
+            303: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
             503: {
                 headers: {
                     [name: string]: unknown;
@@ -17648,7 +19368,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -17823,7 +19543,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -18018,7 +19738,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -18206,7 +19926,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -18401,7 +20121,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -18603,7 +20323,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -18794,7 +20514,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -18997,7 +20717,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -19196,7 +20916,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -19375,7 +21095,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -19589,7 +21309,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -19783,7 +21503,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -19991,7 +21711,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -20321,7 +22041,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -20515,7 +22235,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -20706,7 +22426,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -20892,7 +22612,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -21116,7 +22836,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -21302,7 +23022,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -21497,7 +23217,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -21716,7 +23436,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -22604,7 +24324,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -22815,7 +24535,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -23054,6 +24774,190 @@ export interface operations {
             };
             /** @description `timeout` */
             504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    LogInByIdentity: {
+        parameters: {
+            query?: never;
+            header?: {
+                Cookie?: string;
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": {
+                    /** @description For an account with a second factor: the code that the authenticator app shows, or a recovery code. */
+                    code?: string | null;
+                    /** @description What the list of sessions calls the new one, at most 100 characters. Empty when not given. */
+                    label?: string | null;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * Format: date-time
+                         * @description When the session ends by itself.
+                         * @example 2026-01-31T12:00:00.000000Z
+                         */
+                        expires_at: string;
+                        /** @description Its handle. */
+                        handle: components["schemas"]["HandleName"];
+                        /** @description What proves the session from now on. It is told only once. */
+                        token: components["schemas"]["Token"];
+                        /**
+                         * @description The account.
+                         * @example 0000000000000g000000000001
+                         */
+                        user: string;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `account_pending`, `account_suspended`, `identity_ticket_invalid`, `second_factor_locked`, `second_factor_required`, `second_factor_wrong` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `identity_unlinked`, `not_found`, `user_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `account_not_active`, `identities_full`, `identity_taken`, `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `session_label_size`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -23523,6 +25427,90 @@ export interface operations {
             };
             /** @description `timeout` */
             504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ListLoginProviders: {
+        parameters: {
+            query?: {
+                cursor?: string;
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * @description Where to go on (`cursor`), when there are more.
+                         * @example 0000000000000g000000000001
+                         */
+                        next?: string | null;
+                        providers: components["schemas"]["LoginProvider"][];
+                    };
+                };
+            };
+            /** @description `duplicate_parameter`, `malformed_query` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_ready` */
+            503: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -27632,6 +29620,452 @@ export interface operations {
                 };
             };
             /** @description `entity_quarantined`, `handle_change_unfinished`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ListIdentities: {
+        parameters: {
+            query?: {
+                cursor?: string;
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description At most [`IDENTITIES_MAX`], oldest first. */
+                        identities: components["schemas"]["LinkedIdentity"][];
+                        /**
+                         * @description Where to go on (`cursor`), when there are more.
+                         * @example 0000000000000g000000000001
+                         */
+                        next?: string | null;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid`, `unauthenticated` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    LinkIdentity: {
+        parameters: {
+            query?: never;
+            header?: {
+                Cookie?: string;
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /** @description The password of the account. */
+                    password: string;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * @description Names it.
+                         * @example 0000000000000g000000000001
+                         */
+                        identity: string;
+                        /** @description The mail address or user name there, at most 100 characters. */
+                        label: string;
+                        /** @description The name of its provider in the settings, at most 63 characters. */
+                        provider: string;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid`, `unauthenticated` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `identity_ticket_invalid`, `password_wrong` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `identity_unlinked`, `not_found`, `user_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `identities_full`, `identity_taken`, `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    UnlinkIdentity: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                identity: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid`, `unauthenticated` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
             503: {
                 headers: {
                     [name: string]: unknown;
@@ -40198,6 +42632,448 @@ export interface operations {
             };
         };
     };
+    ListApiKeys: {
+        parameters: {
+            query?: {
+                cursor?: string;
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description At most 100. */
+                        api_keys: components["schemas"]["ApiKey"][];
+                        /**
+                         * @description Where to go on (`cursor`), when there are more.
+                         * @example 0000000000000g000000000001
+                         */
+                        next?: string | null;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    CreateApiKey: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /**
+                     * Format: date-time
+                     * @description When it is deleted; never when not given.
+                     * @example 2026-01-31T12:00:00.000000Z
+                     */
+                    expires_at?: string | null;
+                    /** @description Names its holder to servers: 1 to 63 characters of a-z, 0-9, `_` and `-`. Keys may share a name, as during a rotation. */
+                    name: string;
+                    /**
+                     * @description The scopes that it grants, at most 50.
+                     * @default []
+                     */
+                    scopes?: string[];
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            201: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description The key. */
+                        key: components["schemas"]["ApiKey"];
+                        /** @description Clients send it as `X-Api-Key`, or as a bearer token. */
+                        secret: string;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `api_key_invalid`, `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `api_key_field`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    DeleteApiKey: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                id: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     ReadBackups: {
         parameters: {
             query?: never;
@@ -41438,6 +44314,444 @@ export interface operations {
             };
         };
     };
+    ListCertificates: {
+        parameters: {
+            query?: {
+                cursor?: string;
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description At most [`CERTIFICATES_MAX`], by host. */
+                        certificates: components["schemas"]["CertificateView"][];
+                        /**
+                         * @description Where to go on (`cursor`), when there are more.
+                         * @example 0000000000000g000000000001
+                         */
+                        next?: string | null;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    OrderCertificate: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                host: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description Why the last order has failed, at most 500 characters. */
+                        error?: string | null;
+                        /**
+                         * Format: date-time
+                         * @description When its certificate expires; none before the first one.
+                         * @example 2026-01-31T12:00:00.000000Z
+                         */
+                        expires_at?: string | null;
+                        /** @description The host, at most 253 characters. */
+                        host: string;
+                        /**
+                         * Format: date-time
+                         * @description When the next order begins; none while one is under way.
+                         * @example 2026-01-31T12:00:00.000000Z
+                         */
+                        renews_at?: string | null;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `certificates_full`, `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `certificate_host`, `certificate_size`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    DeleteCertificate: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                host: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     Consumers: {
         parameters: {
             query?: {
@@ -41533,6 +44847,1822 @@ export interface operations {
             };
             /** @description `timeout` */
             504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ListFlags: {
+        parameters: {
+            query?: {
+                cursor?: string;
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description At most [`FLAGS_MAX`], by key. */
+                        flags: components["schemas"]["SetFlag"][];
+                        /**
+                         * @description Where to go on (`cursor`), when there are more.
+                         * @example 0000000000000g000000000001
+                         */
+                        next?: string | null;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ReadFlag: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                key: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description The variant where no rule fits, at most 63 characters. */
+                        default_variant: string;
+                        /**
+                         * @description Whether it has its default variant whatever the rules say.
+                         * @default false
+                         */
+                        is_disabled: boolean;
+                        /**
+                         * @description Whether clients without an API key may evaluate it, such as browsers.
+                         * @default false
+                         */
+                        is_public: boolean;
+                        /** @description Its key: at most 100 letters, digits, `_`, `-` and `.`. */
+                        key: string;
+                        /**
+                         * @description The first one that fits counts; at most as many as fit.
+                         * @default []
+                         */
+                        rules: components["schemas"]["FlagRule"][];
+                        /**
+                         * @description The values that it can have, all of one JSON type; at most as many as fit. `on` and `off` when not given.
+                         * @default [
+                         *       {
+                         *         "name": "on",
+                         *         "value": true
+                         *       },
+                         *       {
+                         *         "name": "off",
+                         *         "value": false
+                         *       }
+                         *     ]
+                         */
+                        variants: components["schemas"]["FlagVariant"][];
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `flag_unknown`, `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `flags_full` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `flag_invalid`, `flag_size`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    SetFlag: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                key: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /** @description The variant where no rule fits, at most 63 characters. */
+                    default_variant: string;
+                    /**
+                     * @description Whether it has its default variant whatever the rules say.
+                     * @default false
+                     */
+                    is_disabled?: boolean;
+                    /**
+                     * @description Whether clients without an API key may evaluate it, such as browsers.
+                     * @default false
+                     */
+                    is_public?: boolean;
+                    /**
+                     * @description The first one that fits counts; at most as many as fit.
+                     * @default []
+                     */
+                    rules?: components["schemas"]["FlagRule"][];
+                    /**
+                     * @description The values that it can have, all of one JSON type; at most as many as fit. `on` and `off` when not given.
+                     * @default [
+                     *       {
+                     *         "name": "on",
+                     *         "value": true
+                     *       },
+                     *       {
+                     *         "name": "off",
+                     *         "value": false
+                     *       }
+                     *     ]
+                     */
+                    variants?: components["schemas"]["FlagVariant"][];
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description The variant where no rule fits, at most 63 characters. */
+                        default_variant: string;
+                        /**
+                         * @description Whether it has its default variant whatever the rules say.
+                         * @default false
+                         */
+                        is_disabled: boolean;
+                        /**
+                         * @description Whether clients without an API key may evaluate it, such as browsers.
+                         * @default false
+                         */
+                        is_public: boolean;
+                        /** @description Its key: at most 100 letters, digits, `_`, `-` and `.`. */
+                        key: string;
+                        /**
+                         * @description The first one that fits counts; at most as many as fit.
+                         * @default []
+                         */
+                        rules: components["schemas"]["FlagRule"][];
+                        /**
+                         * @description The values that it can have, all of one JSON type; at most as many as fit. `on` and `off` when not given.
+                         * @default [
+                         *       {
+                         *         "name": "on",
+                         *         "value": true
+                         *       },
+                         *       {
+                         *         "name": "off",
+                         *         "value": false
+                         *       }
+                         *     ]
+                         */
+                        variants: components["schemas"]["FlagVariant"][];
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `flag_unknown`, `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `flags_full`, `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `flag_invalid`, `flag_size`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    DeleteFlag: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                key: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ListFunctions: {
+        parameters: {
+            query?: {
+                cursor?: string;
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description At most [`FUNCTIONS_MAX`], by name. */
+                        functions: components["schemas"]["FunctionView"][];
+                        /**
+                         * @description Where to go on (`cursor`), when there are more.
+                         * @example 0000000000000g000000000001
+                         */
+                        next?: string | null;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    DeleteFunction: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ActivateFunction: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /**
+                     * Format: uint32
+                     * @description Which version.
+                     */
+                    version: number;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * Format: uint32
+                         * @description The version that is called.
+                         */
+                        active_version: number;
+                        /** @description The events that the active version gets, at most 50. */
+                        events: components["schemas"]["Subscribed"][];
+                        /**
+                         * Format: uint32
+                         * @description The newest one.
+                         */
+                        last_version: number;
+                        /** @description Its name, at most 63 characters. */
+                        name: string;
+                        /** @description The names of its secrets, at most 50. */
+                        secrets: string[];
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_unknown`, `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_incomplete`, `functions_full`, `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_invalid`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ListFunctionCalls: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FunctionCalls"];
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    SetFunctionSecret: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                name: string;
+                secret: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /** @description Its value. All secrets of a function have at most 24,000 bytes. */
+                    value: string;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_unknown`, `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_incomplete`, `functions_full`, `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_invalid`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    DeleteFunctionSecret: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                name: string;
+                secret: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_unknown`, `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_incomplete`, `functions_full`, `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_invalid`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ListFunctionVersions: {
+        parameters: {
+            query?: {
+                cursor?: string;
+                limit?: number;
+            };
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * @description Where to go on (`cursor`), when there are more.
+                         * @example 0000000000000g000000000001
+                         */
+                        next?: string | null;
+                        /** @description At most [`VERSIONS_MAX`], oldest first. */
+                        versions: components["schemas"]["FunctionVersion"][];
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_unknown`, `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_incomplete`, `functions_full` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_invalid`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    DeployFunction: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /**
+                     * @description Whether the active version stays the active one, as for a canary.
+                     * @default false
+                     */
+                    is_staged?: boolean;
+                    /** @description Those of the active version when not given. */
+                    settings?: components["schemas"]["FunctionSettings"] | null;
+                    /** @description One ES module with a default export, as a bundler makes it; at most 3,000,000 bytes. */
+                    source: string;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["FunctionView"];
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_unknown`, `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_incomplete`, `functions_full`, `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `too_long` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `function_invalid`, `function_refused`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -50581,6 +55711,1112 @@ export interface operations {
             };
             /** @description `timeout` */
             504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ListUpstreams: {
+        parameters: {
+            query?: {
+                cursor?: string;
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /**
+                         * @description Where to go on (`cursor`), when there are more.
+                         * @example 0000000000000g000000000001
+                         */
+                        next?: string | null;
+                        /** @description At most [`UPSTREAMS_MAX`], by name. */
+                        upstreams: components["schemas"]["StoredUpstream"][];
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ReadUpstream: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description Why a node has taken its canary away, if that was the last change. */
+                        aborted?: components["schemas"]["AbortReason"] | null;
+                        /**
+                         * Format: date-time
+                         * @description When it was changed.
+                         * @example 2026-01-31T12:00:00.000000Z
+                         */
+                        changed_at: string;
+                        /** @description Grows with each change. */
+                        revision: components["schemas"]["Offset"];
+                        /** @description What was set. */
+                        upstream: components["schemas"]["SetUpstream"];
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `upstream_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `upstream_route_taken`, `upstreams_full` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field`, `upstream_invalid`, `upstream_size` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    SetUpstream: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /**
+                     * @description How one of those is chosen: `round_robin` when not given.
+                     * @default round_robin
+                     */
+                    balancing?: components["schemas"]["Balancing"];
+                    /**
+                     * @description When a server that fails gets no requests for a while.
+                     * @default {
+                     *       "failures": 5,
+                     *       "open_seconds": 10
+                     *     }
+                     */
+                    breaker?: components["schemas"]["CircuitBreaker"];
+                    /** @description Requests by which each node watches the servers. */
+                    health_check?: components["schemas"]["HealthCheck"] | null;
+                    /**
+                     * Format: uint32
+                     * @description Longest silence within a response or on a WebSocket: 600 when not given.
+                     * @default 600
+                     */
+                    idle_seconds?: number;
+                    /**
+                     * @description Whether each request is a line in the log of its node.
+                     * @default false
+                     */
+                    is_logged?: boolean;
+                    /**
+                     * @description What the servers speak: `http1` when not given.
+                     * @default http1
+                     */
+                    protocol?: components["schemas"]["UpstreamProtocol"];
+                    /**
+                     * @description Which of the servers get requests.
+                     * @default {
+                     *       "canary": null,
+                     *       "mirror": null,
+                     *       "version": ""
+                     *     }
+                     */
+                    release?: components["schemas"]["UpstreamRelease"];
+                    /**
+                     * Format: uint32
+                     * @description Most requests of a node to one server at once: 10,000 when not given.
+                     * @default 10000
+                     */
+                    requests_max?: number;
+                    /**
+                     * Format: uint32
+                     * @description Most further attempts for a request, up to 5: 2 when not given.
+                     * @default 2
+                     */
+                    retries?: number;
+                    /**
+                     * @description Whether a server sees its own address in `Host`, instead of the host that the client has named.
+                     * @default false
+                     */
+                    rewrites_host?: boolean;
+                    /**
+                     * @description The requests that it gets; at least one route, and at most as many as fit. None with the protocol `tcp`.
+                     * @default []
+                     */
+                    routes?: components["schemas"]["ProxyRoute"][];
+                    /** @description Where they go; at least one server, and at most as many as fit. */
+                    servers: components["schemas"]["UpstreamServer"][];
+                    /**
+                     * Format: uint32
+                     * @description How long the share of a new or recovered server takes to grow from a tenth to its weight.
+                     * @default 0
+                     */
+                    slow_start_seconds?: number;
+                    /**
+                     * Format: uint32
+                     * @description Longest wait for the head of a response, from the last byte of the request on: 60 when not given.
+                     * @default 60
+                     */
+                    timeout_seconds?: number;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description Why a node has taken its canary away, if that was the last change. */
+                        aborted?: components["schemas"]["AbortReason"] | null;
+                        /**
+                         * Format: date-time
+                         * @description When it was changed.
+                         * @example 2026-01-31T12:00:00.000000Z
+                         */
+                        changed_at: string;
+                        /** @description Grows with each change. */
+                        revision: components["schemas"]["Offset"];
+                        /** @description What was set. */
+                        upstream: components["schemas"]["SetUpstream"];
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `upstream_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired`, `upstream_route_taken`, `upstreams_full` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field`, `upstream_invalid`, `upstream_size` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    DeleteUpstream: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    ReadUpstreamHealth: {
+        parameters: {
+            query?: never;
+            header?: never;
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["UpstreamHealth"];
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `upstream_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    SetUpstreamRelease: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: {
+            content: {
+                "application/json": {
+                    /** @description Another version that gets some of the requests. */
+                    canary?: components["schemas"]["Canary"] | null;
+                    /** @description Another version that gets copies of requests. */
+                    mirror?: components["schemas"]["Mirror"] | null;
+                    /**
+                     * @description The version that gets the requests, at most 63 characters; the servers without one when not given.
+                     * @default
+                     */
+                    version?: string;
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description Why a node has taken its canary away, if that was the last change. */
+                        aborted?: components["schemas"]["AbortReason"] | null;
+                        /**
+                         * Format: date-time
+                         * @description When it was changed.
+                         * @example 2026-01-31T12:00:00.000000Z
+                         */
+                        changed_at: string;
+                        /** @description Grows with each change. */
+                        revision: components["schemas"]["Offset"];
+                        /** @description What was set. */
+                        upstream: components["schemas"]["SetUpstream"];
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `upstream_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired`, `upstream_route_taken`, `upstreams_full` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field`, `upstream_invalid`, `upstream_size` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    RollBackUpstream: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                name: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found`, `upstream_unknown` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired`, `upstream_route_taken`, `upstreams_full` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field`, `upstream_invalid`, `upstream_size` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
                 headers: {
                     [name: string]: unknown;
                 };

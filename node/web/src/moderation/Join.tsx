@@ -7,6 +7,7 @@ import { Ghosts } from '../parts/Ghosts';
 import { HandleField, handleIn, NewPassword } from '../parts/fields';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
+import { isLinkPending, LinkNotice, linkPending } from '../security/providers';
 import { texts as common } from '../texts';
 import { useTitle } from '../title';
 import { Rules } from './About';
@@ -45,8 +46,8 @@ export const Join = () => {
       ...(text('reason') && { reason: text('reason') }),
     };
     void run(async () => {
-      if (await join(body)) resumeReading();
-      else isPending.value = true;
+      if (!(await join(body))) [isPending.value, isLinkPending.value] = [true, false];
+      else if (await linkPending(body.password)) resumeReading();
     });
   };
   return (
@@ -55,6 +56,7 @@ export const Join = () => {
         <Perched />
         <h1>{said.joinTitle}</h1>
         {mode !== 'open' && <p>{said.modes[mode]}</p>}
+        <LinkNotice />
       </header>
       <HandleField isNew />
       <NewPassword />

@@ -7,6 +7,7 @@ import { Cluster } from './console/Cluster';
 import { Enter } from './console/Enter';
 import { Frame, type Tab } from './console/Frame';
 import { lasting } from './console/format';
+import { Gateway } from './console/gateway/Gateway';
 import { Jobs } from './console/Jobs';
 import { Queue } from './console/Queue';
 import { Search } from './console/Search';
@@ -19,6 +20,7 @@ import { Video } from './console/Video';
 type Route = { tab: Tab; page: ComponentChildren };
 
 const ROUTES: Routes<Route> = {
+  '/console/gateway': () => ({ tab: 'gatewayPage', page: <Gateway /> }),
   '/console/jobs': () => ({ tab: 'jobsPage', page: <Jobs /> }),
   '/console/jobs/:queue': ({ queue }) => ({ tab: 'jobsPage', page: <Queue key={queue} name={queue!} /> }),
   '/console/search': () => ({ tab: 'searchPage', page: <Search /> }),

@@ -7,6 +7,7 @@ import { Perched } from '../parts/Bird';
 import { CurrentPassword, HandleField, handleIn } from '../parts/fields';
 import { Problem } from '../parts/Problem';
 import { useWork } from '../parts/work';
+import { LinkNotice, linkPending, ProviderButton, useProviders } from '../security/providers';
 import { texts } from '../texts';
 import { useTitle } from '../title';
 
@@ -16,6 +17,7 @@ const CodeField = later(async () => (await import('../security/pages')).CodeFiel
 export const Enter = () => {
   const { isBusy, error, run } = useWork();
   const needsCode = useSignal(false);
+  const providers = useProviders();
   const said = texts.value;
   const isOwnPage = place.value.path === '/login';
   useTitle(said.logIn);
@@ -30,7 +32,7 @@ export const Enter = () => {
     void run(async () => {
       try {
         await logIn(fields.has('code') ? { ...credentials, code: String(fields.get('code')) } : credentials);
-        if (isOwnPage) resumeReading();
+        if ((await linkPending(credentials.password)) && isOwnPage) resumeReading();
       } catch (reason) {
         if (!(reason instanceof Refusal && reason.code === 'second_factor_required')) throw reason;
         needsCode.value = true;
@@ -44,6 +46,7 @@ export const Enter = () => {
         <h1>{said.logInTitle}</h1>
         {hasEnded.value && <p role="status">{said.sessionEnded}</p>}
         {!isOwnPage && !hasEnded.value && <p>{said.logInFirst}</p>}
+        <LinkNotice />
       </header>
       <HandleField />
       <CurrentPassword />
@@ -52,6 +55,9 @@ export const Enter = () => {
       <button type="submit" class="button fruit" disabled={isBusy}>
         {said.logIn}
       </button>
+      {providers.map((it) => (
+        <ProviderButton key={it.name} name={it.name} text={said.logInWith(it.label)} />
+      ))}
       <p class="other">
         <a href="/forgot-password">{said.forgotPassword}</a>
       </p>

@@ -1,5 +1,6 @@
 import { texts as common } from '../texts';
 import { useTitle } from '../title';
+import { Identities } from './Identities';
 import { MailAddress } from './MailAddress';
 import { SecondFactor } from './SecondFactor';
 
@@ -11,6 +12,7 @@ export const Security = () => {
       <h1 class="title">{common.value.security}</h1>
       <MailAddress />
       <SecondFactor />
+      <Identities />
     </>
   );
 };

@@ -12,6 +12,7 @@ const TABS = {
   jobsPage: '/console/jobs',
   storesPage: '/console/stores',
   searchPage: '/console/search',
+  gatewayPage: '/console/gateway',
   docs: '/docs',
 } as const;
 export type Tab = keyof typeof TABS;

@@ -1,6 +1,7 @@
 // The connection of the console, and all that came over it since the page was opened.
 import { batch, signal } from '@preact/signals';
 import { follow, type Heard } from './follow';
+import type { UpstreamLine } from './gateway/traffic';
 import { type Change, Memory } from './memory';
 import type { Status } from './status';
 
@@ -12,7 +13,13 @@ const STALE_MS = 3_000; // Reports come each second.
 const SILENCE_MS = 6_000; // A node that is cut off does not say so.
 export const SPAN_MS = 180_000; // What the small lines show.
 
-export type Sample = { at: number; totals: Status['totals']; requests: ReadonlyMap<number, number | null> };
+export type Sample = {
+  at: number;
+  node: number;
+  upstreams: UpstreamLine[];
+  totals: Status['totals'];
+  requests: ReadonlyMap<number, number | null>;
+};
 export type Refused = { is: 'wrong' | 'account' } | { is: 'ended'; reason: string };
 
 export const token = signal(sessionStorage.getItem(KEPT));
@@ -34,6 +41,8 @@ function show(news: Status) {
   heardAt = at;
   const sample = {
     at,
+    node: news.node,
+    upstreams: news.gateway?.upstreams ?? [],
     totals: news.totals,
     requests: new Map(news.nodes.map((it) => [it.node, it.requests ?? null])),
   };

@@ -1,4 +1,4 @@
-// Texts of the mail address, the second factor, and a forgotten password.
+// Texts of the mail address, the second factor, log-in providers, and a forgotten password.
 export const en = {
   cancel: 'Cancel',
   next: 'Next',
@@ -33,6 +33,28 @@ export const en = {
   recoveryCodesMore: 'Each lets you log in once without the app. Keep them in a safe place: they are shown only now.',
   copyCodes: 'Copy the codes',
   saved: 'I have saved them',
+
+  providerTitle: 'Log-in with a provider',
+  providerErrors: {
+    provider_denied: 'The log-in was cancelled or refused at the provider.',
+    provider_state: 'This log-in took too long, or began in another browser or tab. Begin again, and allow cookies.',
+    provider_failed: 'The log-in at the provider has failed. Try again later, or tell the operator of this site.',
+  },
+  loggingIn: 'Logging in…',
+  backToLogIn: 'Back to the log-in',
+  unlinked:
+    'Your account at the provider is not linked to an account here yet. Log in or join within 10 minutes to link it.',
+  unlinkedClosed:
+    'Your account at the provider is not linked to an account here yet. Log in within 10 minutes to link it. This site takes no new accounts.',
+  unlinkedApproval: 'If your new account has to wait for approval, link it afterwards in the security settings.',
+  identities: 'Linked accounts',
+  identitiesMore: 'You can log in with a linked account at a provider instead of your password.',
+  link: 'Link',
+  linkWith: (provider: string) => `Link an account at ${provider}`,
+  linkMore: (handle: string) => `Enter your password for @${handle} to link your account at the provider.`,
+  unlink: 'Unlink',
+  unlinkSure: 'Unlink this account?',
+  unlinkText: 'You can no longer log in with it. Your password and your sessions stay.',
 
   forgotMore: 'We send a link to the mail address of your account.',
   handleOrAddress: 'Handle or mail address',

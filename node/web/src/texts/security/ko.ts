@@ -35,6 +35,27 @@ export const ko: Texts = {
   copyCodes: '코드 복사',
   saved: '보관했어요',
 
+  providerTitle: '외부 계정으로 로그인',
+  providerErrors: {
+    provider_denied: '외부 서비스에서 로그인이 취소되거나 거부됐어요.',
+    provider_state: '로그인이 너무 오래 걸렸거나 다른 브라우저나 탭에서 시작됐어요. 쿠키를 허용하고 다시 해 주세요.',
+    provider_failed: '외부 계정 로그인에 실패했어요. 나중에 다시 시도하거나 운영자에게 알려 주세요.',
+  },
+  loggingIn: '로그인하는 중…',
+  backToLogIn: '로그인으로 돌아가기',
+  unlinked: '이 외부 계정에 연결된 계정이 아직 없어요. 10분 안에 로그인하거나 가입하면 연결돼요.',
+  unlinkedClosed:
+    '이 외부 계정에 연결된 계정이 아직 없어요. 10분 안에 로그인하면 연결돼요. 이 사이트는 새 가입을 받지 않아요.',
+  unlinkedApproval: '새 계정이 승인을 기다려야 한다면, 승인된 뒤 보안 설정에서 연결하세요.',
+  identities: '연결된 계정',
+  identitiesMore: '비밀번호 대신 연결된 외부 계정으로 로그인할 수 있어요.',
+  link: '연결',
+  linkWith: (provider) => `${provider} 계정 연결`,
+  linkMore: (handle) => `외부 계정을 연결하려면 @${handle} 계정의 비밀번호를 입력하세요.`,
+  unlink: '연결 해제',
+  unlinkSure: '이 계정의 연결을 해제할까요?',
+  unlinkText: '이 외부 계정으로는 더 이상 로그인할 수 없어요. 비밀번호와 세션은 그대로예요.',
+
   forgotMore: '계정에 등록된 메일 주소로 링크를 보내 드려요.',
   handleOrAddress: '아이디 또는 메일 주소',
   sendLink: '링크 보내기',
