@@ -46,7 +46,7 @@ select_module() {
 }
 
 # select_http SUBJECT: the module of node/tests/http with that name, and those whose line `Covers:` names it.
-# The tests of the gateway have such a line too.
+# The programs `nodes` among the tests of parts have such a line too.
 select_http() {
     local module
     while read -r module; do
@@ -56,9 +56,9 @@ select_http() {
         find node/tests/http -maxdepth 1 \( -name "${1//-/_}" -o -name "${1//-/_}.rs" \)
         grep -rlE "^//! Covers:.*\`$1\`" node/tests/http
     )
-    if grep -qF "\`$1\`" node/protocols/proxy/tests/nodes/main.rs; then
-        filters['binary_id(=proxy::nodes)']=1 test_sources[node/protocols/proxy/tests]=1
-    fi
+    while read -r module; do
+        filters["binary_id(=$(package_in "${module%/tests/*}")::nodes)"]=1 test_sources[${module%/*}]=1
+    done < <(grep -lF "\`$1\`" node/*/*/tests/nodes/main.rs)
 }
 
 # select_tests CRATE FILE: a changed file in the tests of a crate that has too many to run them all.

@@ -5,6 +5,7 @@ use clap::{Parser, Subcommand};
 use client::operate::backup::Backup;
 use client::operate::blobs::Blobs;
 use client::operate::consumers::Consumers;
+use client::operate::crawl::Crawl;
 use client::operate::files::Files;
 use client::operate::finalize::Finalize;
 use client::operate::functions::Functions;
@@ -46,6 +47,8 @@ enum Command {
     Blobs(Blobs),
     /// Shows the consumers of events and their lag.
     Consumers(Consumers),
+    /// Crawls web sites, and shows the progress; lists and steers crawls.
+    Crawl(Crawl),
     /// Starts a local development cluster.
     Dev(Dev),
     /// Uploads, lists, downloads and deletes files of an account.
@@ -90,6 +93,7 @@ impl Cli {
             Command::Bench(bench) => bench.run().await?,
             Command::Blobs(blobs) => blobs.run().await?,
             Command::Consumers(consumers) => consumers.run().await?,
+            Command::Crawl(crawl) => crawl.run().await?,
             Command::Dev(dev) => dev.run().await?,
             Command::Files(files) => files.run().await?,
             Command::Finalize(finalize) => finalize.run().await?,

@@ -18,11 +18,12 @@ const _: () = assert!(
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
-    // The process of a function is confined before it has a second thread.
-    if std::env::args_os().nth(1).is_some_and(|it| it == isolate::WORKER_ARGUMENT) {
-        return isolate::serve();
+    // The processes that run functions and read PDF are confined before they have a second thread.
+    match std::env::args_os().nth(1) {
+        Some(first) if first == isolate::WORKER_ARGUMENT => isolate::serve(),
+        Some(first) if first == web_pages::PDF_WORKER_ARGUMENT => web_pages::serve_pdf(),
+        _ => run(),
     }
-    run()
 }
 
 #[tokio::main]

@@ -27,6 +27,9 @@ pub(crate) const PATH: &str = "/session";
 /// The name of the cookie.
 pub const NAME: &str = "roost_session";
 
+/// The one cookie that counts in a request from another site: that of a browser which returns from a log-in provider.
+pub const CROSS_SITE: &str = "roost_oidc";
+
 /// Adds both routes to the `OpenAPI` document.
 pub(crate) fn describe(description: &mut Description) {
     let outline = |name, text| {
@@ -46,9 +49,21 @@ pub(crate) fn describe(description: &mut Description) {
 
 /// The token in the cookie of a request. Cookies that pages of other sites send do not come here.
 pub fn token(headers: &HeaderMap) -> Option<&str> {
+    find(headers, NAME)
+}
+
+/// The value of a cookie.
+pub fn find<'a>(headers: &'a HeaderMap, wanted: &str) -> Option<&'a str> {
     let cookies = headers.get_all(header::COOKIE).iter().filter_map(|it| it.to_str().ok());
     let mut pairs = cookies.flat_map(|it| it.split(';')).filter_map(|it| it.trim().split_once('='));
-    pairs.find(|(name, value)| *name == NAME && !value.is_empty()).map(|it| it.1)
+    pairs.find(|(name, value)| *name == wanted && !value.is_empty()).map(|it| it.1)
+}
+
+/// Removes all cookies but [`CROSS_SITE`].
+pub(crate) fn keep_cross_site(headers: &mut HeaderMap) {
+    let kept = find(headers, CROSS_SITE).and_then(|it| format!("{CROSS_SITE}={it}").parse().ok());
+    headers.remove(header::COOKIE);
+    headers.extend(kept.map(|it| (header::COOKIE, it)));
 }
 
 /// Takes a token into the cookie.

@@ -93,7 +93,7 @@ pub async fn middleware(
     let peer = Peer::of(remote, &gateway.trusted_proxies, &request);
     request.extensions_mut().insert(arrival);
     if !is_cookie_valid(request.headers(), &peer) {
-        request.headers_mut().remove(header::COOKIE);
+        crate::cookie::keep_cross_site(request.headers_mut());
     }
     let visitor = Visitor::new(&peer, request.headers());
     request.extensions_mut().insert(peer);

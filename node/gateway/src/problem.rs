@@ -137,8 +137,14 @@ pub enum Effect {
 }
 
 /// After these it is unknown. All others come before anything has happened.
-const OF_UNKNOWN_EFFECT: [&str; 4] =
-    [INTERNAL.code, OUTCOME_UNKNOWN.code, "account_opening", "request_expired"];
+const OF_UNKNOWN_EFFECT: [&str; 6] = [
+    INTERNAL.code,
+    OUTCOME_UNKNOWN.code,
+    "account_opening",
+    "function_failed",
+    "function_limit",
+    "request_expired",
+];
 
 impl Effect {
     /// The effect of a request that ended with a problem of this class.

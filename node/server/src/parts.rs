@@ -13,6 +13,7 @@ pub const PARTS: &[PartType] = &[
     PartType::of::<proxy::Proxy>(),
     PartType::of::<acme::Acme>(),
     PartType::of::<functions::FunctionsPart>(),
+    PartType::of::<crawler_part::Crawler>(),
     PartType::of::<oidc::Oidc>(),
     PartType::of::<ofrep::Ofrep>(),
     PartType::of::<s3::S3>(),

@@ -67,6 +67,8 @@ async fn exceed_limits(cluster: &Cluster, url: &str) {
         let answer = visit(url, &format!("GET /{path}"), "").await;
         assert!(answer.code() == code && !answer.text().contains("hush"), "{answer:?}");
     }
+    assert_eq!(visit(url, "GET /throw", "").await.field("effect"), "unknown");
+    assert_eq!(visit(url, "GET /own", "").await.status, 401);
     let site = format!("{url}/v1/site");
     for (to, expected) in [
         (&*site, "registration"),
@@ -106,7 +108,15 @@ async fn versions_hold_on_all_nodes_and_run_for_requests_events_and_schedules() 
         .await;
     let version = |it| json!({ "version": it, "token": "hush", "url": "http://hello.example/a?b" });
     everywhere(&cluster, version(1)).await;
-    deploy(&cluster, 2, &[]);
+    let servers = json!([{ "url": "function://hello" }]);
+    let routes = json!([{ "host": "hello.example" }, { "host": "hello.example", "path": "/own", "api_key": {} }]);
+    send(
+        &cluster,
+        "PUT /v1/operator/upstreams/function-hello",
+        json!({ "routes": routes, "servers": servers }),
+    )
+    .await;
+    deploy(&cluster, 2, &["--route", "hello.example/other"]);
     let broken = send(
         &cluster,
         "POST /v1/operator/functions/hello/versions",

@@ -18,6 +18,7 @@ mod client;
 mod cloned_data;
 mod cluster;
 mod console;
+mod crawl;
 mod ctrl_c;
 mod disk_loss;
 mod drains;

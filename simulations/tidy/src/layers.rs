@@ -60,7 +60,7 @@ const LAYERS: [(&str, &[&str]); 38] = [
         ],
     ),
     ("node/tests/rig", &[RUNTIME, "actors boot gateway server testkit"]),
-    ("node", &["client isolate node/tools/* probe server"]),
+    ("node", &["client isolate node/tools/* probe server web-pages"]),
     (
         "simulations",
         &[RUNTIME, "actors boot centrifugo cluster/* gateway search-view simulations/*"],

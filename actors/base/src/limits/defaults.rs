@@ -40,6 +40,10 @@ pub fn defaults() -> Vec<SetLimit> {
             routes: routes(&["POST /v1/reset-links"]),
             ..rule("reset_links", 30, 3_600, &[Part::Address])
         },
+        SetLimit {
+            routes: routes(&["POST /v1/previews"]),
+            ..rule("previews", 300, 300, &[Part::Account])
+        },
     ]
 }
 

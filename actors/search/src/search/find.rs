@@ -100,7 +100,9 @@ impl Search {
         };
         match self.conversation {
             Some(conversation) => Scope::conversation(conversation, cx),
-            None if is_only(&[SearchKind::Person, SearchKind::Tag]) => Scope::public(cx),
+            None if is_only(&[SearchKind::Person, SearchKind::Tag, SearchKind::Page]) => {
+                Scope::public(cx)
+            }
             None if is_only(&[SearchKind::File, SearchKind::Message, SearchKind::Drive]) => {
                 cx.account()?;
                 Ok(Scope { is_private_only: true, ..Scope::whole(cx)? })

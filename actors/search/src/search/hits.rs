@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::accounts::api::{Accounts, ReadProfile, UserId};
 use chat::chat::api::{ConversationId, Conversations, Seq, visible_messages};
+use crawler::crawls::api::{CrawlId, HostName, PageText, ReadPageText, Sites};
 use drive::drive::api::{DriveId, Drives, EntryId, FindEntry};
-use entity::{Key, Kind, Operating, Stop};
+use entity::{Id, Key, Kind, Operating, Stop};
 use files::media::api::{FileId, Libraries, LibraryId, ReadFile};
 use social::blocks::api::hidden;
 use social::posts::api::{
@@ -14,7 +15,7 @@ use social::posts::api::{
 };
 
 use crate::search::index::Hit;
-use crate::search::request::{SearchKind, SearchResult};
+use crate::search::request::{FoundPage, SearchKind, SearchResult};
 
 /// Most steps of [`load`].
 pub(super) const LOAD_STEPS_MAX: usize = 17;
@@ -28,7 +29,7 @@ pub(super) type Loaded = (SearchResult, String);
 /// The results of some hits, by their ids.
 pub(super) fn load(hits: &[Hit], cx: &mut Operating<'_>) -> Result<BTreeMap<u64, Loaded>, Stop> {
     let mut all = posts(&keys::<Authors, _, _>(hits), cx)?;
-    all.extend(people(&keys::<Accounts, _, _>(hits), cx)?);
+    all.extend(people_and_pages(&keys::<Accounts, _, _>(hits), &keys::<Sites, _, _>(hits), cx)?);
     all.extend(hashtags(&keys::<Tags, _, _>(hits), cx)?);
     all.extend(files(&keys::<Libraries, _, _>(hits), &keys::<Drives, _, _>(hits), cx)?);
     all.extend(messages(&keys::<Conversations, _, _>(hits), cx)?);
@@ -47,8 +48,8 @@ pub(super) fn keys<K: Kind, E: Key, R: Key>(hits: &[Hit]) -> Keys<E, R> {
 }
 
 fn result(kind: SearchKind) -> SearchResult {
-    let (snippet, post, person, tag, file, drive, message, conversation) = Default::default();
-    SearchResult { kind, snippet, post, person, tag, file, drive, message, conversation }
+    let (snippet, post, person, tag, file, drive, page, message, conversation) = Default::default();
+    SearchResult { kind, snippet, post, person, tag, file, drive, page, message, conversation }
 }
 
 fn lines<'a>(texts: impl IntoIterator<Item = Option<&'a String>>) -> String {
@@ -75,10 +76,24 @@ fn posts(keys: &Keys<UserId, PostId>, cx: &mut Operating<'_>) -> Results {
     Ok(current_cards(&posts, cx)?.into_iter().map(load).collect())
 }
 
-fn people(keys: &Keys<UserId, ()>, cx: &mut Operating<'_>) -> Results {
+/// Both in one step, of which a search has few.
+fn people_and_pages(
+    keys: &Keys<UserId, ()>,
+    pages: &Keys<HostName, (CrawlId, Id)>,
+    cx: &mut Operating<'_>,
+) -> Results {
     let users: BTreeSet<_> = keys.keys().map(|it| it.0).collect();
     let hidden = hidden(&users, cx)?;
-    let profiles = cx.ask_many(users.difference(&hidden).map(|it| (*it, ReadProfile {})))?;
+    let (profiles, texts) = cx.ask_both(
+        users.difference(&hidden).map(|it| (*it, ReadProfile {})),
+        pages.keys().map(|(host, (crawl, page))| (host.clone(), ReadPageText(*crawl, *page))),
+    )?;
+    let pages = pages.values().zip(texts).filter_map(|(id, text)| {
+        let PageText { url, title, text, at } = text.ok()?;
+        let (text, page) =
+            (lines([Some(&title), Some(&text)]), Some(FoundPage { url, title, fetched_at: at }));
+        Some((*id, (SearchResult { page, ..result(SearchKind::Page) }, text)))
+    });
     let loaded = profiles.into_iter().flatten().map(|it| {
         let text =
             lines([it.display_name.as_ref(), Some(&it.handle.to_string()), it.about.as_ref()]);
@@ -87,7 +102,7 @@ fn people(keys: &Keys<UserId, ()>, cx: &mut Operating<'_>) -> Results {
             (SearchResult { person: Some(it), ..result(SearchKind::Person) }, text),
         )
     });
-    Ok(loaded.collect())
+    Ok(loaded.chain(pages).collect())
 }
 
 /// A hashtag belongs to nobody. One that few posts have must not give away those of blocked or suspended authors.

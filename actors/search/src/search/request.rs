@@ -72,6 +72,17 @@ pub struct SearchPage {
     pub is_partial: bool,
 }
 
+/// A page of the web.
+#[data]
+pub struct FoundPage {
+    /// Its address.
+    pub url: String,
+    /// Its title, which may be empty.
+    pub title: String,
+    /// When it was fetched.
+    pub fetched_at: Time,
+}
+
 /// Something that was found. It has the fields of its kind.
 #[data]
 pub struct SearchResult {
@@ -89,6 +100,8 @@ pub struct SearchResult {
     pub file: Option<FileView>,
     /// A file or folder of the caller's drive.
     pub drive: Option<DriveEntry>,
+    /// A page that a crawl has fetched.
+    pub page: Option<FoundPage>,
     /// A chat message.
     pub message: Option<MessageView>,
     /// The conversation of the message.
@@ -153,10 +166,12 @@ pub enum SearchKind {
     Message,
     /// A file or folder of the caller's drive, by its name.
     Drive,
+    /// A page that a crawl has fetched.
+    Page,
 }
 
 impl SearchKind {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::Post,
         Self::Comment,
         Self::Video,
@@ -165,6 +180,7 @@ impl SearchKind {
         Self::File,
         Self::Message,
         Self::Drive,
+        Self::Page,
     ];
 
     /// Its name in documents and requests.
@@ -178,6 +194,7 @@ impl SearchKind {
             Self::File => "file",
             Self::Message => "message",
             Self::Drive => "drive",
+            Self::Page => "page",
         }
     }
 
@@ -190,7 +207,7 @@ impl SearchKind {
 #[data]
 #[serde(try_from = "String", into = "String")]
 #[schemars(inline, extend(
-    "pattern" = "^(post|comment|video|person|tag|file|message|drive)(,(post|comment|video|person|tag|file|message|drive))*$",
+    "pattern" = "^(post|comment|video|person|tag|file|message|drive|page)(,(post|comment|video|person|tag|file|message|drive|page))*$",
     "examples" = ["post,comment,video"],
 ))]
 pub struct SearchKinds(pub(super) Vec<SearchKind>);

@@ -87,14 +87,14 @@ struct Deployment {
     /// JSON with bindings, allowed hosts, events and limits. Without it they stay as they are.
     #[arg(long, value_name = "FILE")]
     settings: Option<PathBuf>,
-    /// Sets the upstream `function-NAME`, with this one route.
+    /// Adds this route to the upstream `function-NAME`, unless that has it.
     #[arg(long, value_name = "HOST[/PATH]")]
     route: Option<String>,
     /// Sets the schedule `function-NAME`, with this cron expression in UTC.
     #[arg(long, value_name = "RULE")]
     cron: Option<String>,
     /// Leaves the active version as it is.
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["route", "cron"])]
     staged: bool,
 }
 
@@ -128,7 +128,9 @@ impl Functions {
                 print(&of.asking, &answer, &table(&answer["calls"], &columns));
             }
             Some(Command::Delete(of)) => {
-                for kind in ["upstreams", "schedules"] {
+                of.send(Method::GET, "/versions", None).await?;
+                // No schedule has a longer name than 64 characters.
+                for kind in ["upstreams", "schedules"].into_iter().filter(|_| of.name.len() < 56) {
                     match of.asking.send(Method::DELETE, &of.companion(kind), None).await {
                         Err(OperateError::Refused(why)) if why.starts_with("schedule_unknown") => {}
                         deleted => drop(deleted?),
@@ -148,14 +150,12 @@ impl OfFunction {
             serde_json::from_str::<Value>(&read(file)?).map_err(|it| unreadable(file, &it))
         };
         let settings = deploy.settings.as_ref().map(parse).transpose()?;
-        let body = json!({ "source": read(&deploy.file)?, "settings": settings, "is_staged": deploy.staged });
-        self.show(&self.send(Method::POST, "/versions", Some(body)).await?);
+        // It becomes active last: its route or its schedule may be refused.
+        let body =
+            json!({ "source": read(&deploy.file)?, "settings": settings, "is_staged": true });
+        let mut function = self.send(Method::POST, "/versions", Some(body)).await?;
         if let Some(route) = deploy.route {
-            let (host, path) = route.split_at(route.find('/').unwrap_or(route.len()));
-            let route = json!({ "host": host, "path": (!path.is_empty()).then_some(path) });
-            let server = json!({ "url": format!("function://{}", self.name) });
-            let upstream = json!({ "routes": [route], "servers": [server] });
-            self.asking.put(&self.companion("upstreams"), upstream).await?;
+            self.add_route(&route).await?;
         }
         if let Some(rule) = deploy.cron {
             let payload = json!({ "function": self.name, "cause": rule }).to_string();
@@ -165,6 +165,38 @@ impl OfFunction {
             );
             let schedule = json!({ "queue": "functions.calls", "payload": payload, "start": start, "rule": rule });
             self.asking.put(&self.companion("schedules"), schedule).await?;
+        }
+        if !deploy.staged {
+            let active = json!({ "version": function["last_version"] });
+            function = self.send(Method::PUT, "/active", Some(active)).await?;
+        }
+        self.show(&function);
+        Ok(())
+    }
+
+    /// An upstream that exists keeps all that it has, such as its access rules.
+    async fn add_route(&self, route: &str) -> Result<(), OperateError> {
+        let mut upstream = match self
+            .asking
+            .send(Method::GET, &self.companion("upstreams"), None)
+            .await
+        {
+            Err(OperateError::Refused(why)) if why.starts_with("upstream_unknown") => {
+                json!({ "routes": [], "servers": [{ "url": format!("function://{}", self.name) }] })
+            }
+            found => found?["upstream"].take(),
+        };
+        let (host, path) = route.split_at(route.find('/').unwrap_or(route.len()));
+        let path = path.trim_end_matches('/');
+        let is_same = |it: &Value| {
+            it["host"] == host
+                && it["path"].as_str().unwrap_or_default().trim_end_matches('/') == path
+        };
+        if let Some(routes) = upstream["routes"].as_array_mut().filter(|it| !it.iter().any(is_same))
+        {
+            routes.push(json!({ "host": host, "path": (!path.is_empty()).then_some(path) }));
+            upstream.as_object_mut().map(|it| it.remove("name"));
+            self.asking.put(&self.companion("upstreams"), upstream).await?;
         }
         Ok(())
     }

@@ -10,6 +10,7 @@
 //! - [`search`]: `roost search`: the search index
 //! - [`stores`]: `roost stores`: key-value stores and their access keys
 //! - [`functions`]: `roost functions`: functions with their versions, secrets and calls
+//! - [`crawl`]: `roost crawl`: crawls of the web
 //! - [`files`]: `roost files`: the files of an account
 //! - [`finalize`]: `roost finalize`: the end of an upgrade
 //! - [`token`]: `roost token`: the operator token
@@ -22,6 +23,7 @@ pub mod asking;
 pub mod backup;
 pub mod blobs;
 pub mod consumers;
+pub mod crawl;
 pub mod files;
 pub mod finalize;
 pub mod functions;

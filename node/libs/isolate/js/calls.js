@@ -17,7 +17,8 @@ let call = null;
 /** Rejected promises that have no handler so far, with their reasons. */
 const unhandled = new Map();
 
-expose({ self: globalThis });
+// Frameworks find `env` by this name of the runtime.
+expose({ self: globalThis, navigator: { userAgent: 'Cloudflare-Workers' } });
 
 export function configure(head) {
   Object.assign(limits, head.limits);

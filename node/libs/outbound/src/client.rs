@@ -2,10 +2,11 @@
 
 use std::error::Error;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full, LengthLimitError, Limited};
+use entity::Time;
+use http_body_util::{BodyExt, Full};
 use hyper::header::{HeaderValue, USER_AGENT};
 use hyper::{Request, Response};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
@@ -16,7 +17,7 @@ use rustls::ClientConfig;
 use tasks::NodeContext;
 use tokio::time::timeout;
 
-use crate::connect::{Forbidden, Resolver, Tasks, system_lookup};
+use crate::connect::{Forbidden, Resolver, Tasks, cached, system_lookup};
 use crate::guard::Guard;
 
 /// How long a connection without requests is kept: many servers close it after 5 seconds, perhaps under a request.
@@ -59,7 +60,7 @@ impl Egress {
     /// A client. With a guard, it connects only where that permits.
     pub fn client(&self, guard: Option<Guard>) -> WebClient {
         let guard = guard.map(Arc::new);
-        let resolver = Resolver { lookup: system_lookup(), guard: guard.clone() };
+        let resolver = Resolver { lookup: cached(system_lookup()), guard: guard.clone() };
         let mut connector = HttpConnector::new_with_resolver(resolver);
         connector.enforce_http(false);
         connector.set_nodelay(true);
@@ -81,10 +82,25 @@ impl WebClient {
     /// [`FetchError`]
     pub async fn fetch(
         &self,
-        mut request: Request<Bytes>,
+        request: Request<Bytes>,
         bytes_max: usize,
         time_max: Duration,
     ) -> Result<Response<Bytes>, FetchError> {
+        let (response, is_truncated) = self.fetch_start(request, bytes_max, time_max).await?;
+        (!is_truncated).then_some(response).ok_or(FetchError::Size)
+    }
+
+    /// As [`WebClient::fetch`], but a longer body is truncated. Says whether it was.
+    ///
+    /// # Errors
+    ///
+    /// [`FetchError`]
+    pub async fn fetch_start(
+        &self,
+        mut request: Request<Bytes>,
+        bytes_max: usize,
+        time_max: Duration,
+    ) -> Result<(Response<Bytes>, bool), FetchError> {
         let host = request.uri().host().unwrap_or_default();
         if self.guard.as_ref().is_some_and(|it| !it.permits_host(host)) {
             return Err(FetchError::Forbidden);
@@ -92,19 +108,36 @@ impl WebClient {
         request.headers_mut().entry(USER_AGENT).or_insert(HeaderValue::from_static("roost"));
         let exchange = async {
             let response = self.client.request(request.map(Full::new)).await;
-            let (head, body) = response.map_err(|it| cause(&it))?.into_parts();
-            let body = Limited::new(body, bytes_max).collect().await.map_err(|it| cause(&*it))?;
-            Ok(Response::from_parts(head, body.to_bytes()))
+            let (head, mut body) = response.map_err(|it| cause(&it))?.into_parts();
+            let mut bytes = Vec::new();
+            while bytes.len() <= bytes_max
+                && let Some(frame) = body.frame().await
+            {
+                bytes.extend_from_slice(
+                    &frame.map_err(|it| cause(&it))?.into_data().unwrap_or_default(),
+                );
+            }
+            let is_truncated = bytes.len() > bytes_max;
+            bytes.truncate(bytes_max);
+            Ok((Response::from_parts(head, bytes.into()), is_truncated))
         };
         timeout(time_max, exchange).await.unwrap_or(Err(FetchError::Late))
     }
+}
+
+/// How long a server asks to be left alone by its header `Retry-After`: seconds, or until a date.
+pub fn retry_after(header: Option<&str>, now: Time) -> Option<Duration> {
+    let until = || {
+        let date = httpdate::parse_http_date(header?).ok()?;
+        Some(date.duration_since(UNIX_EPOCH + Duration::from_micros(now.0)).unwrap_or_default())
+    };
+    header?.parse().map(Duration::from_secs).ok().or_else(until)
 }
 
 /// The last cause is what a person wants to know.
 fn cause(error: &(dyn Error + 'static)) -> FetchError {
     match error.source() {
         _ if error.is::<Forbidden>() => FetchError::Forbidden,
-        _ if error.is::<LengthLimitError>() => FetchError::Size,
         Some(source) => cause(source),
         None => FetchError::Connection(error.to_string()),
     }

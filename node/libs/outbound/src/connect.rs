@@ -1,18 +1,27 @@
 //! Resolver and executor for the connections of HTTP clients.
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 use std::{fmt, io, vec};
 
 use futures::future::{BoxFuture, FutureExt};
 use hyper::rt::Executor;
 use hyper_util::client::legacy::connect::dns::Name;
-use tasks::NodeContext;
+use tasks::{NodeContext, Shared};
+use tokio::time::Instant;
 use tower_service::Service;
 
 use crate::guard::Guard;
+
+/// How long the addresses of a name are kept. The resolver of the system does not tell their own time.
+const NAME_TTL: Duration = Duration::from_mins(1);
+
+/// Most names that are kept.
+const NAMES_MAX: usize = 10_000;
 
 /// Finds the addresses of a host.
 pub type Lookup = Arc<dyn Fn(String) -> BoxFuture<'static, io::Result<Vec<IpAddr>>> + Send + Sync>;
@@ -39,6 +48,28 @@ pub fn system_lookup() -> Lookup {
     Arc::new(|host| {
         let lookup = async move { tokio::net::lookup_host((host, 0)).await };
         lookup.map(|found| Ok(found?.map(|it| it.ip()).collect())).boxed()
+    })
+}
+
+/// Resolves a name once in [`NAME_TTL`]. The guard sees the addresses at each connection all the same.
+pub(crate) fn cached(lookup: Lookup) -> Lookup {
+    let known = Arc::new(Shared::<BTreeMap<String, (Vec<IpAddr>, Instant)>>::default());
+    Arc::new(move |host| {
+        let (lookup, known) = (Arc::clone(&lookup), Arc::clone(&known));
+        Box::pin(async move {
+            let is_fresh = |it: &(_, Instant)| it.1.elapsed() < NAME_TTL;
+            if let Some((addresses, _)) = known.with(|it| it.get(&host).cloned()).filter(is_fresh) {
+                return Ok(addresses);
+            }
+            let addresses = lookup(host.clone()).await?;
+            known.with(|all| {
+                if all.len() == NAMES_MAX {
+                    all.clear();
+                }
+                all.insert(host, (addresses.clone(), Instant::now()));
+            });
+            Ok(addresses)
+        })
     })
 }
 

@@ -10,7 +10,7 @@ mod connect;
 mod functions;
 mod guard;
 
-pub use client::{Egress, FetchError, WebClient};
+pub use client::{Egress, FetchError, WebClient, retry_after};
 pub use connect::{Forbidden, Lookup, Resolver, Tasks, system_lookup};
 pub use functions::{CallFunction, Functions};
 pub use guard::Guard;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, COOKIE, LOCATION, SET_COOKIE};
+use axum::http::header::{AUTHORIZATION, CONTENT_TYPE, LOCATION, SET_COOKIE};
 use axum::http::{Request, StatusCode};
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use base64::Engine;
@@ -13,6 +13,7 @@ use entity::route::Access;
 use entity::{Problem, ProblemClass};
 use form_urlencoded::{Serializer, byte_serialize};
 use gateway::adapter::AdapterRequest;
+use gateway::cookie;
 use gateway::door::{Credentials, Pass};
 use gateway::problem::NOT_FOUND;
 use issuers::{Claims, Expected, Issuers};
@@ -23,7 +24,7 @@ use upstreams::identities::api::{TICKET_COOKIE, TICKET_TTL, issue_ticket};
 use crate::part::Provider;
 
 /// The cookie of a browser that is at a provider.
-const FLOW_COOKIE: &str = "roost_oidc";
+const FLOW_COOKIE: &str = cookie::CROSS_SITE;
 
 /// How long a user may take there.
 const FLOW_TTL: Duration = Duration::from_mins(30);
@@ -119,11 +120,8 @@ impl<'a> Attempt<'a> {
 
     /// The secret of the browser, which all its tabs share.
     fn secret(&self) -> Option<&str> {
-        let cookies =
-            self.request.head.headers.get_all(COOKIE).iter().filter_map(|it| it.to_str().ok());
-        let mut pairs =
-            cookies.flat_map(|it| it.split(';')).filter_map(|it| it.trim().split_once('='));
-        pairs.find(|it| it.0 == FLOW_COOKIE && it.1.len() == 2 * DIGEST_BYTES).map(|it| it.1)
+        cookie::find(&self.request.head.headers, FLOW_COOKIE)
+            .filter(|it| it.len() == 2 * DIGEST_BYTES)
     }
 
     /// State, nonce and PKCE verifier. Each provider has its own, so that none can pass its response off as another's.

@@ -30,7 +30,7 @@ const RULES: &[(Rule, &[&str])] = &[
     (Rule::Open, &["/v1/accounts", "/v1/password-resets", "/v1/reset-links*", "/v1/sessions"]),
     (Rule::Open, &["/session", "/u/*", "/oidc/*", "/v1/identity-sessions", "/v1/login-providers"]),
     // Flags that are not public need a key, as the tests of the gateway show.
-    (Rule::Open, &["/ofrep/*"]),
+    (Rule::Open, &["/ofrep/*", "/v1/previews*"]),
     // Each command of a connection passes the rule of its route or channel.
     (Rule::Open, &["/connection/*", "/emulation"]),
     (Rule::Own, &["/files/tus*"]),

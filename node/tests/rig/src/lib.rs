@@ -12,6 +12,7 @@ mod curl;
 mod machine;
 mod node;
 mod probe;
+mod site;
 mod wire;
 
 pub use browser::browse;
@@ -19,5 +20,6 @@ pub use curl::{curl, curl_signed};
 pub use machine::folder;
 pub use node::{Rig, User, quick, rig};
 pub use probe::{Count, Probes};
+pub use site::{Site, Visit};
 pub use testkit::http::{Answer, Ask, ask};
 pub use wire::{Wire, frame};

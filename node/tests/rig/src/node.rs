@@ -67,6 +67,8 @@ pub fn quick() -> Config {
         shards: 4,
         argon2_memory_kib: 8,
         argon2_iterations: 1,
+        // The links in posts of tests lead to other machines.
+        settings: [("previews.enabled".to_owned(), 0)].into(),
         ..Config::default()
     }
 }

@@ -19,6 +19,7 @@ use super::served::ServedError;
 use super::served::backup::Backup;
 use super::served::broadcast::Broadcast;
 use super::served::chat::Chat;
+use super::served::crawl::Crawl;
 use super::served::drain::Drain;
 use super::served::drive::Drive;
 use super::served::durable::Durable;
@@ -135,6 +136,9 @@ enum What {
     /// Object storage: large uploads over S3 and tus with the memory that they take, downloads, small objects, lists.
     #[command(after_help = OF_FILES)]
     Files(Files),
+    /// Pages per second of the crawler on a generated web, its politeness and its memory.
+    #[command(after_help = "Examples:\n  roost bench crawl --spawn 3 --scrapy scrapy")]
+    Crawl(Crawl),
     /// Rate of small jobs, and time from enqueueing to start.
     #[command(after_help = OF_JOBS)]
     Jobs(Jobs),
@@ -392,6 +396,7 @@ impl What {
             Self::Feed(feed) => feed.run(progress).boxed_local(),
             Self::Drive(drive) => drive.run(progress).boxed_local(),
             Self::Files(files) => files.run(progress).boxed_local(),
+            Self::Crawl(crawl) => crawl.run(progress).boxed_local(),
             Self::Jobs(jobs) => jobs.run(progress).boxed_local(),
             Self::Keys(keys) => keys.run(progress).boxed_local(),
             Self::Limits(limits) => limits.run(progress).boxed_local(),

@@ -63,6 +63,9 @@ async fn add_version(
         REFUSED.because(format!("The code does not load: {}.", why.to_string().trim_end()))
     };
     let handlers = pool(source.clone(), &settings, &[]).check().await.map_err(refused)?;
+    if !(handlers.fetch || handlers.queue || handlers.scheduled) {
+        return Err(REFUSED.because("The default export has none of fetch, queue and scheduled."));
+    }
     if !settings.events.is_empty() && !handlers.queue {
         return Err(REFUSED.because("Events need the handler queue."));
     }

@@ -83,7 +83,7 @@ impl Bound {
         }
         let time_max = Duration::from_secs(self.settings.timeout_seconds.into());
         let response = self.runner.web.fetch(request, BODY_BYTES_MAX, time_max).await;
-        Ok(HostReply::Response(from_web(response.map_err(|it| format!("{host}: {it}"))?)))
+        Ok(HostReply::Response(from_web(response.map_err(|it| format!("{host}: {it}"))?)?))
     }
 
     async fn get(&self, store: StoreName, key: String) -> Answer {

@@ -72,6 +72,7 @@ impl Runner {
         let loaded = self.load(name, version).await?;
         let loaded =
             loaded.ok_or_else(|| MISSING.because("The function of this route is gone."))?;
+        let is_head = request.method() == http::Method::HEAD;
         let (call, (sender, receiver)) = (Call::Fetch(to_function(request)), oneshot::channel());
         let supervisor = self.gateway.client.supervisor().clone();
         supervisor.spawn("functions", async move {
@@ -87,7 +88,7 @@ impl Runner {
         let failed =
             || FAILED.because("The function has failed; it may have had some of its effects.");
         match receiver.await.map_err(|_ended| failed())? {
-            Ok(response) => from_function(response).map_err(|why| FAILED.because(why)),
+            Ok(response) => from_function(response, is_head).map_err(|why| FAILED.because(why)),
             Err(Failure::Busy) => Err(BUSY.because("The function is busy. Try again later.")),
             Err(Failure::Exception(_) | Failure::Crashed(_)) => Err(failed()),
             Err(limit @ (Failure::Cpu | Failure::Memory | Failure::Timeout)) => {

@@ -3,7 +3,7 @@
 use std::error::Error;
 use std::fmt;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::{BodyExt, Collected, Full, Limited};
@@ -141,14 +141,8 @@ fn failure(error: &(dyn Error + 'static)) -> NotSent {
 
 /// How long a service wants to be left alone: seconds, or until a date.
 fn retry_after(headers: &HeaderMap, now_micros: u64) -> Option<Duration> {
-    let text = headers.get(RETRY_AFTER)?.to_str().ok()?;
-    let seconds = text.parse().map(Duration::from_secs).ok();
-    let until = || {
-        let now = UNIX_EPOCH + Duration::from_micros(now_micros);
-        let date: SystemTime = httpdate::parse_http_date(text).ok()?;
-        Some(date.duration_since(now).unwrap_or_default())
-    };
-    seconds.or_else(until).map(|it| it.min(RETRY_AFTER_MAX))
+    let header = headers.get(RETRY_AFTER).and_then(|it| it.to_str().ok());
+    outbound::retry_after(header, entity::Time(now_micros)).map(|it| it.min(RETRY_AFTER_MAX))
 }
 
 impl fmt::Debug for Http {

@@ -10,7 +10,15 @@ const SECRET: &str = "a secret: with + and %";
 
 /// Goes to the provider and back, as a browser does, and yields the ticket or where the browser is sent.
 async fn visit_provider(rig: &Rig) -> String {
-    let heads = curl(&["--location", "--cookie", "", &format!("{}/oidc/work", rig.url())]).await;
+    let heads = curl(&[
+        "--location",
+        "--cookie",
+        "",
+        "--header",
+        "Sec-Fetch-Site: cross-site",
+        &format!("{}/oidc/work", rig.url()),
+    ])
+    .await;
     let last = |start| heads.lines().filter_map(|it| it.strip_prefix(start)).next_back();
     let ticket = last("set-cookie: roost_identity=").and_then(|it| it.split(';').next());
     ticket.or(last("location: ")).expect("there is a redirect").to_owned()

@@ -3,6 +3,7 @@
 //! - [`backup`]: how much throughput a backup and a join take
 //! - [`broadcast`]: how quickly a post reaches very many sockets
 //! - [`chat`]: how quickly a message reaches the members of a conversation
+//! - [`crawl`]: how quickly and how politely it crawls, beside Scrapy
 //! - [`drain`]: whether requests fail during a drain, and how long shards pause
 //! - [`drive`]: how quickly folders are synchronized, and how little a small change sends
 //! - [`durable`]: how many small commands it commits, and how long each takes
@@ -38,6 +39,7 @@
 pub mod backup;
 pub mod broadcast;
 pub mod chat;
+pub mod crawl;
 pub mod drain;
 pub mod drive;
 pub mod durable;

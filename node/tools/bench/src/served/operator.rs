@@ -116,7 +116,8 @@ impl Operator {
         }
     }
 
-    async fn send(
+    /// Sends any request.
+    pub(super) async fn send(
         &self,
         method: Method,
         path: &str,

@@ -1,0 +1,316 @@
+//! Contract of crawls: commands, queries, and limits.
+
+use base::jobs::api::QueueId;
+use base::page::PageLimit;
+use entity::digest::sha256;
+use entity::{Id, Time, contract, data, event};
+
+pub use crate::crawls::batch::{
+    AddLinks, BATCH_PAGES_MAX, BatchPage, BatchView, Content, CrawlJob, EndBatch, Fetched,
+    HostFailure, Link, PageOutcome, PageText, ROBOTS_BYTES_MAX, ReadBatch, StoreRobots, StoreTexts,
+    Turn, Validators,
+};
+pub use crate::crawls::refusals::CrawlError;
+pub use crate::crawls::settings::{CrawlArchive, CrawlScope, CrawlSettings};
+
+contract! {
+    /// The family of crawls.
+    pub Crawls(CrawlId) "crawls.crawl" {
+        commands {
+            1: OpenCrawl -> CrawlView | CrawlError,
+            #[frees_space]
+            2: SteerCrawl -> CrawlView | CrawlError,
+            #[frees_space]
+            3: DeleteCrawl -> (),
+            4: WantTurns -> (),
+            5: TurnEnded -> (),
+        }
+        queries {
+            1: ReadCrawl -> CrawlView | CrawlError,
+            2: ReadCrawlSettings -> CrawlSettings | CrawlError,
+            3: ListCrawlHosts -> CrawlHostPage | CrawlError,
+        }
+    }
+
+    /// The family of the one entity that lists all crawls.
+    pub CrawlLists(CrawlListId) "crawls.list" {
+        commands {
+            1: NoteCrawl -> () | CrawlError,
+            #[frees_space]
+            2: ForgetCrawl -> (),
+        }
+        queries {
+            1: ReadCrawlIds -> CrawlIds,
+        }
+    }
+
+    /// The family of hosts. Each has one batch under way at most, whatever crawls want its pages.
+    pub Sites(HostName) "crawls.site" {
+        commands {
+            1: AddLinks -> bool,
+            2: Turn -> (),
+            3: StoreRobots -> (),
+            4: StoreTexts -> (),
+            5: EndBatch -> (),
+            6: Revisit -> (),
+            #[frees_space]
+            7: DropCrawl -> (),
+        }
+        queries {
+            1: ReadBatch -> BatchView | CrawlError,
+            2: ListCrawledPages -> CrawledPages,
+            3: ReadPageText -> PageText | CrawlError,
+        }
+    }
+}
+
+event! { PageFetched "crawls.fetched" }
+
+/// Most crawls, also those that have ended.
+pub const CRAWLS_MAX: usize = 100;
+
+/// The queue of batches. The payload of a job is a [`CrawlJob`].
+pub fn batches_queue() -> QueueId {
+    QueueId::system("crawls.batches")
+}
+
+/// Names a crawl.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct CrawlId(pub Id);
+
+/// Names the list of crawls, of which there is one.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct CrawlListId(pub u8);
+
+/// A host in lower case, without a port; at most 253 characters.
+#[data]
+#[derive(Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct HostName(pub String);
+
+entity::key! { CrawlId(Id) CrawlListId(u8) HostName(String) }
+
+/// Names a page within its host: 128 bits of the digest of its URL. So is a body named.
+pub fn fingerprint(bytes: &[u8]) -> Id {
+    Id(u128::from_be_bytes(sha256(bytes).as_chunks().0[0]))
+}
+
+/// A page is new or has changed, and is no duplicate.
+#[data]
+pub struct PageFetched {
+    /// In which crawl.
+    pub crawl: CrawlId,
+    /// Its URL, at most 2,000 bytes.
+    pub url: String,
+    /// Its title, at most 300 characters.
+    pub title: String,
+    /// Names the WARC file, if the crawl has an archive.
+    pub batch: Id,
+}
+
+/// Begins a crawl. A repeat changes nothing.
+#[data]
+pub struct OpenCrawl(pub CrawlSettings);
+
+/// Pauses, resumes or cancels a crawl. Batches that are under way end first.
+#[data]
+pub struct SteerCrawl {
+    /// `running`, `paused` or `cancelled`.
+    pub state: CrawlState,
+    /// Why, at most 500 characters.
+    pub reason: Option<String>,
+}
+
+/// How a crawl stands.
+#[data]
+#[derive(Copy)]
+pub enum CrawlState {
+    /// It fetches.
+    Running,
+    /// It goes on when it is resumed.
+    Paused,
+    /// It has ended for good. Its pages stay.
+    Cancelled,
+    /// It has nothing to fetch, unless a revisit becomes due.
+    Done,
+}
+
+/// Deletes a crawl, and soon after its pages. WARC files stay. A repeat changes nothing.
+#[data]
+pub struct DeleteCrawl {}
+
+/// Says that hosts have pages to fetch. A repeat changes nothing.
+#[data]
+pub struct WantTurns {
+    /// At most 200.
+    pub hosts: Vec<HostName>,
+    /// Whether all seeds are queued now.
+    pub ends_seeding: bool,
+}
+
+/// A host gives its turn back.
+#[data]
+pub struct TurnEnded {
+    /// Which host.
+    pub host: HostName,
+    /// The pages of the budget that the turn had.
+    pub granted: u32,
+    /// What came of it.
+    pub counts: PageCounts,
+    /// Addresses that the host has yet to fetch.
+    pub queued: u64,
+    /// Whether it wants another turn.
+    pub wants_more: bool,
+    /// Why it has failed, at most 300 characters.
+    pub error: Option<String>,
+}
+
+/// Addresses by what became of them.
+#[data]
+#[derive(Copy, Default)]
+pub struct PageCounts {
+    /// Pages that are no duplicates.
+    pub stored: u64,
+    /// Pages that equal another one of their host, or nearly, or that name another as canonical.
+    pub duplicates: u64,
+    /// Redirects, and sitemaps.
+    pub redirects: u64,
+    /// Errors.
+    pub failed: u64,
+    /// Not asked for: robots.txt forbids it, or it is in a trap.
+    pub skipped: u64,
+    /// Requests for pages that were fetched before.
+    pub revisits: u64,
+}
+
+/// Asks how a crawl stands.
+#[data]
+pub struct ReadCrawl {}
+
+/// Asks what a crawl was started with.
+#[data]
+pub struct ReadCrawlSettings {}
+
+/// A crawl.
+#[data]
+pub struct CrawlView {
+    /// Names it.
+    pub crawl: CrawlId,
+    /// Its first seed, at most 2,000 bytes.
+    pub seed: String,
+    /// How it stands.
+    pub state: CrawlState,
+    /// Why it was paused or cancelled, at most 500 characters.
+    pub reason: Option<String>,
+    /// What became of its addresses.
+    pub counts: PageCounts,
+    /// Addresses that wait, as of the last turn of each host.
+    pub queued: u64,
+    /// Hosts that it knows.
+    pub hosts: u64,
+}
+
+/// Asks for the hosts of a crawl, by name.
+#[data]
+pub struct ListCrawlHosts {
+    /// How many at most.
+    #[serde(default)]
+    pub limit: PageLimit,
+    /// The `next` of the page before.
+    pub cursor: Option<HostName>,
+}
+
+/// A page of hosts.
+#[data]
+pub struct CrawlHostPage {
+    /// At most 100.
+    pub hosts: Vec<CrawlHost>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<HostName>,
+}
+
+/// A host of a crawl.
+#[data]
+pub struct CrawlHost {
+    /// Its name.
+    pub host: HostName,
+    /// Addresses that were fetched.
+    pub fetched: u64,
+    /// Addresses that wait.
+    pub queued: u64,
+    /// Why its last turn has failed, at most 300 characters.
+    pub error: Option<String>,
+}
+
+/// Lists a crawl. A repeat changes nothing.
+#[data]
+pub struct NoteCrawl(pub CrawlId);
+
+/// Takes a crawl off the list.
+#[data]
+pub struct ForgetCrawl(pub CrawlId);
+
+/// Asks for the ids of all crawls.
+#[data]
+pub struct ReadCrawlIds {}
+
+/// The ids of all crawls, at most [`CRAWLS_MAX`], oldest first.
+#[data]
+#[derive(Default)]
+pub struct CrawlIds(pub Vec<CrawlId>);
+
+/// Asks for a turn if a page is due again. A host sends this to itself.
+#[data]
+pub struct Revisit(pub CrawlId);
+
+/// Removes all that a host has of a crawl.
+#[data]
+pub struct DropCrawl(pub CrawlId);
+
+/// Asks for the addresses that a crawl knows of a host, in no meaningful order.
+#[data]
+pub struct ListCrawledPages {
+    /// Which crawl.
+    pub crawl: CrawlId,
+    /// How many at most.
+    #[serde(default)]
+    pub limit: PageLimit,
+    /// The `next` of the page before.
+    pub cursor: Option<Id>,
+}
+
+/// A page of addresses.
+#[data]
+pub struct CrawledPages {
+    /// At most 100.
+    pub pages: Vec<CrawledPage>,
+    /// Where to go on (`cursor`), when there are more.
+    pub next: Option<Id>,
+}
+
+/// An address that a crawl knows.
+#[data]
+pub struct CrawledPage {
+    /// Its URL, at most 2,000 bytes.
+    pub url: String,
+    /// Links from a seed to it.
+    pub depth: u32,
+    /// What became of it; none while it waits.
+    pub outcome: Option<PageOutcome>,
+    /// When that was.
+    pub fetched_at: Option<Time>,
+}
+
+/// Asks for the text of a page that search has found.
+#[data]
+pub struct ReadPageText(pub CrawlId, pub Id);
+
+impl PageCounts {
+    /// Addresses that count against a budget.
+    pub fn fetched(&self) -> u64 {
+        self.stored + self.duplicates + self.redirects + self.failed
+    }
+}

@@ -1,0 +1,208 @@
+//! Messages between a host and the job of its batch. A job may send each of them again, but for the last, which ends the batch.
+
+use base::jobs::api::Priority;
+use entity::{Id, data};
+
+use crate::crawls::api::{CrawlId, HostName};
+
+/// Most pages of a batch. Their results fit into one command.
+pub const BATCH_PAGES_MAX: u32 = 32;
+
+/// Longest rules of a robots.txt that are stored, in bytes. Longer ones are fetched for each batch.
+pub const ROBOTS_BYTES_MAX: usize = 50_000;
+
+/// Work of a crawl.
+#[data]
+pub enum CrawlJob {
+    /// Queues the seeds.
+    Seeds(CrawlId),
+    /// Fetches this batch of a host.
+    Batch(HostName, Id),
+}
+
+/// Lets a host fetch one batch for a crawl.
+#[data]
+pub struct Turn {
+    /// Which crawl.
+    pub crawl: CrawlId,
+    /// Most new pages. With none, the budget is used up, and only revisits go on.
+    pub pages: u32,
+    /// As in the settings.
+    pub pause_ms: u32,
+    /// As in the settings.
+    pub revisit_seconds: Option<u32>,
+    /// As in the settings.
+    pub priority: Priority,
+}
+
+/// Queues the links that the host does not know yet, and says whether it has any to fetch.
+#[data]
+pub struct AddLinks {
+    /// For which crawl.
+    pub crawl: CrawlId,
+    /// As in the settings.
+    pub host_pages_max: u32,
+    /// At most 500.
+    pub links: Vec<Link>,
+}
+
+/// An address in its normal form.
+#[data]
+pub struct Link {
+    /// At most 2,000 bytes.
+    pub url: String,
+    /// Links from a seed to it. Fewer come first.
+    pub depth: u32,
+    /// Redirects and sitemaps in a row that have led to it.
+    pub hops: u8,
+    /// The hash of its pattern, by which traps are noticed.
+    pub pattern: u64,
+    /// Whether it is read as a sitemap.
+    pub is_sitemap: bool,
+}
+
+/// Asks for the batch that is under way.
+#[data]
+pub struct ReadBatch {}
+
+/// A batch.
+#[data]
+pub struct BatchView {
+    /// Names it.
+    pub batch: Id,
+    /// For which crawl.
+    pub crawl: CrawlId,
+    /// The pause that the batch before has asked for, in milliseconds.
+    pub first_pause_ms: u32,
+    /// Scheme, host and port of all its pages; at most 300 characters.
+    pub origin: String,
+    /// The robots.txt of that, if a fresh one is stored; at most [`ROBOTS_BYTES_MAX`] bytes.
+    pub robots: Option<String>,
+    /// At most [`BATCH_PAGES_MAX`].
+    pub pages: Vec<BatchPage>,
+}
+
+/// A page to fetch.
+#[data]
+pub struct BatchPage {
+    /// Its address.
+    pub link: Link,
+    /// Those of its last response.
+    pub validators: Validators,
+    /// Whether pages of its pattern have turned out to be duplicates.
+    pub is_in_trap: bool,
+}
+
+/// What makes a request conditional.
+#[data]
+#[derive(Default)]
+pub struct Validators {
+    /// At most 200 bytes.
+    pub etag: Option<String>,
+    /// At most 200 bytes.
+    pub last_modified: Option<String>,
+}
+
+/// Keeps a robots.txt for a day.
+#[data]
+pub struct StoreRobots {
+    /// Scheme, host and port; at most 300 characters.
+    pub origin: String,
+    /// At most [`ROBOTS_BYTES_MAX`] bytes.
+    pub rules: String,
+}
+
+/// Stores texts for search, unless their batch has ended.
+#[data]
+pub struct StoreTexts {
+    /// Which batch.
+    pub batch: Id,
+    /// At most as many as fit into a command.
+    pub texts: Vec<PageText>,
+}
+
+/// A page as search has it.
+#[data]
+pub struct PageText {
+    /// At most 2,000 bytes.
+    pub url: String,
+    /// At most 300 characters.
+    pub title: String,
+    /// Its beginning, at most 16,000 bytes.
+    pub text: String,
+    /// When it was fetched.
+    pub at: entity::Time,
+}
+
+/// Ends a batch. Its pages without a result stay queued. Changes nothing if another batch is under way.
+#[data]
+pub struct EndBatch {
+    /// Which batch.
+    pub batch: Id,
+    /// For its first pages, in their order; at most [`BATCH_PAGES_MAX`].
+    pub results: Vec<Fetched>,
+    /// The pause that the next batch has to begin with, in milliseconds.
+    pub pause_ms: u32,
+    /// Why the host is left alone for a while.
+    pub failure: Option<HostFailure>,
+}
+
+/// A host does not answer, or asks for a pause.
+#[data]
+pub struct HostFailure {
+    /// At most 300 characters.
+    pub why: String,
+    /// Its `Retry-After`, in seconds.
+    pub retry_seconds: Option<u32>,
+    /// Whether the request was for the first page without a result, and not for robots.txt.
+    pub is_of_page: bool,
+    /// Whether no other attempt can succeed.
+    pub is_permanent: bool,
+}
+
+/// The result of a page.
+#[data]
+pub enum Fetched {
+    /// It has a body.
+    Content(Content),
+    /// It is as it was.
+    NotModified,
+    /// Anything else.
+    Other(PageOutcome),
+}
+
+/// A page with a body.
+#[data]
+pub struct Content {
+    /// The fingerprint of the body.
+    pub digest: Id,
+    /// Nearly equal texts differ in few of its bits.
+    pub simhash: Option<u64>,
+    /// At most 300 characters.
+    pub title: String,
+    /// For the next request.
+    pub validators: Validators,
+    /// Whether it names another page of the crawl as canonical.
+    pub is_alias: bool,
+    /// Whether a [`StoreTexts`] of this batch has its text.
+    pub has_text: bool,
+}
+
+/// What became of an address.
+#[data]
+pub enum PageOutcome {
+    /// It is a page.
+    Stored,
+    /// It equals another page, or nearly, or names another as canonical.
+    Duplicate,
+    /// It is a redirect.
+    Redirect,
+    /// It is a sitemap.
+    Sitemap,
+    /// robots.txt forbids it.
+    Disallowed,
+    /// Too many pages of its pattern were duplicates.
+    Trap,
+    /// It has failed for this reason, at most 300 characters.
+    Failed(String),
+}

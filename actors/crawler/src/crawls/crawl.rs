@@ -1,0 +1,278 @@
+//! Crawl entity: hands out its budget as turns, to the hosts that wait. Pausing is handing out none.
+
+use base::jobs::api::{JobId, NewJob};
+use entity::registry::Rows;
+use entity::{Answer, Context, Entity, Handle, Never, Table, data};
+
+use crate::crawls::api::{
+    BATCH_PAGES_MAX, CrawlError, CrawlHost, CrawlHostPage, CrawlJob, CrawlListId, CrawlSettings,
+    CrawlState, CrawlView, Crawls, DeleteCrawl, DropCrawl, ForgetCrawl, HostName, ListCrawlHosts,
+    NoteCrawl, OpenCrawl, PageCounts, ReadCrawl, ReadCrawlSettings, SteerCrawl, Turn, TurnEnded,
+    WantTurns, batches_queue,
+};
+use crate::crawls::settings::invalid;
+
+type Cx<'a> = Context<'a, Crawl>;
+
+/// Most hosts that have a turn at once, and that one command deletes.
+const TURNS_MAX: usize = 500;
+
+/// Longest reason, in characters.
+const REASON_CHARS_MAX: usize = 500;
+
+/// A crawl.
+#[data]
+#[derive(Default)]
+pub(super) struct Crawl {
+    /// None before it is opened, and once it is deleted.
+    state: Option<CrawlState>,
+    reason: Option<String>,
+    is_seeding: bool,
+    counts: PageCounts,
+    queued: u64,
+    hosts: u64,
+    /// Hosts that have a turn.
+    turns: u64,
+    /// The pages of the budget that they have.
+    granted: u64,
+    /// The numbers of the first host that waits, and of the next one.
+    waiting: (u64, u64),
+}
+
+impl Entity for Crawl {
+    type Kind = Crawls;
+    type Tables = (Rows<Settings>, Rows<Hosts>, Rows<Waiting>);
+}
+
+/// The settings; one row.
+pub(super) enum Settings {}
+
+impl Table for Settings {
+    const NAME: &'static str = "settings";
+    const TAG: u8 = 1;
+    type Key = ();
+    type Row = CrawlSettings;
+}
+
+/// All hosts that have rows of the crawl.
+pub(super) enum Hosts {}
+
+impl Table for Hosts {
+    const NAME: &'static str = "hosts";
+    const TAG: u8 = 2;
+    type Key = HostName;
+    type Row = KnownHost;
+}
+
+#[data]
+pub(super) struct KnownHost {
+    view: CrawlHost,
+    phase: HostPhase,
+}
+
+#[data]
+#[derive(Copy)]
+enum HostPhase {
+    Idle,
+    Waiting,
+    Fetching,
+    /// It has a turn, and has got links since that began.
+    FetchingAndWanted,
+    /// It is beyond `hosts_max`.
+    Refused,
+}
+
+/// The hosts that wait for a turn, in their order.
+pub(super) enum Waiting {}
+
+impl Table for Waiting {
+    const NAME: &'static str = "waiting";
+    const TAG: u8 = 3;
+    type Key = u64;
+    type Row = HostName;
+}
+
+impl Handle<OpenCrawl> for Crawl {
+    fn handle(&mut self, open: OpenCrawl, cx: &mut Cx<'_>) -> Result<CrawlView, CrawlError> {
+        open.0.check()?;
+        if self.state.is_none() {
+            (self.state, self.is_seeding) = (Some(CrawlState::Running), true);
+            cx.put::<Settings>(&(), &open.0);
+            // Of two that race for the last place, one goes again.
+            cx.send_or(&CrawlListId(0), &NoteCrawl(cx.key()), &DeleteCrawl {});
+            NewJob::new(JobId(cx.id()), &CrawlJob::Seeds(cx.key())).enqueue(cx, &batches_queue());
+        }
+        self.answer(ReadCrawl {}, cx)
+    }
+}
+
+impl Handle<SteerCrawl> for Crawl {
+    fn handle(&mut self, steer: SteerCrawl, cx: &mut Cx<'_>) -> Result<CrawlView, CrawlError> {
+        let SteerCrawl { state, reason } = steer;
+        if self.state.ok_or(CrawlError::Unknown)? == CrawlState::Cancelled
+            && state != CrawlState::Cancelled
+        {
+            return Err(CrawlError::Cancelled);
+        }
+        if state == CrawlState::Done {
+            return Err(invalid("state", "running, paused or cancelled"));
+        }
+        if reason.as_ref().is_some_and(|it| it.chars().count() > REASON_CHARS_MAX) {
+            return Err(invalid("reason", "at most 500 characters"));
+        }
+        (self.state, self.reason) = (Some(state), reason);
+        self.grant(cx);
+        self.answer(ReadCrawl {}, cx)
+    }
+}
+
+impl Handle<DeleteCrawl> for Crawl {
+    fn handle(&mut self, _: DeleteCrawl, cx: &mut Cx<'_>) -> Result<(), Never> {
+        if std::mem::take(self).state.is_some() {
+            cx.remove::<Settings>(&());
+            cx.send(&CrawlListId(0), &ForgetCrawl(cx.key()));
+        }
+        let (hosts, waiting) = (cx.scan_all::<Hosts>(TURNS_MAX), cx.scan_all::<Waiting>(TURNS_MAX));
+        if hosts.len() == TURNS_MAX {
+            cx.send(&cx.key(), &DeleteCrawl {});
+        }
+        for (host, _) in hosts {
+            cx.remove::<Hosts>(&host);
+            cx.send(&host, &DropCrawl(cx.key()));
+        }
+        for (number, _) in waiting {
+            cx.remove::<Waiting>(&number);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<WantTurns> for Crawl {
+    fn handle(&mut self, want: WantTurns, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let Some(settings) = cx.get::<Settings>(&()) else {
+            // A batch that was under way has left links behind.
+            cx.send_many(want.hosts, &DropCrawl(cx.key()));
+            return Ok(());
+        };
+        self.is_seeding &= !want.ends_seeding;
+        for host in want.hosts {
+            let mut known = cx.get::<Hosts>(&host).unwrap_or_else(|| {
+                let has_room = self.hosts < settings.hosts_max.into();
+                self.hosts += u64::from(has_room);
+                let error = (!has_room).then(|| "the crawl has its hosts_max".to_owned());
+                let view = CrawlHost { host: host.clone(), fetched: 0, queued: 0, error };
+                let known = KnownHost {
+                    view,
+                    phase: if has_room { HostPhase::Idle } else { HostPhase::Refused },
+                };
+                cx.put::<Hosts>(&host, &known);
+                known
+            });
+            known.phase = match known.phase {
+                HostPhase::Idle => self.wait(&host, cx),
+                HostPhase::Fetching => HostPhase::FetchingAndWanted,
+                HostPhase::Waiting | HostPhase::FetchingAndWanted | HostPhase::Refused => continue,
+            };
+            cx.put::<Hosts>(&host, &known);
+        }
+        self.grant(cx);
+        Ok(())
+    }
+}
+
+impl Handle<TurnEnded> for Crawl {
+    fn handle(&mut self, ended: TurnEnded, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let TurnEnded { host, granted, counts, queued, wants_more, error } = ended;
+        let Some(known) = self.state.and(cx.get::<Hosts>(&host)) else { return Ok(()) };
+        let before = self.counts;
+        self.counts = PageCounts {
+            stored: before.stored + counts.stored,
+            duplicates: before.duplicates + counts.duplicates,
+            redirects: before.redirects + counts.redirects,
+            failed: before.failed + counts.failed,
+            skipped: before.skipped + counts.skipped,
+            revisits: before.revisits + counts.revisits,
+        };
+        self.queued = self.queued - known.view.queued + queued;
+        (self.turns, self.granted) = (self.turns - 1, self.granted - u64::from(granted));
+
+        let is_wanted = wants_more || known.phase == HostPhase::FetchingAndWanted;
+        let phase = if is_wanted { self.wait(&host, cx) } else { HostPhase::Idle };
+        let view = CrawlHost {
+            fetched: known.view.fetched + counts.fetched(),
+            queued,
+            error,
+            ..known.view
+        };
+        cx.put::<Hosts>(&host, &KnownHost { view, phase });
+        self.grant(cx);
+        Ok(())
+    }
+}
+
+impl Answer<ReadCrawl> for Crawl {
+    fn answer(&self, _: ReadCrawl, cx: &Cx<'_>) -> Result<CrawlView, CrawlError> {
+        let is_idle = !self.is_seeding && self.turns == 0 && self.waiting.0 == self.waiting.1;
+        let state = self.state.ok_or(CrawlError::Unknown)?;
+        Ok(CrawlView {
+            crawl: cx.key(),
+            seed: self.answer(ReadCrawlSettings {}, cx)?.seeds.swap_remove(0),
+            state: if state == CrawlState::Running && is_idle { CrawlState::Done } else { state },
+            reason: self.reason.clone(),
+            counts: self.counts,
+            queued: self.queued,
+            hosts: self.hosts,
+        })
+    }
+}
+
+impl Answer<ReadCrawlSettings> for Crawl {
+    fn answer(&self, _: ReadCrawlSettings, cx: &Cx<'_>) -> Result<CrawlSettings, CrawlError> {
+        cx.get::<Settings>(&()).ok_or(CrawlError::Unknown)
+    }
+}
+
+impl Answer<ListCrawlHosts> for Crawl {
+    fn answer(&self, list: ListCrawlHosts, cx: &Cx<'_>) -> Result<CrawlHostPage, CrawlError> {
+        self.state.ok_or(CrawlError::Unknown)?;
+        let mut from = list.cursor.unwrap_or(HostName(String::new()));
+        from.0.truncate(from.0.floor_char_boundary(u8::MAX.into()));
+        let mut rows = cx.scan::<Hosts>(&from, list.limit.items() + 1);
+        let next = rows.drain(list.limit.items().min(rows.len())..).next().map(|it| it.0);
+        Ok(CrawlHostPage { hosts: rows.into_iter().map(|it| it.1.view).collect(), next })
+    }
+}
+
+impl Crawl {
+    fn wait(&mut self, host: &HostName, cx: &mut Cx<'_>) -> HostPhase {
+        cx.put::<Waiting>(&self.waiting.1, host);
+        self.waiting.1 += 1;
+        HostPhase::Waiting
+    }
+
+    /// Gives turns to the hosts that have waited longest.
+    fn grant(&mut self, cx: &mut Cx<'_>) {
+        let Some(settings) =
+            cx.get::<Settings>(&()).filter(|_| self.state == Some(CrawlState::Running))
+        else {
+            return;
+        };
+        let CrawlSettings { pages_max, pause_ms, revisit_seconds, priority, .. } = settings;
+        while self.turns < TURNS_MAX as u64 && self.waiting.0 < self.waiting.1 {
+            let left = u64::from(pages_max) - self.counts.fetched() - self.granted;
+            // Hosts may give some back.
+            if left == 0 && self.granted > 0 {
+                break;
+            }
+            let share = left.div_ceil(self.waiting.1 - self.waiting.0);
+            let pages = u32::try_from(share).map_or(BATCH_PAGES_MAX, |it| it.min(BATCH_PAGES_MAX));
+            let host = cx.get::<Waiting>(&self.waiting.0).expect("the numbers have no gap");
+            let known = cx.get::<Hosts>(&host).expect("a host that waits is known");
+            cx.remove::<Waiting>(&self.waiting.0);
+            cx.put::<Hosts>(&host, &KnownHost { phase: HostPhase::Fetching, ..known });
+            cx.send(&host, &Turn { crawl: cx.key(), pages, pause_ms, revisit_seconds, priority });
+            self.waiting.0 += 1;
+            (self.turns, self.granted) = (self.turns + 1, self.granted + u64::from(pages));
+        }
+    }
+}

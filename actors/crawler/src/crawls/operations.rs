@@ -1,0 +1,59 @@
+//! Operations that start a crawl, and list all of them.
+
+use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
+use files::objects::api::{ReadBucket, StorageId, is_service_bucket};
+
+use crate::crawls::api::{
+    CRAWLS_MAX, CrawlArchive, CrawlError, CrawlId, CrawlListId, CrawlSettings, CrawlView,
+    OpenCrawl, ReadCrawl, ReadCrawlIds,
+};
+use crate::crawls::settings::invalid;
+
+/// Asks for all crawls.
+#[data]
+pub(super) struct ListCrawls {}
+
+/// Crawls.
+#[data]
+pub(super) struct CrawlList {
+    /// At most 100, newest first.
+    crawls: Vec<CrawlView>,
+}
+
+impl Operation for CrawlSettings {
+    type Reply = CrawlView;
+
+    fn problems() -> Vec<ProblemClass> {
+        CrawlError::PROBLEMS.to_vec()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<CrawlView, Stop> {
+        self.check()?;
+        if let Some(CrawlArchive { owner, bucket }) = self.archive.clone()
+            && (is_service_bucket(&bucket)
+                || cx.ask(&StorageId(owner), &ReadBucket { bucket })?.is_err())
+        {
+            return Err(invalid("archive", "a bucket that this account has").into());
+        }
+        let crawl = CrawlId(cx.request()?);
+        let others = cx.ask(&CrawlListId(0), &ReadCrawlIds {})??.0;
+        if others.len() == CRAWLS_MAX && !others.contains(&crawl) {
+            return Err(CrawlError::Full.into());
+        }
+        Ok(cx.call(&crawl, &OpenCrawl(self.clone()))??)
+    }
+}
+
+impl Operation for ListCrawls {
+    type Reply = CrawlList;
+
+    fn problems() -> Vec<ProblemClass> {
+        Vec::new()
+    }
+
+    fn run(&self, cx: &mut Operating<'_>) -> Result<CrawlList, Stop> {
+        let ids = cx.ask(&CrawlListId(0), &ReadCrawlIds {})??.0.into_iter().rev();
+        let crawls = cx.ask_many(ids.map(|it| (it, ReadCrawl {})))?;
+        Ok(CrawlList { crawls: crawls.into_iter().flatten().collect() })
+    }
+}

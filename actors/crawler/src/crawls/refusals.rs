@@ -1,0 +1,15 @@
+//! Errors of crawls: HTTP status, stable code, and message.
+
+use entity::refusals;
+
+use crate::crawls::api::CRAWLS_MAX;
+
+refusals! {
+    /// Why a crawl stays as it is.
+    pub CrawlError {
+        Unknown => 404 "crawl_unknown" "There is no such crawl.",
+        Invalid { field: String, expected: String } => 422 "crawl_invalid" "The field {field} needs {expected}.",
+        Cancelled => 409 "crawl_cancelled" "The crawl is cancelled; start another.",
+        Full => 409 "crawls_full" "There are at most {CRAWLS_MAX} crawls; delete one.",
+    }
+}

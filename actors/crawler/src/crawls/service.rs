@@ -1,0 +1,39 @@
+//! Service definition of crawls: entities, event, and routes.
+
+use entity::route::Of;
+use entity::search::Searchable;
+use entity::{Method, Route, Service};
+
+use crate::crawls::api::{
+    CrawlIds, CrawlSettings, DeleteCrawl, ListCrawlHosts, ListCrawledPages, PageFetched, ReadCrawl,
+    Sites, SteerCrawl,
+};
+use crate::crawls::crawl::Crawl;
+use crate::crawls::operations::ListCrawls;
+use crate::crawls::site::{Site, document};
+use crate::crawls::tables::Texts;
+
+/// Entities, event and routes of crawls.
+pub fn service() -> Service {
+    let (all, one, crawl) =
+        ("/v1/operator/crawls", "/v1/operator/crawls/{crawl}", Of::Path("crawl"));
+    let pages = "/v1/operator/crawls/{crawl}/hosts/{host}/pages";
+    let mut start = Route::operation::<CrawlSettings>(Method::Post, all).creates();
+    start.name = "StartCrawl";
+    let routes = [
+        start,
+        Route::operation::<ListCrawls>(Method::Get, all),
+        Route::query::<ReadCrawl>(one, crawl),
+        Route::command::<DeleteCrawl>(Method::Delete, one, crawl),
+        Route::command::<SteerCrawl>(Method::Put, "/v1/operator/crawls/{crawl}/state", crawl),
+        Route::query::<ListCrawlHosts>("/v1/operator/crawls/{crawl}/hosts", crawl),
+        Route::query::<ListCrawledPages>(pages, Of::Path("host")),
+    ];
+    let service = Service::new("crawls")
+        .entity::<Crawl>()
+        .entity::<CrawlIds>()
+        .entity::<Site>()
+        .searchable(Searchable::rows::<Sites, Texts>(document))
+        .publishes::<PageFetched>();
+    routes.into_iter().map(Route::operator).fold(service, Service::route)
+}

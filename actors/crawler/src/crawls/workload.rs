@@ -1,0 +1,166 @@
+//! Simulation workload: clients are the workers of a crawl of a small web, race for batches, and die between any two steps. Once the
+//! crawl is done, each reachable page is stored once. A batch that has ended never comes back, so a host has one at a time.
+
+use std::collections::{BTreeSet, VecDeque};
+
+use base::jobs::api::Priority;
+use base::page::PageLimit;
+use entity::Id;
+use entity::setting::Settings;
+use workload::{Call, Chance, Done, View, Workload, Wrong, holds};
+
+use crate::crawls::api::{
+    AddLinks, BatchView, Content, CrawlId, CrawlScope, CrawlSettings, CrawlState, EndBatch,
+    Fetched, HostName, Link, ListCrawledPages, OpenCrawl, PageOutcome, ReadBatch, ReadCrawl,
+    Validators, WantTurns, fingerprint,
+};
+
+const CRAWL: CrawlId = CrawlId(Id(61_000_000));
+const HOSTS: u64 = 3;
+const CLIENTS: usize = 3;
+
+/// The workload of crawls.
+pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    let (pages, pages_max) = (chance.within(1..=20), if chance.below(3) == 0 { 7 } else { 100 });
+    let (steps, ended, is_seeded) = (Default::default(), BTreeSet::new(), false);
+    Box::new(Crawling { pages, pages_max, calls_left: 40 + 12 * pages, steps, ended, is_seeded })
+}
+
+#[derive(Debug)]
+struct Crawling {
+    /// Page `n` links to `2n + 1`, `2n + 2` and the first one.
+    pages: u64,
+    pages_max: u32,
+    calls_left: u64,
+    /// What each client has yet to do; the first step is under way.
+    steps: [VecDeque<Step>; CLIENTS],
+    ended: BTreeSet<Id>,
+    is_seeded: bool,
+}
+
+#[derive(Debug)]
+enum Step {
+    Open,
+    /// With the batches that had ended when it began.
+    Read(HostName, BTreeSet<Id>),
+    Link(u64),
+    Want(WantTurns),
+    End(HostName, EndBatch),
+}
+
+fn host(page: u64) -> HostName {
+    HostName(format!("host{}", page % HOSTS))
+}
+
+fn url(page: u64) -> String {
+    format!("http://{}/{page}", host(page))
+}
+
+impl Crawling {
+    fn fetch(&self, from: HostName, batch: &BatchView) -> VecDeque<Step> {
+        let numbers =
+            batch.pages.iter().filter_map(|it| it.link.url.rsplit('/').next()?.parse().ok());
+        let links =
+            numbers.flat_map(|it: u64| [2 * it + 1, 2 * it + 2, 0]).filter(|it| *it < self.pages);
+        let links: BTreeSet<_> = links.collect();
+        let want =
+            WantTurns { hosts: links.iter().copied().map(host).collect(), ends_seeding: false };
+        let content = |url: &str| {
+            let (digest, title, validators) =
+                (fingerprint(url.as_bytes()), String::new(), Validators::default());
+            Fetched::Content(Content {
+                digest,
+                simhash: None,
+                title,
+                validators,
+                is_alias: false,
+                has_text: false,
+            })
+        };
+        let results = batch.pages.iter().map(|it| content(&it.link.url)).collect();
+        let end = EndBatch { batch: batch.batch, results, pause_ms: 0, failure: None };
+        links.into_iter().map(Step::Link).chain([Step::Want(want), Step::End(from, end)]).collect()
+    }
+
+    fn settings(&self) -> CrawlSettings {
+        CrawlSettings {
+            seeds: vec![url(0)],
+            scope: CrawlScope::Any,
+            exclude: Vec::new(),
+            depth_max: 50,
+            pages_max: self.pages_max,
+            host_pages_max: 100,
+            hosts_max: 100,
+            pause_ms: 3_000,
+            ignores_sitemaps: true,
+            revisit_seconds: None,
+            priority: Priority::Normal,
+            is_searchable: false,
+            archive: None,
+        }
+    }
+}
+
+impl Workload for Crawling {
+    fn clients(&self) -> usize {
+        CLIENTS
+    }
+
+    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        self.calls_left = self.calls_left.checked_sub(1)?;
+        if self.steps[client].is_empty() || chance.below(30) == 0 {
+            let seeded = WantTurns { hosts: vec![host(0)], ends_seeding: true };
+            self.steps[client] = if self.is_seeded {
+                [Step::Read(host(chance.below(HOSTS)), self.ended.clone())].into()
+            } else {
+                [Step::Open, Step::Link(0), Step::Want(seeded)].into()
+            };
+        }
+        Some(match &self.steps[client][0] {
+            Step::Open => Call::command(&CRAWL, &OpenCrawl(self.settings())),
+            Step::Read(host, _) => Call::query(host, &ReadBatch {}),
+            Step::Link(page) => {
+                let link =
+                    Link { url: url(*page), depth: 0, hops: 0, pattern: 0, is_sitemap: false };
+                Call::command(
+                    &host(*page),
+                    &AddLinks { crawl: CRAWL, host_pages_max: 100, links: vec![link] },
+                )
+            }
+            Step::Want(want) => Call::command(&CRAWL, want),
+            Step::End(host, end) => Call::command(host, end),
+        })
+    }
+
+    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        let step = self.steps[client].pop_front().filter(|_| matches!(done, Done::Reply(_)));
+        match step {
+            // A worker gives up at the first failure, as its job does.
+            None => self.steps[client].clear(),
+            Some(Step::Read(host, ended)) => {
+                let batch: BatchView = done.reply().ok_or("the reply is no batch")?;
+                holds(!ended.contains(&batch.batch), || format!("{batch:?} had ended"))?;
+                self.steps[client] = self.fetch(host, &batch);
+            }
+            Some(Step::Want(want)) => self.is_seeded |= want.ends_seeding,
+            Some(Step::End(_, end)) => drop(self.ended.insert(end.batch)),
+            Some(Step::Open | Step::Link(_)) => {}
+        }
+        Ok(())
+    }
+
+    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        let Ok(crawl) = view.ask_or_refusal(&CRAWL, &ReadCrawl {})? else { return Ok(()) };
+        let mut stored = 0;
+        for host in (0..HOSTS).map(host) {
+            let list = ListCrawledPages { crawl: CRAWL, limit: PageLimit::MAX, cursor: None };
+            let pages = view.ask(&host, &list)?.pages;
+            stored +=
+                pages.iter().filter(|it| it.outcome == Some(PageOutcome::Stored)).count() as u64;
+        }
+        let wanted = self.pages.min(self.pages_max.into());
+        let is_sound = crawl.counts.fetched() <= stored && stored <= wanted;
+        let is_whole = crawl.state != CrawlState::Done || crawl.counts.stored == wanted;
+        Ok(holds(is_sound && is_whole, || format!("{stored} of {wanted} are stored: {crawl:?}"))?)
+    }
+}

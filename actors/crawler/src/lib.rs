@@ -1,0 +1,4 @@
+//! Reading the web: crawls, and previews of links.
+
+pub mod crawls;
+pub mod previews;

@@ -1,0 +1,118 @@
+//! Contract of previews: commands, queries, and limits.
+
+use base::jobs::api::QueueId;
+use entity::{Id, Setting, contract, data};
+
+pub use crate::previews::refusals::PreviewError;
+
+contract! {
+    /// The family of previews, one for each address.
+    pub Previews(PreviewId) "previews.preview" {
+        commands {
+            1: WantPreview -> () | PreviewError,
+            2: StorePreview -> (),
+            #[frees_space]
+            3: ExpirePreview -> (),
+        }
+        queries {
+            1: ReadPreview -> LinkPreview | PreviewError,
+            2: ReadPreviewPicture -> PreviewPicture | PreviewError,
+        }
+    }
+}
+
+/// Names a preview: the fingerprint of its URL.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+#[schemars(inline)]
+pub struct PreviewId(pub Id);
+
+entity::key! { PreviewId(Id) }
+
+/// Largest picture, in bytes.
+pub const PICTURE_BYTES_MAX: usize = 55_000;
+
+/// The queue of previews. The payload of a job is a [`PreviewJob`].
+pub fn previews_queue() -> QueueId {
+    QueueId::system("previews.fetch")
+}
+
+/// Whether the site shows previews.
+#[derive(Debug)]
+pub enum PreviewsEnabled {}
+
+impl Setting for PreviewsEnabled {
+    const NAME: &'static str = "previews.enabled";
+    const DEFAULT: u64 = 1;
+    const MIN: u64 = 0;
+    const MAX: u64 = 1;
+}
+
+/// Fetches a preview.
+#[data]
+pub struct PreviewJob {
+    /// Which one.
+    pub preview: PreviewId,
+    /// At most 2,048 characters.
+    pub url: String,
+}
+
+/// Has an address fetched, unless it was.
+#[data]
+pub struct WantPreview {
+    /// At most 2,048 characters.
+    pub url: String,
+}
+
+/// Stores what was fetched. A page without a title has no preview.
+#[data]
+#[derive(Default)]
+pub struct StorePreview {
+    /// At most 300 characters.
+    pub title: String,
+    /// At most 500 characters.
+    pub description: String,
+    /// Its picture.
+    pub picture: Option<PreviewPicture>,
+}
+
+/// A picture as WebP, at most [`PICTURE_BYTES_MAX`] bytes.
+#[data]
+pub struct PreviewPicture(pub Vec<u8>);
+
+/// Forgets a preview whose time is over. It sends this to itself.
+#[data]
+pub struct ExpirePreview {}
+
+/// Asks for a preview.
+#[data]
+pub struct ReadPreview {}
+
+/// Asks for its picture.
+#[data]
+pub struct ReadPreviewPicture {}
+
+/// The preview of a link.
+#[data]
+pub struct LinkPreview {
+    /// Whether there is something to show.
+    pub state: PreviewState,
+    /// At most 300 characters.
+    pub title: String,
+    /// At most 500 characters.
+    pub description: String,
+    /// The path of its picture on this site, at most 100 characters.
+    pub picture: Option<String>,
+}
+
+/// How a preview stands.
+#[data]
+#[derive(Copy)]
+pub enum PreviewState {
+    /// It is being fetched: ask again in a moment.
+    Fetching,
+    /// It has a title.
+    Ready,
+    /// The page has failed, or has no title.
+    Empty,
+}

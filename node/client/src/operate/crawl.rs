@@ -1,0 +1,135 @@
+//! `roost crawl`: starts a crawl and shows its progress; lists and steers crawls.
+
+use axum::http::Method;
+use clap::Args;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::asking::OperateError;
+use super::moves::word;
+use super::progress::{Waiting, print, read};
+use super::table::Table;
+
+/// Crawls from some URLs, and shows the progress. Without one it lists the crawls.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = EXAMPLES)]
+pub struct Crawl {
+    /// Where the crawl begins.
+    #[arg(value_name = "URL")]
+    seeds: Vec<String>,
+    /// Which links are followed; `host` by default.
+    #[arg(long, requires = "seeds", value_parser = ["folder", "host", "domain", "any"])]
+    scope: Option<String>,
+    /// Most links from a seed to a page; 50 by default.
+    #[arg(long, requires = "seeds", value_name = "LINKS")]
+    depth: Option<u32>,
+    /// Most pages; 100,000 by default.
+    #[arg(long, requires = "seeds", value_name = "COUNT")]
+    pages: Option<u32>,
+    /// Pause between two requests to a host; 1,000 by default.
+    #[arg(long, requires = "seeds", value_name = "MS")]
+    pause_ms: Option<u32>,
+    /// Lets everyone find the pages by search.
+    #[arg(long, requires = "seeds")]
+    search: bool,
+    /// Writes WARC files to this bucket of this account.
+    #[arg(long, requires = "seeds", num_args = 2, value_names = ["HANDLE", "BUCKET"], value_parser = word)]
+    archive: Vec<String>,
+    /// Pauses, resumes, cancels or deletes a crawl.
+    #[arg(long, conflicts_with = "seeds", num_args = 2, value_names = ["paused|running|cancelled|deleted", "ID"], value_parser = word)]
+    set: Vec<String>,
+    #[command(flatten)]
+    waiting: Waiting,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  roost crawl https://example.com/docs/ --scope folder --search --archive ann web
+  roost crawl
+  roost crawl --set paused 0000000000000g000000000001";
+
+#[derive(Deserialize)]
+struct CrawlView {
+    crawl: String,
+    seed: String,
+    state: String,
+    reason: Option<String>,
+    counts: Counts,
+    queued: u64,
+    hosts: u64,
+}
+
+#[derive(Deserialize)]
+struct Counts {
+    stored: u64,
+    duplicates: u64,
+    failed: u64,
+    skipped: u64,
+}
+
+impl Crawl {
+    /// Does what the command says.
+    ///
+    /// # Errors
+    ///
+    /// [`OperateError`]
+    pub async fn run(self) -> Result<(), OperateError> {
+        let asking = &self.waiting.asking;
+        let answer = match &self.set[..] {
+            [state, id] if state == "deleted" => {
+                let answer = asking.send(Method::DELETE, &format!("crawls/{id}"), None).await?;
+                print(asking, &answer, "The crawl is deleted.");
+                return Ok(());
+            }
+            [state, id] => {
+                asking.put(&format!("crawls/{id}/state"), json!({ "state": state })).await?
+            }
+            _ if self.seeds.is_empty() => return self.list().await,
+            _ => self.start().await?,
+        };
+        let view: CrawlView = read(&answer)?;
+        let reason = view.reason.iter().map(|it| format!("\n{it}")).collect::<Vec<_>>().concat();
+        print(
+            asking,
+            &answer,
+            &format!("Crawl {} is {}: {}.{reason}", view.crawl, view.state, view.progress()),
+        );
+        Ok(())
+    }
+
+    async fn start(&self) -> Result<Value, OperateError> {
+        let asking = &self.waiting.asking;
+        let mut body = json!({ "seeds": self.seeds, "scope": self.scope, "depth_max": self.depth,
+            "pages_max": self.pages, "pause_ms": self.pause_ms, "is_searchable": self.search });
+        body.as_object_mut().expect("it is made as one").retain(|_, it| !it.is_null());
+        if let [handle, bucket] = &self.archive[..] {
+            let owner = asking.request(Method::GET, format!("/v1/handles/{handle}"), None).await?;
+            body["archive"] = json!({ "owner": owner["user"], "bucket": bucket });
+        }
+        let started = asking.send(Method::POST, "crawls", Some(body)).await?;
+        let path = format!("crawls/{}", read::<CrawlView>(&started)?.crawl);
+        let progress = |it: &CrawlView| Ok((it.state == "running").then(|| it.progress()));
+        Ok(self.waiting.follow(&path, started, progress).await?.0)
+    }
+
+    async fn list(&self) -> Result<(), OperateError> {
+        let (answer, crawls) = self.waiting.asking.list::<CrawlView>("crawls").await?;
+        let mut table = Table::new(&["crawl", "state", "seed", "progress"]);
+        for it in crawls {
+            let progress = it.progress();
+            table.row(vec![it.crawl, it.state, it.seed.replace(char::is_control, " "), progress]);
+        }
+        print(&self.waiting.asking, &answer, &table.to_string());
+        Ok(())
+    }
+}
+
+impl CrawlView {
+    fn progress(&self) -> String {
+        let Counts { stored, duplicates, failed, skipped } = self.counts;
+        let (queued, hosts) = (self.queued, self.hosts);
+        format!(
+            "{stored} stored, {duplicates} duplicates, {failed} failed, {skipped} skipped, {queued} queued, {hosts} hosts"
+        )
+    }
+}

@@ -1,0 +1,219 @@
+//! The job of a batch: fetches its pages one after the other, stores all that they yield, and ends it.
+//!
+//! Every request follows a pause, the first one too. So the pause holds between batches and after a crash, whatever clocks say.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use blobs::ObjectClient;
+use crawler::crawls::api::{
+    BatchPage, BatchView, CrawlJob, CrawlSettings, CrawlState, EndBatch, Fetched, HostFailure,
+    HostName, PageOutcome, PageText, ReadBatch, ReadCrawl, ReadCrawlSettings, SteerCrawl,
+    StoreTexts, Validators,
+};
+use entity::{Command, Id, Kind, Query, Refusal};
+use http::header::RETRY_AFTER;
+use outbound::FetchError;
+use pool::{Failure, Job};
+use runtime::calls;
+use runtime::client::Client;
+use tokio::time::{Instant, sleep};
+
+use crate::archive::Archive;
+use crate::fetcher::{BODY_BYTES_MAX, Fetch, Fetcher};
+use crate::links::{Links, in_commands};
+
+/// After this time a batch asks for no further page.
+const BATCH_MAX: Duration = Duration::from_secs(30);
+
+/// With this many bytes of bodies, too.
+const BATCH_BYTES_MAX: usize = 2 << 20;
+
+/// From this attempt on, the first page counts as the reason why the job fails.
+const ATTEMPTS_MAX: u32 = 10;
+
+/// Longest reason of a failure, in characters.
+const REASON_CHARS_MAX: usize = 300;
+
+/// A batch that is being fetched.
+pub(crate) struct Batch<'a> {
+    fetcher: &'a Fetcher,
+    pub(crate) client: &'a Client,
+    pub(crate) host: &'a HostName,
+    pub(crate) view: &'a BatchView,
+    pub(crate) settings: &'a CrawlSettings,
+    /// Before each request.
+    pub(crate) pause: Duration,
+    /// Before the next one, if that is longer.
+    first_pause: Duration,
+    pub(crate) links: Links<'a>,
+    pub(crate) texts: Vec<PageText>,
+    archive: Option<Archive>,
+    results: Vec<Fetched>,
+}
+
+pub(crate) async fn run(
+    fetcher: Arc<Fetcher>,
+    objects: ObjectClient,
+    job: Job,
+) -> Result<(), Failure> {
+    let client = objects.client();
+    let (host, id) = match job.read()? {
+        CrawlJob::Batch(host, id) => (host, id),
+        CrawlJob::Seeds(crawl) => {
+            let Ok(settings) = ask(client, &crawl, &ReadCrawlSettings {}).await? else {
+                return Ok(());
+            };
+            return Links::seeds(crawl, &settings).deliver(client, None).await;
+        }
+    };
+    let Some(view) = ask(client, &host, &ReadBatch {}).await?.ok().filter(|it| it.batch == id)
+    else {
+        return Ok(());
+    };
+    let mut end =
+        EndBatch { batch: id, results: Vec::new(), pause_ms: view.first_pause_ms, failure: None };
+    let state = ask(client, &view.crawl, &ReadCrawl {}).await?.map(|it| it.state);
+    if job.attempt >= ATTEMPTS_MAX {
+        end.results.push(failed("its batch has failed again and again"));
+    } else if state == Ok(CrawlState::Running)
+        && let Ok(settings) = ask(client, &view.crawl, &ReadCrawlSettings {}).await?
+    {
+        let batch = Batch {
+            fetcher: &fetcher,
+            client,
+            host: &host,
+            view: &view,
+            settings: &settings,
+            pause: Duration::from_millis(settings.pause_ms.into()),
+            first_pause: Duration::from_millis(view.first_pause_ms.into()),
+            links: Links::new(view.crawl, &settings),
+            texts: Vec::new(),
+            archive: settings
+                .archive
+                .clone()
+                .map(|it| Archive::new(it, view.crawl, id, client.now())),
+            results: Vec::new(),
+        };
+        end = Box::pin(batch.run(&objects, id)).await?;
+    }
+    call(client, &host, &end).await
+}
+
+impl Batch<'_> {
+    async fn run(mut self, objects: &ObjectClient, batch: Id) -> Result<EndBatch, Failure> {
+        let failure = self.fetch_all().await?.err();
+        let pause_ms = self.pause.max(self.first_pause).as_millis().try_into().unwrap_or(u32::MAX);
+        if let Some(archive) = self.archive
+            && let Err(problem) = archive.store(objects).await
+        {
+            if problem.class.status >= 500 && problem.class.status != 507 {
+                return Err(Failure::retry(problem.detail));
+            }
+            let reason = Some(shortened(&format!("The archive is refused: {}", problem.detail)));
+            // A crawl that is cancelled or deleted needs no pause.
+            calls::call(
+                self.client,
+                &self.view.crawl,
+                &SteerCrawl { state: CrawlState::Paused, reason },
+            )
+            .await
+            .map_err(|it| Failure::retry(it.problem().detail))?
+            .ok();
+            return Ok(EndBatch { batch, results: Vec::new(), pause_ms, failure: None });
+        }
+        self.links.deliver(self.client, Some(self.host)).await?;
+        for texts in in_commands(self.texts, |it| it.url.len() + it.title.len() + it.text.len()) {
+            call(self.client, self.host, &StoreTexts { batch, texts }).await?;
+        }
+        Ok(EndBatch { batch, results: self.results, pause_ms, failure })
+    }
+
+    async fn fetch_all(&mut self) -> Result<Result<(), HostFailure>, Failure> {
+        let robots = match self.robots().await? {
+            Ok(robots) => robots,
+            Err(failure) => return Ok(Err(failure)),
+        };
+        let (began, mut bytes) = (Instant::now(), 0);
+        for BatchPage { link, validators, is_in_trap } in &self.view.pages {
+            if began.elapsed() > BATCH_MAX || bytes > BATCH_BYTES_MAX {
+                break;
+            }
+            if *is_in_trap || !robots.allows(&link.url) {
+                let outcome = if *is_in_trap { PageOutcome::Trap } else { PageOutcome::Disallowed };
+                self.results.push(Fetched::Other(outcome));
+                continue;
+            }
+            let fetch = match self.get(&link.url, validators, BODY_BYTES_MAX).await {
+                Ok(fetch) => fetch,
+                Err(failure) => {
+                    return Ok(Err(HostFailure { is_of_page: !failure.is_permanent, ..failure }));
+                }
+            };
+            bytes += fetch.body.len();
+            if let Some(archive) = &mut self.archive {
+                archive.add(&fetch, self.client.now());
+            }
+            let result = self.read(link, &fetch).await;
+            self.results.push(result.unwrap_or_else(|why| failed(&why)));
+        }
+        Ok(Ok(()))
+    }
+
+    /// Asks after the pause. A host that is overloaded, or does not answer, ends the batch.
+    pub(crate) async fn get(
+        &mut self,
+        url: &str,
+        known: &Validators,
+        bytes_max: usize,
+    ) -> Result<Fetch, HostFailure> {
+        let pause = self.pause.max(std::mem::take(&mut self.first_pause));
+        if !pause.is_zero() {
+            sleep(pause).await;
+        }
+        let fetch = self.fetcher.get(url, known, bytes_max).await.map_err(|error| HostFailure {
+            is_permanent: error == FetchError::Forbidden,
+            ..host_failure(&error.to_string())
+        })?;
+        if !matches!(fetch.head.status.as_u16(), 429 | 502..=504) {
+            return Ok(fetch);
+        }
+        let wait = outbound::retry_after(fetch.header(&RETRY_AFTER), self.client.now());
+        let retry_seconds =
+            wait.map(|it| (it.as_millis().div_ceil(1_000)).try_into().unwrap_or(u32::MAX));
+        Err(HostFailure {
+            retry_seconds,
+            ..host_failure(&format!("status {}", fetch.head.status.as_u16()))
+        })
+    }
+}
+
+pub(crate) fn host_failure(why: &str) -> HostFailure {
+    HostFailure { why: shortened(why), retry_seconds: None, is_of_page: false, is_permanent: false }
+}
+
+fn failed(why: &str) -> Fetched {
+    Fetched::Other(PageOutcome::Failed(shortened(why)))
+}
+
+fn shortened(why: &str) -> String {
+    why.chars().take(REASON_CHARS_MAX).collect()
+}
+
+/// Sends a command. Without its reply the job is tried again.
+pub(crate) async fn call<C: Command>(
+    client: &Client,
+    to: &<C::Kind as Kind>::Key,
+    command: &C,
+) -> Result<C::Reply, Failure> {
+    let called = calls::call(client, to, command).await.map_err(|it| it.problem());
+    called.and_then(|it| it.map_err(|it| it.problem())).map_err(|it| Failure::retry(it.detail))
+}
+
+async fn ask<Q: Query>(
+    client: &Client,
+    of: &<Q::Kind as Kind>::Key,
+    query: &Q,
+) -> Result<Result<Q::Reply, Q::Error>, Failure> {
+    calls::ask(client, of, query).await.map_err(|it| Failure::retry(it.problem().detail))
+}

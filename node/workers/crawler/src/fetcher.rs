@@ -1,0 +1,99 @@
+//! Requests of the crawler, and their responses.
+
+use std::borrow::Cow;
+use std::time::Duration;
+
+use bytes::Bytes;
+use crawler::crawls::api::Validators;
+use http::header::{
+    ACCEPT_ENCODING, CONTENT_ENCODING, CONTENT_TYPE, HeaderName, IF_MODIFIED_SINCE, IF_NONE_MATCH,
+    LOCATION, USER_AGENT,
+};
+use http::response::Parts;
+use http::{HeaderValue, Request};
+use outbound::{FetchError, WebClient};
+use web_pages::{Kind, Page, decompress, normalize};
+
+/// Most of a body that is read, and that it is decompressed to, in bytes.
+pub(crate) const BODY_BYTES_MAX: usize = 8 << 20;
+
+/// Most redirects in a row. Source: RFC 9309, 2.3.1.2.
+pub(crate) const REDIRECTS_MAX: u8 = 5;
+
+/// How long a whole response may take.
+const RESPONSE_MAX: Duration = Duration::from_secs(20);
+
+/// The program of this process, also after an upgrade has replaced its file.
+const PROGRAM: &str = "/proc/self/exe";
+
+/// Sends requests. The guard of its client checks each address when it connects.
+pub(crate) struct Fetcher {
+    pub(crate) web: WebClient,
+    pub(crate) agent: HeaderValue,
+}
+
+/// A response.
+pub(crate) struct Fetch {
+    pub(crate) url: String,
+    pub(crate) head: Parts,
+    /// As it was sent.
+    pub(crate) body: Bytes,
+    pub(crate) is_truncated: bool,
+}
+
+impl Fetcher {
+    /// Reads at most `bytes_max` bytes of a response. It follows no redirect.
+    pub(crate) async fn get(
+        &self,
+        url: &str,
+        known: &Validators,
+        bytes_max: usize,
+    ) -> Result<Fetch, FetchError> {
+        let mut request =
+            Request::get(url).header(USER_AGENT, &self.agent).header(ACCEPT_ENCODING, "gzip");
+        for (name, value) in
+            [(IF_NONE_MATCH, &known.etag), (IF_MODIFIED_SINCE, &known.last_modified)]
+        {
+            request = value.iter().fold(request, |it, value| it.header(&name, value));
+        }
+        let request =
+            request.body(Bytes::new()).map_err(|it| FetchError::Connection(it.to_string()))?;
+        let (response, is_truncated) =
+            self.web.fetch_start(request, bytes_max, RESPONSE_MAX).await?;
+        let (head, body) = response.into_parts();
+        Ok(Fetch { url: url.to_owned(), head, body, is_truncated })
+    }
+}
+
+impl Fetch {
+    pub(crate) fn header(&self, name: &HeaderName) -> Option<&str> {
+        str::from_utf8(self.head.headers.get(name)?.as_bytes()).ok()
+    }
+
+    /// Where it leads, if it is a redirect.
+    pub(crate) fn redirect(&self) -> Option<String> {
+        let is_redirect = matches!(self.head.status.as_u16(), 301..=303 | 307 | 308);
+        normalize(self.header(&LOCATION).filter(|_| is_redirect)?, Some(&self.url))
+    }
+
+    pub(crate) fn content(&self) -> Result<Cow<'_, [u8]>, String> {
+        let content = decompress(self.header(&CONTENT_ENCODING), &self.body, BODY_BYTES_MAX);
+        content.ok_or_else(|| "the body cannot be decompressed".to_owned())
+    }
+
+    /// Reads its content by its type. One of another type is an empty page.
+    pub(crate) async fn read(&self, content: &[u8]) -> Result<Page, String> {
+        let content_type = self.header(&CONTENT_TYPE);
+        let tags =
+            self.head.headers.get_all("x-robots-tag").iter().filter_map(|it| it.to_str().ok());
+        let tags: Vec<_> = tags.collect();
+        Ok(match web_pages::kind(content_type, content) {
+            None => Page::default(),
+            Some(Kind::Pdf) => {
+                let text = web_pages::pdf_text(PROGRAM.as_ref(), content).await?;
+                web_pages::read(Kind::Pdf, &self.url, None, &tags, text.as_bytes())
+            }
+            Some(kind) => web_pages::read(kind, &self.url, content_type, &tags, content),
+        })
+    }
+}

@@ -1,0 +1,187 @@
+//! The scope of a crawl, and the way of links to the entities of their hosts.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crawler::crawls::api::{
+    AddLinks, CrawlId, CrawlScope, CrawlSettings, HostName, Link, WantTurns,
+};
+use futures::{StreamExt, TryStreamExt, stream};
+use pool::Failure;
+use runtime::client::Client;
+use web_pages::{is_trap, normalize, pattern};
+
+use crate::batch::call;
+
+/// Most bytes of the items of one command.
+const COMMAND_BYTES_MAX: usize = 56_000;
+
+/// Bytes that an item costs besides its texts. It bounds the items of a command to 500.
+const ITEM_BYTES: usize = 112;
+
+/// Commands of a batch that are under way at once.
+const COMMANDS_AT_ONCE: usize = 32;
+
+/// Longest host, in bytes. Source: RFC 1035, 2.3.4.
+const HOST_BYTES_MAX: usize = 253;
+
+/// Most links of a batch: those of two full sitemaps.
+const LINKS_MAX: usize = 100_000;
+
+/// The links that a job has found.
+pub(crate) struct Links<'a> {
+    crawl: CrawlId,
+    settings: &'a CrawlSettings,
+    /// The folders of the seeds, by their hosts without `www.`.
+    seeds: BTreeMap<String, Vec<String>>,
+    /// Each with its place, because the order of a page is that of its queue.
+    found: BTreeMap<String, (usize, Link)>,
+}
+
+impl<'a> Links<'a> {
+    pub(crate) fn new(crawl: CrawlId, settings: &'a CrawlSettings) -> Self {
+        let mut seeds = BTreeMap::<_, Vec<_>>::new();
+        for url in settings.seeds.iter().filter_map(|it| normalize(it, None)) {
+            let (host, path) = split(&url);
+            let folder =
+                path.split('?').next().and_then(|it| it.rsplit_once('/')).map_or("", |it| it.0);
+            seeds.entry(bare(host).to_owned()).or_default().push(format!("{folder}/"));
+        }
+        Self { crawl, settings, seeds, found: BTreeMap::new() }
+    }
+
+    /// The seeds of a crawl, whatever it excludes.
+    pub(crate) fn seeds(crawl: CrawlId, settings: &'a CrawlSettings) -> Self {
+        let mut links = Self::new(crawl, settings);
+        for url in settings.seeds.iter().filter_map(|it| normalize(it, None)) {
+            links.insert(url, 0, 0, false);
+        }
+        links
+    }
+
+    pub(crate) fn is_in_scope(&self, url: &str) -> bool {
+        let (host, path) = split(url);
+        let is_within = match self.settings.scope {
+            CrawlScope::Folder => self
+                .seeds
+                .get(bare(host))
+                .is_some_and(|all| all.iter().any(|it| path.starts_with(it))),
+            CrawlScope::Host => self.seeds.contains_key(bare(host)),
+            CrawlScope::Domain => {
+                std::iter::successors(Some(host), |it| Some(it.split_once('.')?.1))
+                    .any(|it| self.seeds.contains_key(it))
+            }
+            CrawlScope::Any => true,
+        };
+        is_within && !self.settings.exclude.iter().any(|it| url.contains(it)) && !is_trap(url)
+    }
+
+    pub(crate) fn add(&mut self, url: String, depth: u32, hops: u8) {
+        if depth <= self.settings.depth_max
+            && !self.found.contains_key(&url)
+            && self.is_in_scope(&url)
+        {
+            self.insert(url, depth, hops, false);
+        }
+    }
+
+    /// A sitemap may be outside of the folder of a seed.
+    pub(crate) fn add_sitemap(&mut self, url: &str, hops: u8) {
+        let is_own =
+            |it: &String| self.seeds.contains_key(bare(split(it).0)) || self.is_in_scope(it);
+        if let Some(url) = normalize(url, None).filter(is_own) {
+            self.insert(url, 0, hops, true);
+        }
+    }
+
+    /// Gives each host its links, and tells the crawl which others have work. Without a host of its own, these are the seeds.
+    pub(crate) async fn deliver(
+        self,
+        client: &Client,
+        own: Option<&HostName>,
+    ) -> Result<(), Failure> {
+        let (crawl, host_pages_max) = (self.crawl, self.settings.host_pages_max);
+        let mut found: Vec<_> = self.found.into_values().collect();
+        found.sort_by_key(|it| it.0);
+        let mut hosts = BTreeMap::<_, Vec<_>>::new();
+        for (_, link) in found {
+            hosts.entry(HostName(split(&link.url).0.to_owned())).or_default().push(link);
+        }
+        let add = |(host, links): (HostName, Vec<Link>)| async move {
+            let mut has_work = false;
+            for links in in_commands(links, |it| it.url.len()) {
+                has_work = call(client, &host, &AddLinks { crawl, host_pages_max, links }).await?;
+            }
+            Ok::<_, Failure>(has_work.then_some(host))
+        };
+        let busy: BTreeSet<_> =
+            stream::iter(hosts).map(add).buffer_unordered(COMMANDS_AT_ONCE).try_collect().await?;
+        let others = busy.into_iter().flatten().filter(|it| Some(it) != own).collect();
+        for hosts in in_commands(others, |_| HOST_BYTES_MAX) {
+            call(client, &crawl, &WantTurns { hosts, ends_seeding: false }).await?;
+        }
+        if own.is_none() {
+            call(client, &crawl, &WantTurns { hosts: Vec::new(), ends_seeding: true }).await?;
+        }
+        Ok(())
+    }
+
+    fn insert(&mut self, url: String, depth: u32, hops: u8, is_sitemap: bool) {
+        if self.found.len() < LINKS_MAX && split(&url).0.len() <= HOST_BYTES_MAX {
+            let link = Link { pattern: pattern(&url), url: url.clone(), depth, hops, is_sitemap };
+            self.found.insert(url, (self.found.len(), link));
+        }
+    }
+}
+
+/// Cuts items into lists that each fit into a command.
+pub(crate) fn in_commands<T>(items: Vec<T>, bytes: fn(&T) -> usize) -> Vec<Vec<T>> {
+    let (mut lists, mut room) = (Vec::<Vec<T>>::new(), 0);
+    for item in items {
+        let bytes = bytes(&item) + ITEM_BYTES;
+        if bytes > room {
+            lists.push(Vec::new());
+            room = COMMAND_BYTES_MAX;
+        }
+        room -= bytes;
+        lists.last_mut().expect("the first item has found no room").push(item);
+    }
+    lists
+}
+
+/// The host of a URL in its normal form, and its path with the query.
+fn split(url: &str) -> (&str, &str) {
+    let rest = url.split_once("://").map_or(url, |it| it.1);
+    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let host =
+        authority.rsplit_once(':').filter(|it| !it.1.ends_with(']')).map_or(authority, |it| it.0);
+    (host.trim_end_matches('.'), path)
+}
+
+fn bare(host: &str) -> &str {
+    host.strip_prefix("www.").unwrap_or(host)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    #[test]
+    fn each_scope_takes_in_the_one_before() {
+        let urls = [
+            "https://www.a.example:8443/docs/b",
+            "http://a.example/doc",
+            "http://x.a.example/docs/",
+            "http://xa.example/docs/",
+            "http://a.example/docs/print",
+        ];
+        for (count, scope) in (1..).zip(["folder", "host", "domain", "any"]) {
+            let written = json!({ "seeds": ["http://a.example/docs/index.html?a=/b"], "scope": scope, "exclude": ["/print"] });
+            let settings = from_value(written).unwrap();
+            let links = Links::new(CrawlId(entity::Id(1)), &settings);
+            let taken: Vec<_> = urls.into_iter().filter(|it| links.is_in_scope(it)).collect();
+            assert_eq!(taken, urls[..count], "{scope}");
+        }
+    }
+}

@@ -1,0 +1,67 @@
+//! The part: the section `[crawler]`, and the workers of batches and previews.
+
+use std::sync::Arc;
+
+use blobs::ObjectClient;
+use config::{Config, Section, SettingError};
+use crawler::crawls::api::batches_queue;
+use crawler::previews::api::previews_queue;
+use gateway::part::{Mount, OpenError, Part};
+use http::HeaderValue;
+use outbound::{Egress, Guard};
+use pool::Worker;
+use serde::Deserialize;
+
+use crate::fetcher::Fetcher;
+use crate::{batch, preview};
+
+const SECTION: Section = Section::table("crawler");
+
+/// Batches of a node at once. Most of their time is pauses.
+const BATCHES_AT_ONCE: u32 = 256;
+
+/// Reads the web.
+#[derive(Debug)]
+pub struct Crawler {
+    guard: Guard,
+    agent: HeaderValue,
+}
+
+/// The section; `config/roost.toml` explains it.
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Settings {
+    allowed_networks: String,
+    contact: String,
+}
+
+impl Part for Crawler {
+    const SECTIONS: &[Section] = &[SECTION];
+
+    fn read(config: &Config) -> Result<Self, SettingError> {
+        let Settings { allowed_networks, contact } = SECTION.read(config)?;
+        let guard = Guard::new(&allowed_networks);
+        let guard = guard.map_err(|why| SECTION.refuse(format_args!("allowed_networks: {why}")))?;
+        let agent = if contact.is_empty() { "roost".into() } else { format!("roost (+{contact})") };
+        let agent =
+            agent.try_into().map_err(|why| SECTION.refuse(format_args!("contact: {why}")))?;
+        Ok(Self { guard, agent })
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let web = node.need::<Egress>().client(Some(self.guard));
+        let (fetcher, objects) =
+            (Arc::new(Fetcher { web, agent: self.agent }), node.need::<ObjectClient>());
+        let for_previews = Arc::clone(&fetcher);
+        let mut batches = Worker::new(batches_queue(), move |job, _| {
+            batch::run(Arc::clone(&fetcher), objects.clone(), job)
+        });
+        // A dead letter would hold its host for ever.
+        (batches.at_once, batches.settings.attempts_max) = (BATCHES_AT_ONCE, None);
+        let previews = Worker::new(previews_queue(), move |job, handle| {
+            preview::run(Arc::clone(&for_previews), job, handle)
+        });
+        node.workers.extend([batches, previews]);
+        Ok(())
+    }
+}

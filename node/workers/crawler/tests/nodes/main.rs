@@ -1,0 +1,9 @@
+//! The crawler of a whole node, on real sites and on hostile ones.
+//!
+//! Covers: `crawls`, `previews`, `web-pages`.
+
+mod crawls;
+mod hostile;
+mod operator;
+mod previews;
+mod real_site;
