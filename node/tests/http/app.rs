@@ -2,7 +2,6 @@
 //!
 //! Covers: `operator`, `web`.
 
-use config::Config;
 use rig::{Rig, ask, browse, quick, rig};
 use serde_json::json;
 
@@ -97,8 +96,9 @@ async fn pictures_are_posted_and_looked_at_in_a_browser() {
 
 #[tokio::test]
 async fn a_visitor_reads_a_thread_joins_and_manages_the_account() {
-    let settings = [("posts.public_feed".to_owned(), 1)].into();
-    let rig = Rig::start(&Config { settings, ..quick() }).await;
+    let mut config = quick();
+    config.settings.insert("posts.public_feed".to_owned(), 1);
+    let rig = Rig::start(&config).await;
     let Some(told) = browse("visitor.mjs", &[&rig.url(), &rig.operator]).await else { return };
     let expected = json!({
         "unavailable": "This post is not available",

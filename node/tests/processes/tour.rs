@@ -13,12 +13,15 @@ use crate::media_worker::media_worker;
 /// The step after which the node may come back.
 const MEANWHILE: &str = "what is written meanwhile appears once";
 
+/// The app would have the nodes fetch the links that the scripts write.
+const NO_PREVIEWS: &str = "previews.enabled=0";
+
 #[test]
 fn the_app_goes_on_when_a_node_dies() {
     if tool("ROOST_TEST_CHROMIUM").is_none() {
         return;
     }
-    let mut cluster = Cluster::new("tour", 3);
+    let mut cluster = Cluster::with("tour", 3, &[("SETTINGS", NO_PREVIEWS)]);
     let (_runtime, balancer) = balance(&cluster);
     let Some(mut tour) = open("tour.mjs", &format!("http://{}", balancer.address)) else { return };
     tour.wait_for(|it| it["wanted"] == "kill");
@@ -36,7 +39,7 @@ fn users_post_chat_and_watch_a_video_although_a_node_dies() {
     if tool("ROOST_TEST_CHROMIUM").is_none() || media_worker().is_none() {
         return;
     }
-    let mut cluster = Cluster::new("journey", 3);
+    let mut cluster = Cluster::with("journey", 3, &[("SETTINGS", NO_PREVIEWS)]);
     let (_runtime, balancer) = balance(&cluster);
     let url = format!("http://{}", balancer.address);
     let Some(mut journey) = open("journey.mjs", &url) else { return };
@@ -52,7 +55,8 @@ fn the_app_chats_in_small_and_large_conversations() {
     if tool("ROOST_TEST_CHROMIUM").is_none() {
         return;
     }
-    let cluster = Cluster::with("chat-app", 3, &[("SETTINGS", "chat.large_above_members=2")]);
+    let settings = format!("chat.large_above_members=2,{NO_PREVIEWS}");
+    let cluster = Cluster::with("chat-app", 3, &[("SETTINGS", &settings)]);
     let Some(mut chat) = open("chat.mjs", &cluster.url("n1")) else { return };
     chat.wait_for(|it| it["done"] == true);
 }
@@ -62,7 +66,7 @@ fn the_app_searches_while_korean_is_typed_letter_by_letter() {
     if tool("ROOST_TEST_CHROMIUM").is_none() {
         return;
     }
-    let cluster = Cluster::new("search-app", 1);
+    let cluster = Cluster::with("search-app", 1, &[("SETTINGS", NO_PREVIEWS)]);
     let Some(mut search) = open("search.mjs", &cluster.url("n1")) else { return };
     search.wait_for(|it| it["done"] == true);
 }
@@ -72,7 +76,7 @@ fn the_app_uploads_restores_and_shares_files_of_the_drive() {
     if tool("ROOST_TEST_CHROMIUM").is_none() {
         return;
     }
-    let cluster = Cluster::new("drive-app", 1);
+    let cluster = Cluster::with("drive-app", 1, &[("SETTINGS", NO_PREVIEWS)]);
     let Some(mut drive) = open("drive.mjs", &cluster.url("n1")) else { return };
     drive.wait_for(|it| it["done"] == true);
 }

@@ -1,4 +1,4 @@
-//! Identities: accounts at OpenID Connect providers, by which users log in.
+//! Identities: accounts at `OpenID` Connect providers, by which users log in.
 //!
 //! - [`api`]: contract, with all `refusals`
 //! - `identity`: entity of one identity, with its ticket; `owner`: entity with the identities of an account

@@ -165,13 +165,14 @@ impl Pool {
         now: Duration,
     ) -> Result<Lease, NoServer> {
         let Policy { requests_max, slow_start, .. } = self.policy;
-        let serves = |it: &Server| it.serves(version, now) && !excluded.contains(&it.member.url);
+        let is_candidate =
+            |it: &Server| it.serves(version, now) && !excluded.contains(&it.member.url);
         let score = |it: &Server| {
-            (serves(it) && it.requests < requests_max)
+            (is_candidate(it) && it.requests < requests_max)
                 .then(|| it.score(selection, it.weight(slow_start, now)))
         };
         let Some(top) = self.servers.iter().filter_map(score).max_by(f64::total_cmp) else {
-            let is_full = self.servers.iter().any(serves);
+            let is_full = self.servers.iter().any(is_candidate);
             return Err(if is_full { NoServer::Overloaded } else { NoServer::Unavailable });
         };
         // Only the best ones take turns: a server that was busy has saved none up.

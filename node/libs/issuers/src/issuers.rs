@@ -30,9 +30,11 @@ const DOCUMENT_BYTES_MAX: usize = 1 << 20;
 /// Verifies tokens.
 pub struct Issuers {
     client: WebClient,
-    /// By issuer and URL of the keys. Only operators name these.
-    known: Shared<BTreeMap<(String, Option<String>), Arc<KeySet>>>,
+    known: Shared<BTreeMap<Source, Arc<KeySet>>>,
 }
+
+/// An issuer, and the URL of its keys. Only operators name these.
+type Source = (String, Option<String>);
 
 /// What a token has to say.
 #[derive(Clone, Copy, Debug)]

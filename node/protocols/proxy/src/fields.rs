@@ -125,10 +125,10 @@ fn apply(value: &RawValue, field: &str, action: &FieldAction) -> Result<Box<RawV
         }
         (None, FieldAction::Remove) => {}
         (None, FieldAction::Set(new)) => {
-            drop(object.insert(name.to_owned(), from_str(new.text())?))
+            drop(object.insert(name.to_owned(), from_str(new.text())?));
         }
         (None, FieldAction::Rename(to)) => {
-            object.extend(found.into_iter().map(|it| (to.clone(), it.1)))
+            object.extend(found.into_iter().map(|it| (to.clone(), it.1)));
         }
     }
     to_raw_value(&object)

@@ -69,7 +69,7 @@ impl Bound {
                     .await?;
             }
             HostCall::Send { binding, json, delay_seconds } => {
-                self.send(&binding, json, delay_seconds).await?
+                self.send(&binding, json, delay_seconds).await?;
             }
         }
         Ok(HostReply::Done)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::request::Trace;
 use entity::{Caller, Operating, Problem, ProblemClass, Refusal, Stop};
 use gateway::Gateway;
 use gateway::driver::Drive;
@@ -116,7 +117,7 @@ impl Runner {
         operation: impl Fn(&mut Operating<'_>) -> Result<T, Stop>,
     ) -> Result<T, Problem> {
         let deadline = Instant::now() + self.gateway.request_timeout;
-        let (caller, trace) = (Caller::Operator, Default::default());
+        let (caller, trace) = (Caller::Operator, Trace::default());
         let drive = Drive { caller, key: None, deadline, trace, is_counted: true };
         self.gateway.driver.run(&drive, operation).await
     }
@@ -127,7 +128,9 @@ impl Runner {
             sleep(IDLE_MAX / 4).await;
             self.loaded.with(|all| {
                 all.retain(|_, (_, called_at)| called_at.elapsed() < 2 * IDLE_MAX);
-                all.values().for_each(|it| it.0.pool.trim(IDLE_MAX));
+                for (loaded, _) in all.values() {
+                    loaded.pool.trim(IDLE_MAX);
+                }
             });
         }
     }

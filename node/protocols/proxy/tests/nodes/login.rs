@@ -27,8 +27,7 @@ async fn visit_provider(rig: &Rig) -> String {
 async fn post(rig: &Rig, path: &str, ticket: &str, token: Option<&str>, body: Value) -> Answer {
     let request =
         ask(&format!("POST /v1/{path}")).header(format!("Cookie: roost_identity={ticket}"));
-    rig.send(token.into_iter().fold(request, |it, token| it.token(token)).json(body.to_string()))
-        .await
+    rig.send(token.into_iter().fold(request, rig::Ask::token).json(body.to_string())).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -36,7 +36,7 @@ async fn a_site_is_read_as_it_asks() {
         "/alias" => visit.html("<link rel=canonical href=/a>the magpie"),
         "/hidden" => visit.html("<meta name=robots content=noindex>a secret magpie"),
         "/korean" => {
-            visit.respond(200, "Content-Type: text/html; charset=euc-kr\r\n", b"\xb1\xee\xc4\xa1")
+            visit.respond(200, "Content-Type: text/html; charset=euc-kr\r\n", b"\xb1\xee\xc4\xa1");
         }
         "/busy" if visit.earlier == 0 => visit.respond(429, "Retry-After: 2\r\n", ""),
         "/moved" => visit.respond(301, "Location: /busy\r\n", ""),
@@ -133,6 +133,6 @@ async fn pages_are_fetched_again_as_often_as_they_change() {
     until(&rig, &crawl, |it| it["counts"]["revisits"].as_u64() >= Some(8)).await;
     let count = |path| site.requests().iter().filter(|it| it.1 == path).count();
     assert!(count("/") > count("/still") && count("/still") > 1, "{:?}", site.requests());
-    found(&rig, "%22still0%22&matching=exact", 1).await;
-    found(&rig, "newsa&matching=exact", 0).await;
+    found(&rig, "%22still0%22&matching=all", 1).await;
+    found(&rig, "newsa&matching=all", 0).await;
 }

@@ -29,7 +29,7 @@ async fn traps_circles_and_endless_bodies_end() {
         "/circle" => visit.respond(302, "Location: /round\r\n", ""),
         "/round" => visit.respond(302, "Location: /circle\r\n", ""),
         "/bomb" => {
-            visit.respond(200, "Content-Type: image/png\r\nContent-Encoding: gzip\r\n", &bomb)
+            visit.respond(200, "Content-Type: image/png\r\nContent-Encoding: gzip\r\n", &bomb);
         }
         "/short" => visit.respond(200, "Content-Length: 100\r\n", "less"),
         "/inside" => visit.respond(302, &format!("Location: {to}/\r\n"), ""),

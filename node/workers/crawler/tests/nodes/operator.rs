@@ -66,9 +66,9 @@ pub(super) async fn outcomes(rig: &Rig, crawl: &str, host: u8) -> BTreeMap<Strin
 pub(super) async fn found(rig: &Rig, query: &str, count: usize) -> Vec<String> {
     for _ in 0..POLLS_MAX / 10 {
         let answer = rig.send(ask(&format!("GET /v1/search?kind=page&q={query}"))).await.json();
-        let results = answer["results"].as_array().into_iter().flatten();
+        let items = answer["items"].as_array().into_iter().flatten();
         let urls: Vec<_> =
-            results.filter_map(|it| it["page"]["url"].as_str().map(str::to_owned)).collect();
+            items.filter_map(|it| it["page"]["url"].as_str().map(str::to_owned)).collect();
         if urls.len() == count {
             return urls;
         }
