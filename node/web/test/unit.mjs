@@ -23,7 +23,8 @@ const { contained, isolated } = await load('userText.ts');
 const posts = await load('posts/rules.ts');
 const chat = await load('chat/rules.ts');
 const search = await load('search/rules.ts');
-const { blocksOf } = await load('chat/format.ts');
+const { blocksOf, marksOutsideCode } = await load('chat/format.ts');
+const { previewedLink } = await load('previews/rules.ts');
 const { LiveList } = await load('list.ts');
 
 test('a page that arrives late undoes nothing that has happened since it was read', async () => {
@@ -420,5 +421,18 @@ test('the traffic of a route is the difference of its counters within one run of
   };
   for (const [name, [samples, traffic]] of Object.entries(cases)) {
     assert.deepEqual(trafficOf(samples, 'shop', 'a.test'), traffic, name);
+  }
+});
+
+test('a preview is of the first link to another site, without its secrets', () => {
+  for (const [text, url] of [
+    ['@ann #tea', undefined],
+    ['https://roost.example/drive/link#key', undefined],
+    ['https://roost.example/u/ann **www.example.org** https://example.com', 'https://www.example.org/'],
+    ['https://ann:secret@example.org/a?b=c#key', 'https://example.org/a?b=c'],
+    ['`https://example.org/a` ```https://example.org/b```', undefined],
+    ['https://example.org:99999/', undefined],
+  ]) {
+    assert.equal(previewedLink(marksOutsideCode(text), 'roost.example')?.url, url, text);
   }
 });

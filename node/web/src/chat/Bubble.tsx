@@ -5,11 +5,13 @@ import { Face } from '../parts/Face';
 import { Icon } from '../parts/Icon';
 import { Problem } from '../parts/Problem';
 import { useAttempts } from '../parts/work';
+import { LinkCard } from '../previews/LinkCard';
 import { me } from '../state';
 import { texts as common, short, timeOfDay } from '../texts';
 import { hasReacted, toggleReaction } from './Actions';
 import { Attachments } from './Attachments';
 import { Formatted } from './Formatted';
+import { marksOutsideCode } from './format';
 import type { History } from './history';
 import { discard, type Pending, sendAgain } from './outbox';
 import { excerptOf, nameOf } from './parts';
@@ -110,6 +112,7 @@ const Content = ({ message: { state, body, files, author, reply_to }, history }:
       {reply_to && <Quote seq={reply_to} history={history} />}
       {files.length > 0 && <Attachments owner={author!.user} files={files} />}
       <Formatted text={body} />
+      {files.length === 0 && <LinkCard marks={marksOutsideCode(body)} />}
     </>
   ) : (
     <p>{texts.value.states[state]}</p>

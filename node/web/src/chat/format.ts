@@ -17,6 +17,15 @@ export const blocksOf = (body: string): Block[] =>
     return text ? [{ text, spans: spansOf(text) }] : [];
   });
 
+/** The links, mentions and hashtags of a text that are not in code. */
+export const marksOutsideCode = (body: string) =>
+  blocksOf(body).flatMap((it) => ('spans' in it ? it.spans.flatMap(marksIn) : []));
+
+function marksIn(span: Span): Mark[] {
+  if (typeof span === 'string') return [];
+  return 'mark' in span ? [span.mark] : span.spans.flatMap(marksIn);
+}
+
 function spansOf(text: string) {
   const marks = marksOf(text);
   // Signs within a link are a part of it.

@@ -4,6 +4,7 @@ import { useEffect } from 'preact/hooks';
 import { place, type Routes, routeIn } from '../address';
 import { Icon } from '../parts/Icon';
 import { Cluster } from './console/Cluster';
+import { CrawlHosts, Crawls } from './console/crawls/Crawls';
 import { Enter } from './console/Enter';
 import { Frame, type Tab } from './console/Frame';
 import { lasting } from './console/format';
@@ -20,6 +21,8 @@ import { Video } from './console/Video';
 type Route = { tab: Tab; page: ComponentChildren };
 
 const ROUTES: Routes<Route> = {
+  '/console/crawls': () => ({ tab: 'crawlsPage', page: <Crawls /> }),
+  '/console/crawls/:crawl': ({ crawl }) => ({ tab: 'crawlsPage', page: <CrawlHosts key={crawl} crawl={crawl!} /> }),
   '/console/gateway': () => ({ tab: 'gatewayPage', page: <Gateway /> }),
   '/console/jobs': () => ({ tab: 'jobsPage', page: <Jobs /> }),
   '/console/jobs/:queue': ({ queue }) => ({ tab: 'jobsPage', page: <Queue key={queue} name={queue!} /> }),

@@ -1,5 +1,7 @@
 import type { Post } from '../api/client';
 import { Pictures } from '../pictures/Pictures';
+import { LinkCard } from '../previews/LinkCard';
+import { marksOf } from './markup';
 import { PollBox } from './PollBox';
 import { Quoted } from './Quoted';
 
@@ -14,5 +16,6 @@ export const Attached = ({ post }: { post: Post }) => (
       ),
     )}
     {post.quote && <Quoted of={post.quote} />}
+    {!post.quote && !post.attachments?.length && <LinkCard marks={marksOf(post.body)} />}
   </>
 );

@@ -9,17 +9,18 @@ import { PersonRow } from '../parts/Person';
 import { addressOf as fileAddress } from '../pictures/address';
 import { addressOf } from '../posts/address';
 import { breaksAnywhere } from '../posts/Body';
+import { labelOf } from '../posts/markup';
 import { ReadBy } from '../posts/PostCard';
 import { PictureCount } from '../posts/Quoted';
 import { ago, texts as common, size } from '../texts';
 import { contained } from '../userText';
 import { behind, type Result, type Snippet } from './rules';
 
-export const keyOf = ({ kind, post, person, tag, file, drive, message, conversation }: Result) =>
-  `${kind} ${post?.post ?? person?.user ?? tag ?? file?.file ?? drive?.entry ?? `${conversation} ${message?.seq}`}`;
+export const keyOf = ({ kind, post, person, tag, file, drive, page, message, conversation }: Result) =>
+  `${kind} ${post?.post ?? person?.user ?? tag ?? file?.file ?? drive?.entry ?? page?.url ?? `${conversation} ${message?.seq}`}`;
 
 export const Hit = ({ result }: { result: Result }) => {
-  const { snippet, post, person, tag, file, drive, message, conversation } = result;
+  const { snippet, post, person, tag, file, drive, page, message, conversation } = result;
   if (post) {
     return (
       <Row href={addressOf(post)} emblem={<Face user={post.author} handle={post.handle} />}>
@@ -79,6 +80,19 @@ export const Hit = ({ result }: { result: Result }) => {
       </Row>
     );
   }
+  if (page) {
+    return (
+      <Row href={page.url} target="_blank" rel="noopener nofollow" emblem={<Icon name="link" />}>
+        <Heading at={page.fetched_at} note={null}>
+          <bdi>{page.title || labelOf(page.url)}</bdi>
+        </Heading>
+        <small class="hint" dir="ltr">
+          {labelOf(page.url)}
+        </small>
+        <Marked snippet={behind(`${page.title}\n`, snippet)} />
+      </Row>
+    );
+  }
   if (!message || !conversation) return null;
   const { author, seq, sent_at } = message;
   const known = conversations().known.value.get(conversation);
@@ -93,7 +107,7 @@ export const Hit = ({ result }: { result: Result }) => {
   );
 };
 
-type RowProps = { href: string; target?: string; emblem: ComponentChildren; children: ComponentChildren };
+type RowProps = { href: string; target?: string; rel?: string; emblem: ComponentChildren; children: ComponentChildren };
 
 /** All of a result is a link, so its text has none. */
 const Row = ({ emblem, children, ...link }: RowProps) => (

@@ -34,6 +34,8 @@ const Tabs = ({ search: { query, found, choose } }: { search: Searching }) => (
   <nav class="tabs search-tabs" aria-label={texts.value.kinds}>
     {(Object.keys(TABS) as Tab[])
       .filter((tab) => me.value || !PRIVATE_TABS.includes(tab))
+      // Most sites crawl nothing.
+      .filter((tab) => tab !== 'pages' || tab === query.tab || countOf(tab, found?.facets?.kinds ?? []) > 0)
       .map((tab) => (
         <a
           key={tab}

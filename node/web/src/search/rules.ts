@@ -16,6 +16,7 @@ export const TABS = {
   people: ['person'],
   tags: ['tag'],
   videos: ['video'],
+  pages: ['page'],
   files: ['file'],
   drive: ['drive'],
   messages: ['message'],

@@ -12,6 +12,7 @@ const TABS = {
   jobsPage: '/console/jobs',
   storesPage: '/console/stores',
   searchPage: '/console/search',
+  crawlsPage: '/console/crawls',
   gatewayPage: '/console/gateway',
   docs: '/docs',
 } as const;

@@ -9,6 +9,7 @@ export const en = {
     people: 'People',
     tags: 'Tags',
     videos: 'Videos',
+    pages: 'Web',
     files: 'Files',
     drive: 'Drive',
     messages: 'Messages',

@@ -10,6 +10,7 @@ export const ko: Texts = {
     people: '사람',
     tags: '태그',
     videos: '동영상',
+    pages: '웹',
     files: '파일',
     drive: '드라이브',
     messages: '메시지',

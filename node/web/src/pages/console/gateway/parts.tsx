@@ -2,6 +2,7 @@
 import type { ComponentChildren } from 'preact';
 import { Alert } from '../Alert';
 import { token } from '../session';
+import { type TableProps, Table as TitledTable } from '../Table';
 import { texts } from '../texts';
 
 export const asOperator = () => ({ token: token.value ?? '' });
@@ -32,40 +33,8 @@ export const Section = ({ id, count, error, action, children }: SectionProps) =>
 );
 
 type Column = keyof typeof texts.value.gateway.columns;
-type TableProps<C extends Column> = {
-  /** The first one names a row. */
-  columns: readonly [C, ...C[]];
-  rows: (Record<C, ComponentChildren> & { key: string | number })[] | undefined;
-};
 const NUMERIC: readonly Column[] = ['perSecond', 'errors', 'latency', 'inFlight'];
-const classOf = (column: Column) => (NUMERIC.includes(column) ? undefined : 'wide');
 
-export function Table<C extends Column>({ columns, rows }: TableProps<C>) {
-  const [said, [first, ...others]] = [texts.value.gateway.columns, columns];
-  if (!rows?.length) return null;
-  return (
-    <table class="queues">
-      <thead>
-        <tr>
-          {columns.map((it) => (
-            <th key={it} class={classOf(it)} scope="col">
-              {it === 'actions' ? <span class="unseen">{said[it]}</span> : said[it]}
-            </th>
-          ))}
-        </tr>
-      </thead>
-      <tbody>
-        {rows.map((row) => (
-          <tr key={row.key}>
-            <th scope="row">{row[first]}</th>
-            {others.map((it) => (
-              <td key={it} class={classOf(it)} data-title={it === 'actions' ? undefined : said[it]}>
-                {row[it]}
-              </td>
-            ))}
-          </tr>
-        ))}
-      </tbody>
-    </table>
-  );
-}
+export const Table = <C extends Column>(props: TableProps<C>) => (
+  <TitledTable {...props} titles={texts.value.gateway.columns} numeric={NUMERIC} />
+);
