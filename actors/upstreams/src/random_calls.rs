@@ -1,5 +1,7 @@
 //! Shape of the workloads of this crate: a few clients make random calls, and an invariant holds in the end.
 
+use std::time::Duration;
+
 use workload::{Call, Chance, Done, View, Workload, Wrong};
 
 #[derive(Debug)]
@@ -20,6 +22,11 @@ pub(crate) fn random_calls(
 impl Workload for RandomCalls {
     fn clients(&self) -> usize {
         2
+    }
+
+    /// The longest pause before another order of a certificate.
+    fn retention(&self) -> Duration {
+        Duration::from_hours(6)
     }
 
     fn next(&mut self, _client: usize, chance: &mut Chance) -> Option<Call> {

@@ -14,7 +14,7 @@ use crate::previews::api::{
 type Cx<'a> = Context<'a, Preview>;
 
 /// How long a preview is kept.
-const READY_TTL: Duration = Duration::from_hours(7 * 24);
+pub(super) const READY_TTL: Duration = Duration::from_hours(3 * 24);
 
 /// After this time a page without a preview is tried again.
 const EMPTY_TTL: Duration = Duration::from_hours(1);

@@ -1,5 +1,7 @@
 //! Simulation workload: readers and workers race for one preview. Its picture is the one that came with its title.
 
+use std::time::Duration;
+
 use entity::Id;
 use entity::setting::Settings;
 use workload::{Call, Chance, Done, View, Workload, Wrong, holds};
@@ -7,6 +9,7 @@ use workload::{Call, Chance, Done, View, Workload, Wrong, holds};
 use crate::previews::api::{
     PreviewId, PreviewPicture, ReadPreview, ReadPreviewPicture, StorePreview, WantPreview,
 };
+use crate::previews::preview::READY_TTL;
 
 const PREVIEW: PreviewId = PreviewId(Id(61_000_001));
 
@@ -23,6 +26,10 @@ struct Racing {
 impl Workload for Racing {
     fn clients(&self) -> usize {
         2
+    }
+
+    fn retention(&self) -> Duration {
+        READY_TTL
     }
 
     fn next(&mut self, client: usize, _: &mut Chance) -> Option<Call> {

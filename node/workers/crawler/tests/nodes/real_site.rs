@@ -74,7 +74,7 @@ async fn the_pages_equal_those_of_wget_and_reach_search_and_the_archive() {
         s3(&format!("/{key}"), &["--no-include", "--output", &file]).await;
         let checked = Command::new(&warcio).args(["check", "--verbose", &file]).output().unwrap();
         assert!(checked.status.success(), "{checked:?}");
-        responses += String::from_utf8_lossy(&checked.stdout).matches("WARC-Type response").count();
+        responses += String::from_utf8_lossy(&checked.stdout).matches("> response").count();
     }
     assert_eq!(responses, outcomes(&rig, &crawl, 30).await.len());
 }
