@@ -35,14 +35,18 @@ async fn a_schedule_runs_a_job() {
         assert!(answer.code() == "schedule_past" && lead < TIMEOUT, "{answer:?}");
     }
     let mut queues = Value::Null;
+    let is_done = |queues: &Value| {
+        let mut all = queues["queues"].as_array().into_iter().flatten();
+        all.any(|it| it["queue"] == "jobs.probe" && it["counts"]["done"] == 1)
+    };
     for _ in 0..POLLS_MAX {
         queues = send(&rig, token, "GET /v1/operator/queues", &Value::Null).await.json();
-        if queues["queues"][0]["counts"]["done"] == 1 {
+        if is_done(&queues) {
             break;
         }
         sleep(POLL_INTERVAL).await;
     }
-    assert_eq!(queues["queues"][0]["counts"]["done"], 1, "{queues}");
+    assert!(is_done(&queues), "{queues}");
     let read = send(&rig, token, &format!("GET {PATH}"), &Value::Null).await.json();
     assert_eq!((&read["next"], &read["last_error"]), (&json!([]), &Value::Null), "{read}");
     assert_eq!(send(&rig, token, &format!("DELETE {PATH}"), &Value::Null).await.status, 204);

@@ -186,9 +186,7 @@ fn settle(turn: &Turn, dequeued: u64, cx: &mut Cx<'_>) {
         // A host that has given up with pages due tries again a period later.
         Some(if at > cx.now() { at } else { cx.now() + Duration::from_secs(seconds.into()) })
     });
-    if let Some(at) =
-        next.filter(|at| totals.wakes_at.is_none_or(|set| set <= cx.now() || *at < set))
-    {
+    if let Some(at) = next.filter(|at| totals.wakes_at != Some(*at)) {
         totals.wakes_at = Some(at);
         cx.wake_at(at, &Revisit(turn.crawl));
     }

@@ -44,7 +44,7 @@ pub struct Crawl {
 
 const EXAMPLES: &str = "\
 Examples:
-  roost crawl https://example.com/docs/ --scope folder --search --archive ann web
+  roost crawl https://example.com/docs/ --scope folder --search --archive anna web
   roost crawl
   roost crawl --set paused 0000000000000g000000000001";
 

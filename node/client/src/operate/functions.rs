@@ -33,7 +33,7 @@ enum Command {
     /// Adds a version, and makes it the active one.
     #[command(
         after_help = "Examples:\n  roost functions deploy hello hello.js --route example.com/hello\n  \
-        roost functions deploy digest digest.js --settings digest.json --cron '0 8 * * *'"
+        roost functions deploy digest digest.js --settings digest.json --cron @daily"
     )]
     Deploy {
         #[command(flatten)]
@@ -53,7 +53,7 @@ enum Command {
         version: u32,
     },
     /// Sets a secret to what standard input holds, without the end of its last line.
-    #[command(after_help = "Examples:\n  roost functions secret hello TOKEN < token.txt")]
+    #[command(after_help = "Examples:\n  roost functions secret hello TOKEN")]
     Secret {
         #[command(flatten)]
         of: OfFunction,

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use axum::routing::MethodFilter;
 use config::{Config, Section, SettingError};
@@ -85,6 +86,7 @@ impl Part for Oidc {
             list: Some("providers"),
             ..Page::json("ListLoginProviders", "/v1/login-providers", summary)
         };
+        let list = ([(CONTENT_TYPE, "application/json")], list);
         node.page(&page, move |_| std::future::ready(Ok(list.clone().into_response())));
 
         let client = node.need::<Egress>().client(None);

@@ -1,6 +1,7 @@
 //! Upload and download in the `OpenAPI` document. Their bodies are streams, so no contract describes them.
 
 use blobs::client::{CONTENT_INCOMPLETE, STORE_FAILED, STORE_NOT_SHARED};
+use drive::drive::api::DriveEntry;
 use entity::route::Access;
 use entity::{Method, Refusal};
 use files::media::api::{AddFileError, FILE_BYTES_MAX, FileView, FindFileError, NAME_CHARS_MAX};
@@ -19,7 +20,8 @@ const TAG: &str = "media";
 
 /// Adds both to the document.
 pub(crate) fn describe(description: &mut Description) {
-    let file = description.schema::<FileView>();
+    let file =
+        json!({ "anyOf": [description.schema::<FileView>(), description.schema::<DriveEntry>()] });
     description.add(UPLOAD.path, "post", upload(&file));
     description.add(SHOW.path, "get", show());
 }
