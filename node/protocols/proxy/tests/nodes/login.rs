@@ -16,7 +16,7 @@ async fn visit_provider(rig: &Rig) -> String {
         "",
         "--header",
         "Sec-Fetch-Site: cross-site",
-        &format!("{}/oidc/work", rig.url()),
+        &format!("{}/oidc/office", rig.url()),
     ])
     .await;
     let last = |start| heads.lines().filter_map(|it| it.strip_prefix(start)).next_back();
@@ -35,10 +35,10 @@ async fn a_linked_identity_logs_in_once_for_each_visit_of_its_provider() {
     let Some(mut provider) = Script::start("issuer.mjs") else { return };
     let issuer = provider.ask(json!({ "run": "address" })).await;
     let table = format!(
-        "name = 'work'\nissuer = {issuer}\nclient_id = 'roost'\nclient_secret = '{SECRET}'"
+        "name = 'office'\nissuer = {issuer}\nclient_id = 'roost'\nclient_secret = '{SECRET}'"
     );
     let rig = Rig::start(&quick().with_table("login_providers", &table)).await;
-    let callback = format!("{}/oidc/work/callback", rig.url());
+    let callback = format!("{}/oidc/office/callback", rig.url());
     provider.ask(json!({ "run": "provider", "callback": callback, "secret": SECRET })).await;
     let (ann, bob) = (rig.register("ann").await, rig.register("bob").await);
     let log_in =
@@ -68,7 +68,7 @@ async fn a_linked_identity_logs_in_once_for_each_visit_of_its_provider() {
     provider.ask(json!({ "run": "user", "name": "" })).await;
     assert_eq!(visit_provider(&rig).await, "/login/provider?error=provider_denied");
     let foreign = rig
-        .send(ask("GET /oidc/work/callback?code=a&state=b").header("Cookie: roost_oidc=c"))
+        .send(ask("GET /oidc/office/callback?code=a&state=b").header("Cookie: roost_oidc=c"))
         .await;
     assert_eq!(foreign.header("location"), Some("/login/provider?error=provider_state"));
 }
