@@ -153,7 +153,14 @@ mod tests {
     }
 
     fn envelope(incarnation: u64) -> Write {
-        let envelope = Envelope { incarnation, from: 0, number: 1, time: Time(1), parcels: vec![] };
+        let envelope = Envelope {
+            incarnation,
+            from: 0,
+            number: 1,
+            time: Time(1),
+            parcels: vec![],
+            traces: vec![],
+        };
         Write { key: storage::outbox(RECEIVER, 1), value: Some(envelope.seal()) }
     }
 

@@ -2,15 +2,19 @@
 
 use bytes::Bytes;
 use entity::header::{Content, open, seal};
-use entity::{Address, Data, Release, Time, data};
+use entity::{Address, Data, Release, Time, Upgrade, data};
 
 use crate::record::RecordError;
+use crate::trace::Trace;
+
+/// Most receivers of one parcel whose handling is traced: a fan-out must not make a span for every follower.
+const TRACED_TARGETS_MAX: usize = 8;
 
 /// The messages of one record to one shard.
 ///
 /// A link's envelopes are numbered without gaps within a cluster incarnation. An envelope stays in
 /// the sender's outbox until it is acknowledged, and is handled only when it is the next one.
-#[data]
+#[data(version = 2, release = 3, previous = EnvelopeV1)]
 pub struct Envelope {
     /// The cluster incarnation, 1 since its founding. Envelopes of another one are ignored.
     pub incarnation: u64,
@@ -22,6 +26,29 @@ pub struct Envelope {
     pub time: Time,
     /// What is in it, in the order of sending.
     pub parcels: Vec<Parcel>,
+    /// The contexts of sampled parcels, by their index.
+    pub traces: Vec<(u32, Trace)>,
+}
+
+/// [`Envelope`] without traces.
+#[data]
+pub struct EnvelopeV1 {
+    incarnation: u64,
+    from: u32,
+    number: u64,
+    time: Time,
+    parcels: Vec<Parcel>,
+}
+
+impl Upgrade<EnvelopeV1> for Envelope {
+    fn up(EnvelopeV1 { incarnation, from, number, time, parcels }: EnvelopeV1) -> Self {
+        Self { incarnation, from, number, time, parcels, traces: Vec::new() }
+    }
+
+    fn down(&self) -> EnvelopeV1 {
+        let Self { incarnation, from, number, time, .. } = *self;
+        EnvelopeV1 { incarnation, from, number, time, parcels: self.parcels.clone() }
+    }
 }
 
 /// One command to one or many entities of a kind.
@@ -70,10 +97,15 @@ pub struct DeadLetter {
 }
 
 impl Envelope {
-    /// The stored and transmitted form, with its header.
+    /// The stored and transmitted form, with its header. Without traces it has the first layout; nothing is sampled
+    /// before a cluster is finalized for the second.
     pub fn seal(&self) -> Bytes {
-        let bytes = self.encoded(Release::NEWEST);
-        seal(Content::Envelope, Self::VERSION, &bytes).into()
+        let (version, release) = if self.traces.is_empty() {
+            (EnvelopeV1::VERSION, Release::OLDEST)
+        } else {
+            (Self::VERSION, Release::NEWEST)
+        };
+        seal(Content::Envelope, version, &self.encoded(release)).into()
     }
 
     /// Reads what [`Envelope::seal`] made.
@@ -102,6 +134,21 @@ impl Envelope {
         }
         None
     }
+
+    /// The trace of the `n`th message, if it is sampled.
+    pub fn trace(&self, n: usize) -> Option<Trace> {
+        let mut traces = self.traces.iter().peekable();
+        let mut left = n;
+        for (index, parcel) in (0..).zip(&self.parcels) {
+            traces.peek()?;
+            let trace = traces.next_if(|(it, _)| *it == index).map(|(_, trace)| *trace);
+            if left < parcel.targets.len() {
+                return trace.filter(|_| left < TRACED_TARGETS_MAX);
+            }
+            left -= parcel.targets.len();
+        }
+        None
+    }
 }
 
 #[cfg(test)]
@@ -124,7 +171,14 @@ mod tests {
             targets: vec![b"bob".to_vec(), b"eve".to_vec()],
             refused: Some(Refused { command: 3, body: vec![1, 0] }),
         };
-        Envelope { incarnation: 1, from: 2, number: 3, time: Time(4), parcels: vec![parcel] }
+        Envelope {
+            incarnation: 1,
+            from: 2,
+            number: 3,
+            time: Time(4),
+            parcels: vec![parcel],
+            traces: vec![],
+        }
     }
 
     fn hex(bytes: &[u8]) -> String {
@@ -197,6 +251,17 @@ mod tests {
                 assert_eq!(Envelope::open(&envelope.seal()), Ok(envelope));
             }
         });
+    }
+
+    #[test]
+    fn traces_come_back_for_the_first_receivers_of_their_parcels() {
+        let (mut envelope, trace) = (envelope(), Trace { id: 5, span: 6, depth: 7 });
+        let targets = vec![b"joe".to_vec(); TRACED_TARGETS_MAX + 1];
+        envelope.parcels.push(Parcel { targets, ..envelope.parcels[0].clone() });
+        envelope.traces.push((1, trace));
+        let envelope = Envelope::open(&envelope.seal()).unwrap();
+        let traced: Vec<_> = (0..20).filter(|n| envelope.trace(*n) == Some(trace)).collect();
+        assert_eq!(traced, (2..2 + TRACED_TARGETS_MAX).collect::<Vec<_>>());
     }
 
     #[test]

@@ -20,6 +20,7 @@
 //! | [`slots`]       | mapping of keys to slots, and of slots to shards                            |
 //! | [`storage`]     | keys of all stored rows                                                     |
 //! | [`envelope`]    | messages between shards                                                     |
+//! | [`trace`]       | trace context and spans                                                     |
 //! | [`backup`]      | consistent cut of all shards                                                |
 //! | [`transport`]   | port to the other nodes                                                     |
 //! | [`limits`]      | every limit of a shard, with unit and reason                                |
@@ -42,4 +43,5 @@ pub mod sender;
 pub mod slots;
 pub mod storage;
 pub mod stream;
+pub mod trace;
 pub mod transport;

@@ -8,6 +8,7 @@ use entity::transaction::Limit;
 use entity::{Address, Caller, Id, Problem, ProblemClass, Time};
 
 use crate::limits::OUTSIDE_KEYS_MAX;
+pub use crate::trace::Trace;
 
 /// A command or a query on its way to an entity.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -22,25 +23,8 @@ pub struct Request {
     pub tag: u16,
     /// The command or query, encoded.
     pub body: Bytes,
-    /// The trace that it belongs to, for the logs of all nodes.
+    /// The trace that it belongs to.
     pub trace: Trace,
-}
-
-/// Names the request of a client in the logs of every node that has a part in it: 16 bytes as
-/// W3C's Trace Context has them. Zero is none.
-#[derive(Clone, Copy, Default, Eq, PartialEq)]
-pub struct Trace(pub u128);
-
-impl fmt::Display for Trace {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:032x}", self.0)
-    }
-}
-
-impl fmt::Debug for Trace {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Trace({self})")
-    }
 }
 
 /// Whether a request may change something.

@@ -64,6 +64,13 @@ impl Registry {
         self.kinds.get(&tag)
     }
 
+    /// The name of a command or a query, as `kind.Name`.
+    pub fn operation(&self, kind: u16, tag: u16, is_query: bool) -> String {
+        let Some(family) = self.kind(kind) else { return format!("{kind}.{tag}") };
+        let entry = if is_query { family.query(tag) } else { family.command(tag) };
+        format!("{}.{}", family.name, entry.map_or("unknown", |it| it.name))
+    }
+
     /// All kinds in the order of their tags.
     pub fn kinds(&self) -> impl Iterator<Item = &Family> {
         self.kinds.values()

@@ -10,6 +10,7 @@ use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
 use cluster::sender::{Sender, Sent};
 use cluster::slots::ShardId;
 use cluster::stream::Mark;
+use cluster::trace::SpanKind;
 use entity::{Caller, Time, operation};
 use tasks::{Moment, Shared};
 use tokio::sync::OnceCell;
@@ -22,6 +23,7 @@ use crate::node::Node;
 use crate::reads::Reads;
 use crate::router::Router;
 use crate::supervisor::Supervisor;
+use crate::tracer::Tracer;
 
 /// How long a caller's request is tried.
 pub const REQUEST_DEADLINE: Duration = Duration::from_secs(10);
@@ -66,6 +68,16 @@ impl Client {
     #[must_use]
     pub fn traced(&self, trace: Trace) -> Self {
         Self { trace, ..self.clone() }
+    }
+
+    /// The trace that its requests belong to.
+    pub fn trace(&self) -> Trace {
+        self.trace
+    }
+
+    /// The tracer of its node.
+    pub fn tracer(&self) -> &Tracer {
+        self.inner.router.tracer()
     }
 
     /// The supervisor of its node.
@@ -141,10 +153,35 @@ impl Client {
 
     async fn send(&self, shard: ShardId, request: Request, deadline: Moment) -> Answer {
         let mark = Mark::of(&request.to);
-        let answer = one(self.inner.router.ask(shard, vec![request], deadline).await);
+        let answer = one(self.route(shard, vec![request], deadline).await);
         // Read your writes: drop the cached answers before the shard's notification arrives.
         self.follower().forget(shard, mark);
         answer
+    }
+
+    /// Sends requests to their shard. If they fail or are slow, a span names the shard.
+    async fn route(&self, shard: ShardId, requests: Vec<Request>, deadline: Moment) -> Vec<Answer> {
+        let router = &self.inner.router;
+        let first = requests.first().filter(|_| self.trace.id != 0);
+        let first = first.map(|it| (it.to.kind, it.tag, it.verb == Verb::Query));
+        let began = first.map(|_| router.peers().context().now());
+        let answers = router.ask(shard, requests, deadline).await;
+        let Some(((kind, tag, is_query), began)) = first.zip(began) else { return answers };
+        let took = router.peers().context().now() - began;
+        let failure = answers.iter().find_map(|it| match it {
+            Answer::Failure(failure) => Some(failure),
+            Answer::Outcome(_) => None,
+        });
+        if self.tracer().keeps(failure.is_some(), took, || self.now()) {
+            let name = self.inner.node.registry().operation(kind, tag, is_query);
+            let end = self.now();
+            let mut span = self.tracer().begin(self.trace, name, SpanKind::Client, end - took);
+            span.end = end;
+            span.error = failure.map(|it| format!("{}: {it}", it.class().code));
+            span.number("roost.shard", shard.0);
+            self.tracer().record([span]);
+        }
+        answers
     }
 
     /// The sender that names commands: no other one has its incarnation, nor ever had. One of the commands that
@@ -250,7 +287,7 @@ impl Client {
         }
         let asked = groups.into_iter().map(|(shard, (indices, requests))| async move {
             let Some(reads) = Reads::current() else {
-                return (indices, self.inner.router.ask(shard, requests, deadline).await);
+                return (indices, self.route(shard, requests, deadline).await);
             };
             let parts = self.inner.node.parts();
             // Boxed: other requests need no room for it.

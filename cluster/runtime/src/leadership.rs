@@ -135,6 +135,7 @@ impl Leadership<'_> {
             clock,
             outlet,
             disk,
+            tracer: Arc::clone(parts.router.tracer()),
         }
     }
 }

@@ -39,6 +39,7 @@
 //! | `compactor`             | log compaction                                                                   |
 //! | [`supervisor`]          | restarts failed tasks                                                            |
 //! | [`report`], [`traffic`] | status reports and counters, for operators                                       |
+//! | [`tracer`]              | sampling of traces, and the buffer of spans                                      |
 //! | [`clock`], [`disk`]     | time of day; free space                                                          |
 
 pub mod asker;
@@ -79,5 +80,6 @@ pub mod shard;
 mod skew;
 mod splitter;
 pub mod supervisor;
+pub mod tracer;
 pub mod traffic;
 pub mod wire;

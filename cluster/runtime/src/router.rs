@@ -24,6 +24,7 @@ use crate::open::Open;
 use crate::pause;
 use crate::reads::Reads;
 use crate::shard::{Inbox, Item};
+use crate::tracer::Tracer;
 use crate::wire::{Members, Message, Reply};
 
 /// Timeout for one node's answer, before the next node is asked.
@@ -50,6 +51,7 @@ struct Inner {
     health: Arc<NodeHealth>,
     /// Messages handed to shards whose leader was unknown.
     guesses: Shared<u32>,
+    tracer: Arc<Tracer>,
 }
 
 #[derive(Debug)]
@@ -69,8 +71,8 @@ impl Router {
         health: Arc<NodeHealth>,
     ) -> Self {
         let (hosted, guesses) = (Shared::default(), Shared::default());
-        let leaders = Leaders::default();
-        Self(Arc::new(Inner { peers, roster, seeds, hosted, leaders, health, guesses }))
+        let (leaders, tracer) = (Leaders::default(), Arc::default());
+        Self(Arc::new(Inner { peers, roster, seeds, hosted, leaders, health, guesses, tracer }))
     }
 
     /// The nodes and shards as this node knows them.
@@ -91,6 +93,11 @@ impl Router {
     /// Whether an operator has this node give everything away.
     pub fn is_drained(&self) -> bool {
         self.roster().drains.contains_key(&self.peers().me())
+    }
+
+    /// The tracer of this node.
+    pub fn tracer(&self) -> &Arc<Tracer> {
+        &self.0.tracer
     }
 
     /// The other nodes.

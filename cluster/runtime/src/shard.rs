@@ -26,6 +26,7 @@ use crate::clock::Clock;
 use crate::disk::Disk;
 use crate::follow::audience::Subscribers;
 use crate::follow::message::{Frame, Watch, Watched};
+use crate::tracer::Tracer;
 
 /// Most items on their way to one shard. Above it requests are refused, and envelopes sent again
 /// later.
@@ -87,6 +88,8 @@ pub struct Life {
     pub outlet: Outlet,
     /// The node's disk.
     pub disk: Arc<Disk>,
+    /// Takes the shard's spans.
+    pub tracer: Arc<Tracer>,
 }
 
 /// Why a life has ended.
@@ -270,6 +273,10 @@ impl Living {
                     (self.life.outlet)(Said::Output(output));
                 }
             }
+        }
+        let spans = self.executor.take_spans();
+        if !spans.is_empty() {
+            self.life.tracer.record(spans);
         }
         for (node, frame) in self.audience.leaving(now) {
             (self.life.outlet)(Said::Frame(node, frame));

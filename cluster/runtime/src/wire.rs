@@ -123,6 +123,8 @@ enum MessageV1 {
     Report,
     Ending { heirs: Vec<HeirV1> },
     Mail { to: String, body: Vec<u8> },
+    // Span and depth of each request's trace, if any is sampled. Release 3.
+    SampledRequests { shard: u32, requests: Vec<RequestV1>, spans: Vec<(u64, u8)> },
 }
 
 #[data]
@@ -211,6 +213,11 @@ impl Message {
     /// Encodes it for the wire.
     pub fn encode(self) -> Bytes {
         let message = match self {
+            Self::Requests(shard, requests) if requests.iter().any(|it| it.trace.is_sampled()) => {
+                let spans = requests.iter().map(|it| (it.trace.span, it.trace.depth)).collect();
+                let requests = requests.into_iter().map(RequestV1::from).collect();
+                MessageV1::SampledRequests { shard: shard.0, requests, spans }
+            }
             Self::Requests(shard, requests) => MessageV1::Requests {
                 shard: shard.0,
                 requests: requests.into_iter().map(RequestV1::from).collect(),
@@ -248,6 +255,18 @@ impl Message {
         Ok(match MessageV1::decode(bytes)? {
             MessageV1::Requests { shard, requests } => {
                 let requests = requests.into_iter().map(Request::try_from);
+                Self::Requests(ShardId(shard), requests.collect::<Result<_, _>>()?)
+            }
+            MessageV1::SampledRequests { shard, requests, spans } => {
+                let sampled = |(request, (span, depth))| {
+                    let request = Request::try_from(request)?;
+                    // A span counts only in a sampled trace.
+                    let span = if depth > 0 { span } else { 0 };
+                    Ok(Request { trace: Trace { span, depth, ..request.trace }, ..request })
+                };
+                let is_whole = requests.len() == spans.len();
+                let requests = requests.into_iter().zip(spans).map(sampled);
+                let requests = is_whole.then_some(requests).ok_or(DataError::Invalid)?;
                 Self::Requests(ShardId(shard), requests.collect::<Result<_, _>>()?)
             }
             MessageV1::Envelope { shard, envelope } => {
@@ -331,7 +350,7 @@ impl From<Request> for RequestV1 {
                 Some(NameV1::Inside { sender, number, birth, acknowledged })
             }
         };
-        Self { to, caller, name, tag, body: body.to_vec(), trace: trace.0 }
+        Self { to, caller, name, tag, body: body.to_vec(), trace: trace.id }
     }
 }
 
@@ -350,7 +369,7 @@ impl TryFrom<RequestV1> for Request {
                 Verb::Command(RequestId::Inside { sender, number, birth, acknowledged })
             }
         };
-        Ok(Self { to, caller, verb, tag, body: body.into(), trace: Trace(trace) })
+        Ok(Self { to, caller, verb, tag, body: body.into(), trace: Trace::unsampled(trace) })
     }
 }
 
@@ -422,63 +441,4 @@ impl From<FailureV1> for Failure {
 }
 
 #[cfg(test)]
-mod tests {
-    use entity::Offset;
-
-    use super::*;
-    use crate::follow::message::Item;
-
-    fn requests() -> Message {
-        let outside =
-            RequestId::Outside { account: Id(1), key: "key".to_owned(), fingerprint: [9; 32] };
-        let inside = RequestId::Inside { sender: 1, number: 2, birth: Time(3), acknowledged: 1 };
-        let request = |verb| Request {
-            to: Address { kind: 7, key: b"ann".to_vec() },
-            caller: Caller::Account(Id(1)),
-            verb,
-            tag: 2,
-            body: Bytes::from_static(&[1, 0]),
-            trace: Trace(5),
-        };
-        let verbs = [Verb::Query, Verb::Command(outside), Verb::Command(inside)];
-        Message::Requests(ShardId(3), verbs.map(request).to_vec())
-    }
-
-    fn frame() -> Message {
-        let of = cluster::stream::StreamId {
-            entity: Address { kind: 7, key: b"ann".to_vec() },
-            stream: 1,
-        };
-        let published = vec![Item { of, offset: Offset(4), item: vec![1, 0] }];
-        Message::Frame(ShardId(3), Frame { session: 1, number: 2, changed: vec![5], published })
-    }
-
-    fn replies() -> [Reply; 3] {
-        let answers = vec![
-            Answer::Outcome(Outcome::Reply(Bytes::from_static(&[1, 0]))),
-            Answer::Failure(Failure::Limit(Limit::HeadBytes)),
-            Answer::Failure(Failure::TooLong { what: "body", bytes_max: 5 }),
-            Answer::Failure(Failure::Moved),
-        ];
-        let voters = BTreeSet::from([Member { node: 1, life: 2 }]);
-        let members = Members { voters, learners: BTreeSet::new(), is_changing: true };
-        [Reply::Answers(answers, Time(5)), Reply::NotHere(Some(NodeId(2))), Reply::Members(members)]
-    }
-
-    #[test]
-    fn arbitrary_input_is_a_message_or_a_reply_or_refused() {
-        let elsewhere = Message::Elsewhere(ShardId(3), Some(NodeId(2)));
-        let ending = Message::Ending(BTreeMap::from([(ShardId(3), NodeId(2))]));
-        let mail = Message::Mail("1.secret".to_owned(), Bytes::from_static(b"{}"));
-        let seeds = [requests(), frame(), elsewhere, ending, mail].map(Message::encode);
-        let seeds = seeds.into_iter().chain(replies().map(Reply::encode));
-        fuzz::target("node-message").seeds(seeds).run(|bytes| {
-            if let Ok(message) = Message::decode(bytes) {
-                assert_eq!(Message::decode(&message.clone().encode()), Ok(message));
-            }
-            if let Ok(reply) = Reply::decode(bytes) {
-                assert_eq!(Reply::decode(&reply.clone().encode()), Ok(reply));
-            }
-        });
-    }
-}
+mod tests;

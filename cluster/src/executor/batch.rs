@@ -12,6 +12,7 @@ use crate::reply::Reply;
 use crate::slots::ShardId;
 use crate::storage;
 use crate::stream::{Mark, Publication};
+use crate::trace::Trace;
 
 /// What the commands since the last record did.
 #[derive(Debug, Default)]
@@ -22,6 +23,8 @@ pub(super) struct Batch {
     replies: Option<(Time, Vec<u8>)>,
     /// Messages by receiving shard, in the order of sending.
     pub(super) parcels: BTreeMap<ShardId, Vec<Parcel>>,
+    /// Contexts of the sampled ones, by receiving shard and index.
+    pub(super) traces: BTreeMap<ShardId, Vec<(u32, Trace)>>,
     /// Stream items that followers get once the record has committed.
     pub(super) publications: Vec<Publication>,
     /// Entities that have changed, if a node follows them.
@@ -66,6 +69,17 @@ impl Batch {
     pub(super) fn take_replies(&mut self) -> Option<Write> {
         let (first, row) = self.replies.take()?;
         Some(Write { key: storage::replies_inside(first), value: Some(row.into()) })
+    }
+
+    /// Adds a message that continues a trace, if there is one.
+    pub(super) fn send_traced(&mut self, to: ShardId, parcel: Parcel, trace: Option<Trace>) {
+        if let Some(trace) = trace {
+            let index = self.parcels.get(&to).map_or(0, Vec::len);
+            let index = u32::try_from(index).expect("far fewer parcels than that");
+            self.traces.entry(to).or_default().push((index, trace));
+            self.bytes += size_of::<(u32, Trace)>();
+        }
+        self.send(to, parcel);
     }
 
     /// Adds a message.

@@ -21,6 +21,7 @@ use crate::request::{Answer, Failure};
 use crate::slots::{ShardId, Slot};
 use crate::storage;
 use crate::stream::{Mark, Publication, StreamId};
+use crate::trace::Trace;
 
 impl Executor {
     /// Accepts what a handler did.
@@ -33,6 +34,7 @@ impl Executor {
     ) {
         let address = run.to;
         let durability = self.durability(address);
+        self.publish_cause(address, &effects, time);
         if self.reports_changes && (changed.is_some() || !effects.rows.is_empty()) {
             let mark = Mark::of(address);
             match durability {
@@ -82,6 +84,7 @@ impl Executor {
             let (command, body) = (wake_up.command, wake_up.body.to_vec());
             let stored = WakeUp { to: address.clone(), command, body };
             self.batch.write(key.clone(), Some(encode(&stored, self.setup.release)));
+            self.spans.set_wake_up(&key, wake_up.at.since(time));
             self.wake_ups.insert((wake_up.at, key), stored);
         }
     }
@@ -127,7 +130,7 @@ impl Executor {
                 refused: refused
                     .map(|(command, body)| Refused { command: *command, body: body.to_vec() }),
             };
-            self.batch.send(to, parcel);
+            self.batch.send_traced(to, parcel, self.spans.context());
         }
     }
 
@@ -151,7 +154,7 @@ impl Executor {
         let (commands, mut writes) = (batch.commands, batch.writes);
         writes.extend(replies);
         writes.extend(self.take_event_writes(time));
-        let sent = self.enclose(batch.parcels, time, &mut writes);
+        let sent = self.enclose(batch.parcels, batch.traces, time, &mut writes);
         let mut handled = Vec::new();
         for (from, position) in self.inbox.take_advanced() {
             let (key, value) =
@@ -196,6 +199,7 @@ impl Executor {
     fn enclose(
         &mut self,
         parcels: BTreeMap<ShardId, Vec<Parcel>>,
+        mut traces: BTreeMap<ShardId, Vec<(u32, Trace)>>,
         time: Time,
         writes: &mut Vec<Write>,
     ) -> Vec<(ShardId, u64)> {
@@ -203,7 +207,8 @@ impl Executor {
         let mut sent = Vec::new();
         for (to, parcels) in parcels {
             let number = self.outbox.next_number(to);
-            let envelope = Envelope { incarnation, from: own.0, number, time, parcels };
+            let traces = traces.remove(&to).unwrap_or_default();
+            let envelope = Envelope { incarnation, from: own.0, number, time, parcels, traces };
             let stored = self.outbox.push(to, number, envelope.seal());
             writes.extend(stored.into_iter().skip(usize::from(probe::mutant!(EnvelopesUnstored))));
             sent.push((to, number));
@@ -234,6 +239,7 @@ impl Executor {
                 }
             }
         }
+        self.end_record_spans(self.flight.committed, None);
         let waiting: Vec<_> = self.answers.committed(self.flight.committed).collect();
         for waiting in waiting {
             self.answer(waiting.ticket, waiting.answer);
@@ -254,6 +260,7 @@ impl Executor {
             let failure = if without_effect { Failure::Moved } else { Failure::Unknown };
             self.answer(waiting.ticket, Answer::Failure(failure));
         }
+        self.end_record_spans(u64::MAX, Some(Failure::Moved.class().code));
         for work in self.queue.drain() {
             match work {
                 Work::Request { ticket, .. } => {

@@ -89,7 +89,8 @@ impl Executor {
             probe::sometimes!(MessageForwarded);
             let heir = self.setup.directory.heir(self.setup.shard, Slot::of(&to.key));
             let (kind, body, targets) = (to.kind, body.to_vec(), vec![to.key]);
-            self.batch.send(heir, Parcel { from, kind, command, body, targets, refused });
+            let parcel = Parcel { from, kind, command, body, targets, refused };
+            self.batch.send_traced(heir, parcel, self.spans.context());
         }
         Attempt::Done
     }
@@ -230,6 +231,7 @@ impl Executor {
     /// Handles an undeliverable message: notifies its sender, if that asked for it; otherwise stores
     /// a dead letter.
     fn give_up(&mut self, message: &Message, problem: &entity::Problem) {
+        self.spans.give_up(problem.class.code, message.refused.is_some());
         if let Some(refused) = &message.refused {
             probe::sometimes!(RefusalReturned);
             let parcel = Parcel {
@@ -240,7 +242,8 @@ impl Executor {
                 targets: vec![message.from.key.clone()],
                 refused: None,
             };
-            self.batch.send(self.setup.directory.shard_of(&message.from.key), parcel);
+            let to = self.setup.directory.shard_of(&message.from.key);
+            self.batch.send_traced(to, parcel, self.spans.context());
             return;
         }
         if probe::mutant!(LetterDropped) {

@@ -24,6 +24,7 @@
 //! - `outbox`, `inbox`: the two ends of links between shards
 //! - `loading`: loading of a shard at takeover
 //! - `split`: splits of shards; `control`: their messages; `walk`: their scan of the rows
+//! - `spans`: spans of sampled work
 //! - `load`: request rate and hot entities
 //! - `replica`: queries to the rows of a replica, without an executor
 //! - `stored`: layouts of the executor's own rows
@@ -50,6 +51,7 @@ mod replica;
 mod replies;
 mod run;
 mod shard;
+mod spans;
 mod split;
 mod stored;
 mod turns;

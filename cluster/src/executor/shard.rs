@@ -16,6 +16,7 @@ use super::outbox::Outbox;
 use super::overlay::Overlay;
 use super::queue::{Queue, Work};
 use super::replies::Replies;
+use super::spans::Spans;
 use super::split::Splits;
 use super::stored::{Counters, Quarantined, WakeUp};
 use super::waiting::Answers;
@@ -61,6 +62,7 @@ pub struct Executor {
     pub(super) counters: Counters,
     pub(super) splits: Splits,
     pub(super) load: LoadMeter,
+    pub(super) spans: Spans,
     /// Bounded by the node's subscriptions.
     pub(super) followed: BTreeSet<StreamId>,
     pub(super) reports_changes: bool,
@@ -117,6 +119,7 @@ impl Executor {
             counters: Counters::default(),
             splits: Splits::new(&setup),
             load: LoadMeter::default(),
+            spans: Spans::default(),
             followed: BTreeSet::new(),
             reports_changes: false,
             admission: Admission::All,
@@ -292,6 +295,7 @@ impl Executor {
     }
 
     pub(super) fn answer(&mut self, ticket: u64, answer: Answer) {
+        self.end_request_span(ticket, &answer);
         self.outputs.push_back(Output::Answer { ticket, answer });
     }
 

@@ -148,13 +148,16 @@ impl Executor {
 
     fn attempt(&mut self, ledger: &mut dyn Ledger, turn: &Turn) -> Attempt {
         let fetched = &turn.fetched;
-        match &turn.work {
+        self.begin_span(&turn.work);
+        let attempt = match &turn.work {
             Work::Request { ticket, request, .. } => match &request.verb {
                 Verb::Query => self.ask(ledger, *ticket, request, fetched),
                 Verb::Command(id) => self.command(ledger, *ticket, request, id, fetched),
             },
             Work::Link(from) => self.message(ledger, *from, fetched),
             Work::WakeUp(key) => self.wake_up(ledger, key, fetched),
-        }
+        };
+        self.end_attempt(&turn.work, matches!(attempt, Attempt::Done));
+        attempt
     }
 }

@@ -87,7 +87,8 @@ async fn divert_host(
         response
     });
     let status = response.status().as_u16();
-    arrival.log(format_args!("{method} {host}{}", uri.path()), status);
+    let what = format_args!("{method} {host}{}", uri.path());
+    arrival.end_with(gateway, (method.as_str(), claim.name), what, &response);
     gateway.metrics.answered(claim.name, status, arrival.at.elapsed());
     response
 }

@@ -216,9 +216,7 @@ impl Pass {
     ///
     /// The token is refused, or cannot be verified now.
     pub async fn authenticate_anew(&self, headers: &HeaderMap) -> Result<Caller, Problem> {
-        let at = Instant::now();
-        let arrival =
-            Arrival { trace: self.trace(), at, deadline: at + self.gateway.request_timeout };
+        let arrival = Arrival::of(&self.gateway, self.trace(), 0);
         self.gateway.authenticate(headers, Access::Anyone, arrival).await
     }
 

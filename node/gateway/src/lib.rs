@@ -11,7 +11,7 @@
 //! | `tls`, [`certificates`] | TLS for clients; certificates by host |
 //! | `router` | opens the parts; maps path and method to a handler |
 //! | [`middleware`] | trace id, deadline, panic handler, response headers |
-//! | `trace` | trace ids (`traceparent`) |
+//! | `arrival`, `trace` | span and log line of a request; `traceparent` |
 //! | [`cors`] | cross-origin requests: pages of other sites |
 //! | [`peer`] | client of a request behind trusted proxies |
 //! | `serve` | request handler for the routes of all services |
@@ -52,6 +52,7 @@
 pub mod action;
 pub mod adapter;
 pub mod answer;
+mod arrival;
 pub mod authentication;
 pub mod batcher;
 pub mod body;

@@ -1,26 +1,23 @@
 //! Middleware for every request: trace id, deadline, panic handler, response headers.
 
-use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
-use std::time::Duration;
 
-use axum::extract::{Extension, Request, State};
+use axum::extract::{Extension, MatchedPath, Request, State};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::middleware::Next;
 use axum::response::Response;
-use cluster::request::Trace;
 use entity::Problem;
 use futures::{FutureExt, TryFutureExt};
-use tokio::time::Instant;
 
 use crate::Gateway;
+pub use crate::arrival::{Arrival, Outcome, Untraced, Waited};
 use crate::consistency::Chosen;
 use crate::cors::is_cookie_valid;
 use crate::limiter::Visitor;
 use crate::peer::{Peer, Remote};
 use crate::problem::{HEADER_TOO_LARGE, INTERNAL, respond};
-use crate::trace;
+pub use crate::trace::propagate;
 
 /// Names the trace in every answer, as the logs of all nodes do.
 pub const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
@@ -35,52 +32,6 @@ pub const SANDBOX: HeaderValue =
 /// Longest value of one header, in bytes. A token has 122.
 pub(crate) const HEADER_BYTES_MAX: usize = 8 * 1024;
 
-/// Threshold for logging a request as slow.
-const SLOW: Duration = Duration::from_secs(1);
-
-/// A request that has arrived.
-#[derive(Clone, Copy, Debug)]
-pub struct Arrival {
-    /// Names what the client wants done, in the answer and in the logs of all nodes: as it says itself,
-    /// or anew.
-    pub trace: Trace,
-    /// When it came.
-    pub at: Instant,
-    /// When it has to be answered.
-    pub deadline: Instant,
-}
-
-/// How long a client has waited because it wanted to, as an extension of the response: that is not the node's delay.
-#[derive(Clone, Copy, Debug)]
-pub struct Waited(pub Duration);
-
-impl Arrival {
-    /// A request that arrives now. Its headers, if it has any, may name a trace.
-    pub fn new(gateway: &Gateway, headers: Option<&HeaderMap>) -> Self {
-        let new = || Trace(gateway.driver.ports.id().0);
-        let (trace, at) = (headers.and_then(trace::of).unwrap_or_else(new), Instant::now());
-        Self { trace, at, deadline: at + gateway.request_timeout }
-    }
-
-    /// When it would have come if its client had not wanted to wait.
-    pub(crate) fn waited(self, response: &Response) -> Self {
-        let waited = response.extensions().get().map_or(Duration::ZERO, |Waited(it)| *it);
-        Self { at: self.at + waited, ..self }
-    }
-
-    /// Says what became of it.
-    pub fn log(&self, what: fmt::Arguments<'_>, status: u16) {
-        let (trace, took) = (self.trace, self.at.elapsed());
-        if status == 500 {
-            tracing::warn!(%trace, status, ?took, "{what}");
-        } else if took >= SLOW {
-            tracing::info!(%trace, status, ?took, "{what}");
-        } else {
-            tracing::debug!(%trace, status, ?took, "{what}");
-        }
-    }
-}
-
 /// Lets a request through if it is within its limits, and finishes its answer.
 pub async fn middleware(
     State(gateway): State<Arc<Gateway>>,
@@ -90,6 +41,7 @@ pub async fn middleware(
 ) -> Response {
     let arrival = Arrival::new(&gateway, Some(request.headers()));
     let (method, path) = (request.method().clone(), request.uri().clone());
+    let route = request.extensions().get::<MatchedPath>().cloned();
     let peer = Peer::of(remote, &gateway.trusted_proxies, &request);
     request.extensions_mut().insert(arrival);
     if !is_cookie_valid(request.headers(), &peer) {
@@ -118,7 +70,8 @@ pub async fn middleware(
     };
     // Without the query string: it may hold secrets.
     let status = response.status().as_u16();
-    arrival.waited(&response).log(format_args!("{method} {}", path.path()), status);
+    let named = (method.as_str(), route.as_ref().map_or("", MatchedPath::as_str));
+    arrival.end_with(&gateway, named, format_args!("{method} {}", path.path()), &response);
     let trace = HeaderValue::from_str(&arrival.trace.to_string()).expect("digits are ASCII");
     let headers = response.headers_mut();
     headers.insert(REQUEST_ID, trace);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use axum::body::{Body, to_bytes};
-use axum::extract::Request;
+use axum::extract::{Extension, Request};
 use axum::http::{HeaderValue, header};
 use axum::response::Response;
 use axum::routing::get;
@@ -15,6 +15,7 @@ use tokio::time::timeout_at;
 use crate::adapter::AdapterRequest;
 use crate::compression::Compression;
 use crate::door::Credentials;
+use crate::middleware::Untraced;
 use crate::openapi::security;
 use crate::paging::{Paging, Wanted};
 use crate::part::Mount;
@@ -105,7 +106,8 @@ impl Mount<'_> {
                 compression.apply(response).await
             };
             let shown = timeout_at(arrival.deadline, showing).await.unwrap_or_else(|_| Err(late()));
-            shown.unwrap_or_else(|problem| respond(&problem, arrival.trace))
+            let shown = shown.unwrap_or_else(|problem| respond(&problem, arrival.trace));
+            (Extension(Untraced), shown)
         };
         self.route(path, get(serve));
     }

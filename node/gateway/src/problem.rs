@@ -101,6 +101,8 @@ pub fn respond(problem: &Problem, trace: Trace) -> Response {
     });
     let mut response = Response::new(Body::from(body.to_string()));
     *response.status_mut() = StatusCode::from_u16(*status).expect("classes have HTTP statuses");
+    // For its span.
+    response.extensions_mut().insert(problem.clone());
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static(PROBLEM_JSON));
     if is_repeated(*class) {
@@ -185,7 +187,7 @@ mod tests {
             (NOT_FOUND, header::WWW_AUTHENTICATE, None),
         ];
         for (class, name, expected) in cases {
-            let response = respond(&class.because("Because."), Trace(1));
+            let response = respond(&class.because("Because."), Trace::unsampled(1));
             let found = response.headers().get(&name).map(|it| it.to_str().expect("ASCII"));
             assert_eq!(found, expected, "{} {name}", class.code);
         }

@@ -1,10 +1,13 @@
-//! Trace ids in the header `traceparent` (W3C Trace Context).
+//! Trace context in the header `traceparent` (W3C Trace Context).
 
 use axum::http::{HeaderMap, HeaderName};
 use cluster::request::Trace;
 
 /// What a client names its trace with.
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
+
+/// The flag of a trace that the client has sampled.
+const SAMPLED: u8 = 1;
 
 /// The trace that the headers name. Another value than the standard allows names none: the request is
 /// served all the same.
@@ -21,8 +24,16 @@ pub(crate) fn of(headers: &HeaderMap) -> Option<Trace> {
         return None;
     }
     let trace = u128::from_str_radix(trace, 16).ok()?;
-    let is_named = trace != 0 && parent.bytes().any(|it| it != b'0');
-    is_named.then_some(Trace(trace))
+    let (span, flags) =
+        (u64::from_str_radix(parent, 16).ok()?, u8::from_str_radix(flags, 16).ok()?);
+    (trace != 0 && span != 0).then_some(Trace { id: trace, span, depth: flags & SAMPLED })
+}
+
+/// Makes the receiver of a request continue a sampled trace. The header of another one stays as it is.
+pub fn propagate(trace: Trace, headers: &mut HeaderMap) {
+    if let Some(value) = trace.traceparent() {
+        headers.insert(TRACEPARENT, value.try_into().expect("digits are ASCII"));
+    }
 }
 
 #[cfg(test)]

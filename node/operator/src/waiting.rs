@@ -22,7 +22,7 @@ pub fn waiting(why: watch::Receiver<String>) -> Router {
 }
 
 fn not_yet(why: &str) -> Response {
-    let trace = Trace(world::id().0);
+    let trace = Trace::unsampled(world::id().0);
     let detail = format!(
         "This node has not joined its cluster yet: {why}. Try again later, or ask another node."
     );

@@ -23,6 +23,8 @@ use tokio_rustls::TlsConnector;
 pub(crate) fn roost(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
     command.args(arguments).env("ROOST_ARGON2_MEMORY_KIB", "8");
+    // The default would refuse writes on a build machine whose disk is nearly full.
+    command.env("ROOST_DISK_FREE_MIN_MIB", "64");
     command
 }
 

@@ -148,7 +148,7 @@ async fn answer(gateway: Arc<Gateway>, client: Accepted) {
     let (mut stream, mut token) = (BufReader::new(client.stream), String::new());
     stream.read_line(&mut token).await.expect("the client sends a line");
     let entry = Entry {
-        arrival: Arrival::new(&gateway, None),
+        arrival: Arrival::untraced(&gateway),
         visitor: &Visitor::of_socket(client.from.ip()),
         target: Target { method: "GET", path: "/whoami", handle: None },
         access: Access::Account,

@@ -6,6 +6,7 @@ use std::time::Duration;
 use cluster::executor::Input;
 use cluster::limits::FOLLOWED_MAX;
 use cluster::stream::{Mark, Publication, StreamId};
+use cluster::trace::is_causes;
 use cluster::transport::NodeId;
 use tasks::Moment;
 
@@ -113,6 +114,12 @@ impl Subscribers {
     /// An item has committed.
     pub(crate) fn published(&mut self, publication: Publication, now: Moment) {
         let Publication { of, offset, item } = publication;
+        if is_causes(&of) {
+            for seat in self.seats.values_mut() {
+                seat.publish(Item { of: of.clone(), offset, item: item.to_vec() }, now);
+            }
+            return;
+        }
         for node in self.streams.get(&of).into_iter().flatten() {
             if let Some(seat) = self.seats.get_mut(node) {
                 seat.publish(Item { of: of.clone(), offset, item: item.to_vec() }, now);

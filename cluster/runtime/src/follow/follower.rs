@@ -8,6 +8,7 @@ use cluster::operator::Shards;
 use cluster::request::{Answer, Failure, Request, Trace, Verb};
 use cluster::slots::ShardId;
 use cluster::stream::{Mark, PAGE_ITEMS_MAX, ReadStream, StreamId, StreamPage};
+use cluster::trace::{Cause, is_causes};
 use entity::registry::Outcome;
 use entity::{Address, Caller, Data, Key, Kind, Offset, Query, Release};
 use futures::future::join_all;
@@ -183,6 +184,10 @@ impl Follower {
     pub(crate) fn take(&self, shard: ShardId, frame: Frame) {
         if probe::buggify!(FrameDropped) {
             return;
+        }
+        let causes = frame.published.iter().filter(|it| is_causes(&it.of));
+        for cause in causes.filter_map(|it| Cause::decode(&it.item).ok()) {
+            self.0.router.tracer().learn(shard, cause);
         }
         self.0.sources.with(|sources| {
             let Some(followed) = sources.get_mut(&shard) else { return };

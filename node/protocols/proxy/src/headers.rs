@@ -3,7 +3,7 @@
 use axum::http::header::{CONTENT_LENGTH, COOKIE, EXPECT, HOST, TE, TRAILER, TRANSFER_ENCODING};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use cluster::request::Trace;
-use gateway::middleware::REQUEST_ID;
+use gateway::middleware::{REQUEST_ID, propagate};
 use gateway::peer::Peer;
 use http_cache::rules::headers::{combined, members, remove_of_connection};
 use upstreams::upstreams::api::{HeaderRule, IDENTITY_HEADERS};
@@ -77,6 +77,7 @@ pub(crate) fn prepare(
     }
     let id = || HeaderValue::try_from(trace.to_string()).expect("digits are ASCII");
     headers.entry(REQUEST_ID).or_insert_with(id);
+    propagate(trace, headers);
     apply(headers, &rule.request_headers);
 }
 

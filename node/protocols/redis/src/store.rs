@@ -67,7 +67,7 @@ pub(crate) async fn enter(
     secret: Option<&str>,
     scope: Scope,
 ) -> Result<Pass, Problem> {
-    let arrival = Arrival::new(gateway, None);
+    let arrival = Arrival::untraced(gateway);
     let entry = Entry { arrival, visitor, target: TARGET, access: Access::Anyone, scope };
     let credentials = secret.map_or(Credentials::Authenticated(Caller::Anyone), |it| {
         Credentials::Key(it, Caller::Anyone)

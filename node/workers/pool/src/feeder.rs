@@ -20,6 +20,7 @@ use tokio::time::timeout;
 
 use crate::handle::JobHandle;
 use crate::partition::{LEASE_SECONDS, Partition};
+use crate::span::JobSpan;
 use crate::worker::{Failure, Job, Worker};
 
 /// Most jobs that are taken at once.
@@ -124,7 +125,8 @@ impl Feeder {
         if *self.draining.borrow() {
             return partition.end(lease, Ending::Returned);
         }
-        let handle = JobHandle { partition, lease, client: self.client.clone() };
+        let span = JobSpan::begin(&self.client, &partition.id, &taken);
+        let handle = JobHandle { partition, lease, client: span.client() };
         let (worker, partition) = (Arc::clone(&self.worker), Arc::clone(&self.partition));
         let time_limit = context.true_time(worker.timeout);
         let work = async move {
@@ -140,6 +142,7 @@ impl Feeder {
                 }
                 Err(_late) => failed(Failure::retry(format!("not done within {time_limit:?}"))),
             };
+            span.end(&ending);
             partition.end(lease, ending);
             drop(permit);
         };

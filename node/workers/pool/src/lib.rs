@@ -6,6 +6,7 @@
 //! - `partition`: what the pool knows of a partition: whether it has jobs, and which of them run here
 //! - `feeder`: takes jobs as capacity allows
 //! - `reporter`: extends leases and reports endings, both in batches
+//! - `span`: the span of a job
 //! - `listener`: follows a partition's events
 //! - `release`: ends the leases of nodes that are gone
 //! - [`survey`]: queues for metrics
@@ -21,6 +22,7 @@ pub mod pool;
 pub mod probe;
 mod release;
 mod reporter;
+mod span;
 pub mod survey;
 pub mod worker;
 

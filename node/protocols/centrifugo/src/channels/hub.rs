@@ -7,6 +7,7 @@ use std::time::Duration;
 use base::realtime::api::{ChannelName, FindHistory, JoinOrLeave};
 use cluster::request::Trace;
 use cluster::stream::{PAGE_ITEMS_MAX, StreamId};
+use cluster::trace::{Span, SpanKind};
 use entity::channel::{Audience, SHOWN_MAX};
 use entity::{Address, Caller, ChannelType, Data, Id, Offset};
 use futures::StreamExt;
@@ -244,12 +245,19 @@ impl Hub {
         let joined = join(&topic).ok_or(Refused::NotNow)?;
         // Another connection may have been quicker: then both are followed until one is left.
         self.topics(source).with(|topics| topics.insert(name.to_owned(), Arc::clone(&topic)));
-        client.supervisor().spawn(TASKS, self.clone().keep(topic, source.clone(), events));
+        client
+            .supervisor()
+            .spawn(TASKS, self.clone().keep(topic, (stream.clone(), source.clone()), events));
         Ok(joined)
     }
 
     /// Hands on what comes, as long as there are followers.
-    async fn keep(self, topic: Arc<Topic>, source: Source, mut events: mpsc::Receiver<Event>) {
+    async fn keep(
+        self,
+        topic: Arc<Topic>,
+        (stream, source): (StreamId, Source),
+        mut events: mpsc::Receiver<Event>,
+    ) {
         let _ending = Ending(self.topics(&source), &topic);
         loop {
             let event = tokio::select! {
@@ -266,7 +274,7 @@ impl Hub {
                     true
                 }
                 Some(Event::Item(offset, item)) => {
-                    self.hand_on(&topic, &source, (offset, item), &mut events).await
+                    self.hand_on(&topic, (&stream, &source), (offset, item), &mut events).await
                 }
                 Some(Event::Silence) => {
                     topic.silence();
@@ -292,7 +300,7 @@ impl Hub {
     async fn hand_on(
         &self,
         topic: &Topic,
-        source: &Source,
+        (stream, source): (&StreamId, &Source),
         first: Item,
         events: &mut mpsc::Receiver<Event>,
     ) -> bool {
@@ -314,7 +322,9 @@ impl Hub {
                 let owner = if let Source::Owned(_, owner) = source { Some(**owner) } else { None };
                 // Boxed, so that idle topics do not carry its state.
                 let handed = Box::pin(self.0.showing.publish(topic, channel, owner, &items));
-                return handed.await.is_some() && is_whole;
+                let is_handed = handed.await.is_some();
+                self.record_spans(stream, &items);
+                return is_handed && is_whole;
             }
             Source::Namespace(_) => Some(items.iter().map(stored).map(push).collect()),
             Source::Presence => items.iter().map(|it| join_or_leave(topic, it)).collect(),
@@ -322,6 +332,15 @@ impl Hub {
         let Some((pushes, (last, _))) = pushes.zip(items.last()) else { return false };
         topic.publish(&pushes, *last);
         is_whole
+    }
+
+    /// Records a span for each item of a sampled command: from its handling until the sockets have it in their queues.
+    fn record_spans(&self, stream: &StreamId, items: &[Item]) {
+        let (client, tracer) = (&self.0.client, self.0.client.tracer());
+        for (trace, at) in items.iter().filter_map(|(offset, _)| tracer.cause_of(stream, *offset)) {
+            let span = tracer.begin(trace, "send to sockets".to_owned(), SpanKind::Producer, at);
+            tracer.record([Span { end: client.now().max(at), ..span }]);
+        }
     }
 
     /// Where the history of a channel in a namespace begins. Its stream may still have older items.

@@ -112,7 +112,7 @@ impl Session {
             ChannelCommand::Publish(data) => self.publish(ticket, &name, &data),
             ChannelCommand::Presence | ChannelCommand::PresenceStats => {
                 let channel = self.permitted(&name, Action::Presence)?.ok_or(NOT_AVAILABLE)?;
-                let (id, arrival) = (ticket.id, Arrival::new(&self.realtime.gateway, None));
+                let (id, arrival) = (ticket.id, Arrival::untraced(&self.realtime.gateway));
                 self.work(ticket, None, move |realtime, _| async move {
                     let reply = if what == ChannelCommand::Presence {
                         Reply::Presence {
@@ -160,7 +160,7 @@ impl Session {
         let answering = self.answer(ticket, None, move |realtime, _| async move {
             realtime
                 .broker
-                .publish(&channel, publication, None, Arrival::new(&realtime.gateway, None))
+                .publish(&channel, publication, None, Arrival::untraced(&realtime.gateway))
                 .await?;
             Ok((Reply::Published { id: ticket.id }, None))
         });
@@ -224,7 +224,7 @@ impl Session {
                 Ok(caller) => caller,
                 Err(why) => return Answered { bytes, reply: Err(why.into()), joined: None },
             };
-            let (arrival, visitor) = (Arrival::new(&realtime.gateway, None), &visitor);
+            let (arrival, visitor) = (Arrival::untraced(&realtime.gateway), &visitor);
             let entry = Entry {
                 arrival,
                 visitor,

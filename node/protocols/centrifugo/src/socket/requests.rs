@@ -118,7 +118,9 @@ impl Session {
             });
             let status = answer.as_ref().map_or_else(|it| it.class.status, |_| 200);
             realtime.gateway.metrics.answered(endpoint.route.name, status, arrival.at.elapsed());
-            arrival.log(format_args!("rpc {}", endpoint.route.name), status);
+            let (route, problem) = (endpoint.route.name, answer.as_ref().err());
+            let outcome = gateway::middleware::Outcome { method: "rpc", route, status, problem };
+            arrival.end(&realtime.gateway, format_args!("rpc {route}"), outcome);
             Answered { bytes, reply: Ok(replied(id, answer)), joined: None }
         };
         self.running.push(running.boxed());

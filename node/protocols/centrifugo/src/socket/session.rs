@@ -212,7 +212,7 @@ impl Session {
     /// How long it stays on a node that stops, so that the other nodes do not get all clients at once.
     fn turn_to_end(&self) -> Duration {
         let sockets = self.realtime.gateway.client.node().counters().traffic().sockets;
-        let turn = self.trace.0 % u128::from(sockets.clamp(1, TURNS_MAX));
+        let turn = self.trace.id % u128::from(sockets.clamp(1, TURNS_MAX));
         TURN * u32::try_from(turn).expect("a remainder")
     }
 

@@ -1,0 +1,183 @@
+//! Spans of sampled requests, messages and wake-ups: from their arrival to their commit.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use entity::registry::Outcome;
+use entity::transaction::Effects;
+use entity::{Address, Data, Offset, Release, Time};
+
+use super::queue::Work;
+use super::shard::Executor;
+use crate::request::{Answer, Verb};
+use crate::stream::{Publication, StreamId};
+use crate::trace::{Cause, Span, SpanKind, Trace, causes, span_id};
+
+/// Most spans and traced wake-ups that a shard holds. Further work is not traced.
+const HELD_MAX: usize = 4_096;
+
+/// Longest delay of a wake-up that continues the trace of the command that set it.
+const WAKE_UP_DELAY_MAX: Duration = Duration::from_mins(1);
+
+/// The spans of a shard. In memory only: a new leader continues just the traces in envelopes.
+#[derive(Debug, Default)]
+pub(super) struct Spans {
+    count: u64,
+    /// Of the work whose handler runs.
+    current: Option<Span>,
+    /// Of handled work, with the time of its handling.
+    open: BTreeMap<(Awaited, u64), (Span, Time)>,
+    ended: Vec<Span>,
+    wake_ups: BTreeMap<Bytes, Trace>,
+}
+
+/// What ends a span.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+enum Awaited {
+    /// The commit of the record with this sequence number.
+    Record(u64),
+    /// The answer with this ticket.
+    Answer(u64),
+}
+
+impl Spans {
+    /// The context for what the running handler causes, if that is sampled.
+    pub(super) fn context(&self) -> Option<Trace> {
+        self.current.as_ref().map(|it| it.context).filter(|it| it.is_sampled())
+    }
+
+    /// The running message cannot be delivered.
+    pub(super) fn give_up(&mut self, code: &str, is_returned: bool) {
+        match &mut self.current {
+            Some(span) if is_returned => span.text("roost.refusal", code),
+            Some(span) => span.error = Some(format!("dead letter: {code}")),
+            None => {}
+        }
+    }
+
+    /// The running handler has set a wake-up.
+    pub(super) fn set_wake_up(&mut self, key: &Bytes, delay: Duration) {
+        if delay <= WAKE_UP_DELAY_MAX && self.wake_ups.len() < HELD_MAX {
+            self.wake_ups.extend(self.context().map(|it| (key.clone(), it)));
+        }
+    }
+}
+
+impl Executor {
+    /// Takes out the spans that have ended.
+    pub fn take_spans(&mut self) -> Vec<Span> {
+        std::mem::take(&mut self.spans.ended)
+    }
+
+    /// Begins a span for an attempt at some work, if that is sampled.
+    pub(super) fn begin_span(&mut self, work: &Work) {
+        let Some((trace, start)) = self.origin(work) else { return };
+        if self.spans.open.len() + self.spans.ended.len() >= HELD_MAX {
+            return;
+        }
+        let (name, kind) = match work {
+            Work::Request { request, .. } => {
+                let is_query = request.verb == Verb::Query;
+                let registry = &self.setup.registry;
+                (registry.operation(request.to.kind, request.tag, is_query), SpanKind::Server)
+            }
+            Work::Link(from) => {
+                let (envelope, n) = self.inbox.head(*from).expect("a link in line has a head");
+                let (parcel, _) = envelope.message(n).expect("envelopes are never empty");
+                let name = self.setup.registry.operation(parcel.kind, parcel.command, false);
+                (name, SpanKind::Consumer)
+            }
+            Work::WakeUp(key) => {
+                let due = &self.due[key];
+                (self.setup.registry.operation(due.to.kind, due.command, false), SpanKind::Consumer)
+            }
+        };
+        let mut span = Span::begin(trace, self.next_span_id(), name, kind, start.min(self.now));
+        span.number("roost.shard", self.setup.shard.0);
+        span.waited_until(self.now);
+        self.spans.current = Some(span);
+    }
+
+    /// The sampled trace of some work, and since when it waits.
+    fn origin(&self, work: &Work) -> Option<(Trace, Time)> {
+        match work {
+            Work::Request { request, at, .. } => {
+                request.trace.is_sampled().then_some((request.trace, *at))
+            }
+            Work::Link(from) => {
+                let (envelope, n) = self.inbox.head(*from)?;
+                Some((envelope.trace(n)?, envelope.time))
+            }
+            Work::WakeUp(key) => {
+                Some((*self.spans.wake_ups.get(key)?, crate::storage::wake_up_at(key)?))
+            }
+        }
+    }
+
+    fn next_span_id(&mut self) -> u64 {
+        self.spans.count += 1;
+        span_id(self.setup.chance, self.spans.count)
+    }
+
+    /// An attempt is over. If the work is not handled yet, its next attempt begins another span.
+    pub(super) fn end_attempt(&mut self, work: &Work, is_handled: bool) {
+        if let (Work::WakeUp(key), true) = (work, is_handled) {
+            self.spans.wake_ups.remove(key);
+        }
+        let Some(span) = self.spans.current.take().filter(|_| is_handled) else { return };
+        let key = match work {
+            Work::Request { ticket, .. } => (Awaited::Answer(*ticket), 0),
+            Work::Link(_) | Work::WakeUp(_) => {
+                (Awaited::Record(self.flight.proposed + 1), self.spans.count)
+            }
+        };
+        self.spans.open.insert(key, (span, self.now));
+    }
+
+    /// Tells the nodes that follow the shard of a sampled command, ahead of its items.
+    pub(super) fn publish_cause(&mut self, entity: &Address, effects: &Effects, time: Time) {
+        let Some(trace) = self.spans.context().filter(|_| self.reports_changes) else { return };
+        let appended = effects.appended.iter().map(|(stream, offset, _)| {
+            (StreamId { entity: entity.clone(), stream: *stream }, *offset)
+        });
+        let appended = appended.filter(|(it, _)| self.followed.contains(it)).collect();
+        let item = Cause { trace, time, appended }.encoded(Release::NEWEST);
+        let of = causes(self.setup.shard);
+        self.batch.publications.push(Publication { of, offset: Offset(0), item });
+    }
+
+    /// Ends the span of a request.
+    pub(super) fn end_request_span(&mut self, ticket: u64, answer: &Answer) {
+        let Some((mut span, handled)) = self.spans.open.remove(&(Awaited::Answer(ticket), 0))
+        else {
+            return;
+        };
+        match answer {
+            Answer::Outcome(Outcome::Reply(_)) => {}
+            Answer::Outcome(Outcome::Refusal(_)) => span.text("roost.outcome", "refused"),
+            Answer::Failure(failure) => span.error = Some(failure.class().code.to_owned()),
+        }
+        self.end_span(span, handled);
+    }
+
+    /// Ends the spans of messages and wake-ups in the records up to `sequence`.
+    pub(super) fn end_record_spans(&mut self, sequence: u64, error: Option<&str>) {
+        while let Some(first) = self.spans.open.first_entry()
+            && first.key().0 <= Awaited::Record(sequence)
+        {
+            let (mut span, handled) = first.remove();
+            span.error = span.error.or(error.map(str::to_owned));
+            self.end_span(span, handled);
+        }
+    }
+
+    /// Ends a span, with a child for the time in which it has waited for a quorum.
+    fn end_span(&mut self, mut span: Span, handled: Time) {
+        span.end = self.now.max(handled);
+        let (id, name) = (self.next_span_id(), "commit".to_owned());
+        let commit = Span::begin(span.context, id, name, SpanKind::Internal, handled);
+        self.spans.ended.push(Span { end: span.end, ..commit });
+        self.spans.ended.push(span);
+    }
+}

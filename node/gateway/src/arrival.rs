@@ -1,0 +1,136 @@
+//! Arrival of a request: its trace and deadline, and at its end its log line and its span.
+
+use std::fmt;
+use std::time::Duration;
+
+use axum::http::HeaderMap;
+use axum::response::Response;
+use cluster::trace::{DEPTH_MAX, Span, SpanKind, Trace};
+use entity::{Problem, Release};
+use runtime::tracer::Origin;
+use tokio::time::Instant;
+
+use crate::{Gateway, trace};
+
+/// Threshold for logging a request as slow.
+const SLOW: Duration = Duration::from_secs(1);
+
+/// The target by which log filters name requests.
+const TARGET: &str = "gateway::middleware";
+
+/// A request that has arrived.
+#[derive(Clone, Copy, Debug)]
+pub struct Arrival {
+    /// The context within its span. The id is in the response, and in the logs of all nodes.
+    pub trace: Trace,
+    /// When it came.
+    pub at: Instant,
+    /// When it has to be answered.
+    pub deadline: Instant,
+    /// The span of the client.
+    parent: u64,
+}
+
+/// How long a client has waited because it wanted to, as an extension of the response: that is not the node's delay.
+#[derive(Clone, Copy, Debug)]
+pub struct Waited(pub Duration);
+
+/// Extension of a response whose request gets no span: probes, and telemetry itself.
+#[derive(Clone, Copy, Debug)]
+pub struct Untraced;
+
+/// What became of a request.
+#[derive(Clone, Copy, Debug)]
+pub struct Outcome<'a> {
+    /// Its HTTP method, or `rpc`.
+    pub method: &'a str,
+    /// The pattern or the name of its route. Paths are not recorded: they may hold tokens.
+    pub route: &'a str,
+    /// Its HTTP status.
+    pub status: u16,
+    /// Why it failed.
+    pub problem: Option<&'a Problem>,
+}
+
+impl Arrival {
+    /// A request that arrives now, and has no span.
+    pub fn untraced(gateway: &Gateway) -> Self {
+        Self::of(gateway, Trace::unsampled(gateway.driver.ports.id().0), 0)
+    }
+
+    /// A request that arrives now, and will be [ended](Self::end). Its headers, if it has any, may name a trace.
+    pub fn new(gateway: &Gateway, headers: Option<&HeaderMap>) -> Self {
+        let (client, tracer) = (&gateway.client, gateway.client.tracer());
+        let (parent, origin) = match headers.and_then(trace::of) {
+            Some(parent) => (parent, parent.is_sampled().then_some(Origin::Continued)),
+            None => (Trace::unsampled(gateway.driver.ports.id().0), Some(Origin::New)),
+        };
+        // Nodes of release 2 cannot read sampled requests.
+        let is_sampled = origin.is_some_and(|it| tracer.samples(it, client.now()))
+            && client.router().roster().release() >= Release(3);
+        let depth = if is_sampled { DEPTH_MAX } else { 0 };
+        Self::of(gateway, Trace { id: parent.id, span: tracer.span_id(), depth }, parent.span)
+    }
+
+    pub(crate) fn of(gateway: &Gateway, trace: Trace, parent: u64) -> Self {
+        let at = Instant::now();
+        Self { trace, at, deadline: at + gateway.request_timeout, parent }
+    }
+
+    /// When it would have come if its client had not wanted to wait.
+    pub(crate) fn waited(self, response: &Response) -> Self {
+        let waited = response.extensions().get().map_or(Duration::ZERO, |Waited(it)| *it);
+        Self { at: self.at + waited, ..self }
+    }
+
+    /// Ends an HTTP request.
+    pub(crate) fn end_with(
+        self,
+        gateway: &Gateway,
+        (method, route): (&str, &str),
+        what: fmt::Arguments<'_>,
+        response: &Response,
+    ) {
+        let (status, problem) = (response.status().as_u16(), response.extensions().get());
+        let (arrival, outcome) =
+            (self.waited(response), Outcome { method, route, status, problem });
+        match response.extensions().get() {
+            Some(Untraced) => arrival.log(what, outcome),
+            None => arrival.end(gateway, what, outcome),
+        }
+    }
+
+    /// Logs what became of it, and records its span if it is sampled, has failed or was slow.
+    pub fn end(&self, gateway: &Gateway, what: fmt::Arguments<'_>, outcome: Outcome<'_>) {
+        self.log(what, outcome);
+        let Outcome { method, route, status, problem } = outcome;
+        let (client, took, is_error) = (&gateway.client, self.at.elapsed(), status >= 500);
+        if !self.trace.is_sampled() && !client.tracer().keeps(is_error, took, || client.now()) {
+            return;
+        }
+        let (end, name) = (client.now(), format!("{method} {route}").trim_end().to_owned());
+        let mut span = Span::begin(self.trace, 0, name, SpanKind::Server, end - took);
+        (span.context, span.parent, span.end) = (self.trace, self.parent, end);
+        span.text("http.request.method", method);
+        span.text("http.route", route);
+        span.number("http.response.status_code", status);
+        // The details of refusals may quote the input.
+        if let Some(problem) = problem {
+            span.text("error.type", problem.class.code);
+        }
+        span.error =
+            is_error.then(|| problem.map_or_else(|| status.to_string(), |it| it.detail.clone()));
+        client.tracer().record([span]);
+    }
+
+    fn log(&self, what: fmt::Arguments<'_>, Outcome { route, status, .. }: Outcome<'_>) {
+        let (trace, took) = (self.trace, self.at.elapsed());
+        if status == 500 {
+            tracing::warn!(target: TARGET, %trace, status, ?took, route, "{what}");
+        } else if took >= SLOW {
+            tracing::info!(target: TARGET, %trace, status, ?took, route, "{what}");
+        } else {
+            tracing::debug!(target: TARGET, %trace, status, ?took, route, "{what}");
+        }
+    }
+}
