@@ -10,6 +10,7 @@ use client::operate::files::Files;
 use client::operate::finalize::Finalize;
 use client::operate::functions::Functions;
 use client::operate::jobs::Jobs;
+use client::operate::logs::Logs;
 use client::operate::moves::Moves;
 use client::operate::search::Search;
 use client::operate::shards::Shards;
@@ -61,6 +62,8 @@ enum Command {
     Import(Import),
     /// Shows the job queues of a cluster; retries, discards, pauses.
     Jobs(Jobs),
+    /// Searches and follows the logs of all nodes.
+    Logs(Logs),
     /// Starts a node, alone or as a member of a cluster.
     Node(Node),
     /// Shows how far the search index of each node is; rebuilds it.
@@ -99,6 +102,7 @@ impl Cli {
             Command::Finalize(finalize) => finalize.run().await?,
             Command::Functions(functions) => functions.run().await?,
             Command::Import(import) => import.run().await?,
+            Command::Logs(logs) => logs.run().await?,
             Command::Jobs(jobs) => jobs.run().await?,
             Command::Moves(moves) => moves.run().await?,
             Command::Node(node) => node.run().await?,

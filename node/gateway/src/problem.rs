@@ -24,7 +24,7 @@ pub const BODY_INCOMPLETE: ProblemClass = class(400, "body_incomplete");
 /// The request has a body and should have none.
 pub(crate) const BODY_UNEXPECTED: ProblemClass = class(400, "body_unexpected");
 /// A parameter stands twice in the query string.
-pub(crate) const DUPLICATE_PARAMETER: ProblemClass = class(400, "duplicate_parameter");
+pub const DUPLICATE_PARAMETER: ProblemClass = class(400, "duplicate_parameter");
 /// The `Idempotency-Key` is too long, or has other than visible ASCII characters.
 pub const IDEMPOTENCY_KEY_INVALID: ProblemClass = class(400, "idempotency_key_invalid");
 /// Objects and arrays of the body are nested too deeply.
@@ -34,7 +34,7 @@ pub const MALFORMED_JSON: ProblemClass = class(400, "malformed_json");
 /// The body is no message of Protobuf, or none that is expected.
 pub const MALFORMED_PROTOBUF: ProblemClass = class(400, "malformed_protobuf");
 /// The query string is not percent-encoded UTF-8.
-pub(crate) const MALFORMED_QUERY: ProblemClass = class(400, "malformed_query");
+pub const MALFORMED_QUERY: ProblemClass = class(400, "malformed_query");
 /// The session of the token has lasted as long as it may.
 pub const TOKEN_EXPIRED: ProblemClass = class(401, "token_expired");
 /// The token is malformed, no longer valid, or of another cluster. The response does not say which.
@@ -58,7 +58,7 @@ pub const UNSUPPORTED_MEDIA_TYPE: ProblemClass = class(415, "unsupported_media_t
 /// A field has a value that it cannot have.
 pub const INVALID_INPUT: ProblemClass = entity::route::INVALID_INPUT;
 /// The route has no such field.
-pub(crate) const UNKNOWN_FIELD: ProblemClass = class(422, "unknown_field");
+pub const UNKNOWN_FIELD: ProblemClass = class(422, "unknown_field");
 /// The range is outside of the content.
 pub const RANGE_NOT_SATISFIABLE: ProblemClass = class(416, "range_not_satisfiable");
 /// The route is not there over a socket.

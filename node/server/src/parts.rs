@@ -11,6 +11,7 @@ pub const PARTS: &[PartType] = &[
     PartType::of::<video::Video>(),
     PartType::of::<pictures::Pictures>(),
     PartType::of::<proxy::Proxy>(),
+    PartType::of::<telemetry::TelemetryPart>(),
     PartType::of::<acme::Acme>(),
     PartType::of::<functions::FunctionsPart>(),
     PartType::of::<crawler_part::Crawler>(),

@@ -11,6 +11,8 @@ use tasks::{Drift, NodeContext, Shared};
 use testkit::{POLL_INTERVAL, POLLS_MAX};
 use tokio::time::sleep;
 
+use crate::socket::Socket;
+
 /// The keys of the browser in the example of RFC 8291, 5.
 const P256DH: &str =
     "BCVxsr7N_eNgVRqvHtD0zTZsEc6-VV-JvLexhqUzORcxaOzi6-AYWXvTBHm4bjyPjs7Vd8pZGH6SRpkNtoIAiw4";
@@ -118,6 +120,43 @@ async fn a_push_that_waits_for_its_next_attempt_ends_with_its_post() {
     until(&rig, &alice, deliveries, |it| {
         let reason = it["deliveries"][0]["state"]["failed"].as_str();
         reason.is_some_and(|it| it.contains("it was read or withdrawn"))
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn one_trace_shows_a_post_from_its_request_to_the_socket_and_the_push() {
+    let context = NodeContext::new(1, Drift::default());
+    let (rig, sink, _) = pushing(&context).await;
+    let (alice, benno) = (rig.register("alice").await, rig.register("benno").await);
+    register(&rig, &alice, browser(&(sink.url() + "/there"))).await;
+    rig.send(ask(&format!("PUT /v1/me/following/{}", benno.id)).token(&alice.token)).await;
+    until(&rig, &benno, "/v1/me/notifications", |it| it["unread"] == 1).await;
+    let mut socket = Socket::connected(&rig, &alice.token).await;
+    socket.say(&json!({ "id": 2, "subscribe": { "channel": format!("feed:{}", alice.id) } })).await;
+    socket.hear().await;
+
+    let id = "4bf92f3577b34da6a3ce929d0e0e4736";
+    let publish =
+        ask("POST /v1/me/feed").token(&benno.token).json(r#"{"body": "Confidential, @alice"}"#);
+    rig.send(publish.header(format!("traceparent: 00-{id}-00f067aa0ba902b7-01"))).await;
+    let operator = User { id: String::new(), token: rig.operator.clone() };
+    until(&rig, &operator, &format!("/v1/operator/traces/{id}"), |trace| {
+        let text = trace.to_string();
+        assert!(
+            !["Confidential", "alice", &alice.id, &benno.id].iter().any(|it| text.contains(it)),
+            "{text}"
+        );
+        let spans = || trace["spans"].as_array().into_iter().flatten();
+        let is_linked = |it: &Value| {
+            it["is_root"] == true || spans().any(|other| other["span"] == it["parent"])
+        };
+        let has = |name: &str| {
+            spans().any(|it| it["text"].as_str().is_some_and(|it| it.starts_with(name)))
+        };
+        let steps =
+            ["POST /v1/me/feed", "commit", "feeds.", "send to sockets", "job notifications."];
+        steps.into_iter().all(has) && spans().all(|it| is_linked(it) && it["node"] == "n1")
     })
     .await;
 }

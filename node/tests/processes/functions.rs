@@ -12,7 +12,7 @@ use tokio::time::sleep;
 use crate::cluster::Cluster;
 
 /// Within this time a change holds on all nodes.
-const SPREAD: Duration = Duration::from_secs(2);
+pub(crate) const SPREAD: Duration = Duration::from_secs(2);
 
 const SOURCE: &str = r"
 export default {

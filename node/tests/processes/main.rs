@@ -53,6 +53,7 @@ mod splits;
 mod status;
 mod store_commands;
 mod stores;
+mod telemetry;
 mod tour;
 mod two_nodes;
 mod uploads;

@@ -11,6 +11,7 @@
 //! - [`stores`]: `roost stores`: key-value stores and their access keys
 //! - [`functions`]: `roost functions`: functions with their versions, secrets and calls
 //! - [`crawl`]: `roost crawl`: crawls of the web
+//! - [`logs`]: `roost logs`: the logs of all nodes
 //! - [`files`]: `roost files`: the files of an account
 //! - [`finalize`]: `roost finalize`: the end of an upgrade
 //! - [`token`]: `roost token`: the operator token
@@ -28,6 +29,7 @@ pub mod files;
 pub mod finalize;
 pub mod functions;
 pub mod jobs;
+pub mod logs;
 pub mod moves;
 mod progress;
 pub mod proof;

@@ -29,6 +29,7 @@ use super::served::files::Files;
 use super::served::jobs::Jobs;
 use super::served::keys::Keys;
 use super::served::limits::Limits;
+use super::served::observe::Observe;
 use super::served::restart::Restart;
 use super::served::rolling::Rolling;
 use super::served::search::Search;
@@ -129,6 +130,9 @@ enum What {
     /// Failover time: kills nodes of a cluster that it starts, while clients write.
     #[command(after_help = OF_FAILOVER)]
     Failover(Failover),
+    /// Traces and logs: intake of OTLP, searches, and what sampling costs.
+    #[command(after_help = "Examples:\n  roost bench observe --spawn 3 --records 10000000")]
+    Observe(Observe),
     /// Feed latency: posts are delivered to the WebSocket connections of all followers. Creates accounts in a
     /// running cluster, or starts a temporary one with `--spawn`.
     #[command(after_help = OF_FEED)]
@@ -393,6 +397,7 @@ impl What {
             Self::Drain(drain) => drain.run(progress).boxed_local(),
             Self::Durable(durable) => durable.run(progress).boxed_local(),
             Self::Failover(failover) => failover.run(progress).boxed_local(),
+            Self::Observe(observe) => observe.run(progress).boxed_local(),
             Self::Feed(feed) => feed.run(progress).boxed_local(),
             Self::Drive(drive) => drive.run(progress).boxed_local(),
             Self::Files(files) => files.run(progress).boxed_local(),

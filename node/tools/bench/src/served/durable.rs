@@ -113,6 +113,21 @@ struct Seen {
 }
 
 impl Durable {
+    /// One round over HTTP to any node, with the defaults of the other options.
+    pub(super) fn by_default(target: Target) -> Self {
+        let (wire, routing) = (vec![Wire::Http], vec![Routing::Random]);
+        Self {
+            target,
+            wire,
+            routing,
+            rounds: 1,
+            in_flight: 64,
+            rate: None,
+            value_bytes: 64,
+            seconds: 10,
+        }
+    }
+
     /// Measures each wire, with each routing.
     pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
         let mut figures = Vec::new();

@@ -13,6 +13,7 @@
 //! - [`jobs`]: how many small jobs it runs, and how soon one begins
 //! - [`keys`]: how quick its key-value stores are, beside Redis
 //! - [`limits`]: how many requests pass a rate limit that all nodes share
+//! - [`observe`]: what sampling costs, and how quickly traces and logs are stored and found
 //! - [`restart`]: how long a node with much data takes to be back, and what clients notice
 //! - [`rolling`]: whether sockets miss anything while nodes restart, and how soon they resume
 //! - [`search`]: how well and how quickly it finds, and what indexing costs
@@ -49,6 +50,7 @@ pub mod files;
 pub mod jobs;
 pub mod keys;
 pub mod limits;
+pub mod observe;
 pub mod restart;
 pub mod rolling;
 pub mod search;

@@ -1,0 +1,242 @@
+//! Intake of OTLP: over HTTP with Protobuf or JSON, and over gRPC. A batch is in the node's files when it is answered.
+
+use std::convert::Infallible;
+use std::io::Read;
+use std::sync::Arc;
+
+use axum::Extension;
+use axum::body::Body;
+use axum::http::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue};
+use axum::response::{IntoResponse, Response};
+use axum::routing::MethodFilter;
+use bytes::Bytes;
+use entity::route::Access;
+use entity::{Method, Problem};
+use flate2::read::MultiGzDecoder;
+use gateway::adapter::{Adapter, AdapterRequest};
+use gateway::door::Credentials;
+use gateway::middleware::Untraced;
+use gateway::outline::Outline;
+use gateway::part::Mount;
+use gateway::problem::{
+    BODY_INCOMPLETE, BODY_TOO_LARGE, MALFORMED_JSON, MALFORMED_PROTOBUF, OVERLOADED,
+    UNSUPPORTED_MEDIA_TYPE, respond,
+};
+use http_body_util::{BodyExt, Full};
+use otlp::{Accepted, Batch, DecodeError, Encoding, Signal};
+use tokio::sync::Semaphore;
+use tokio::time::timeout_at;
+
+use crate::recorder::Recorder;
+
+/// Longest batch in bytes, before and after decompression. A collector takes 20 MiB over HTTP and 4 over gRPC.
+const BATCH_BYTES_MAX: usize = 16 << 20;
+
+/// Most batches that are read or wait to be decoded. More are refused, and their clients retry.
+const BATCHES_MAX: usize = 32;
+
+/// Most batches that are decoded at once: each keeps a core busy.
+const DECODING_MAX: usize = 2;
+
+const PROTOBUF: &str = "application/x-protobuf";
+const JSON: &str = "application/json";
+const GRPC: &str = "application/grpc";
+
+const GRPC_PATHS: [(&str, Signal); 2] = [
+    ("/opentelemetry.proto.collector.trace.v1.TraceService/Export", Signal::Traces),
+    ("/opentelemetry.proto.collector.logs.v1.LogsService/Export", Signal::Logs),
+];
+
+struct Intake {
+    recorder: Arc<Recorder>,
+    /// Of the header with the ingest token. Digests are compared in constant time.
+    digest: Option<blake3::Hash>,
+    batches: Semaphore,
+    decoding: Arc<Semaphore>,
+}
+
+/// A batch as it has come.
+struct Payload {
+    signal: Signal,
+    encoding: Encoding,
+    is_gzip: bool,
+    bytes: Bytes,
+}
+
+pub(crate) fn add(node: &mut Mount<'_>, recorder: Arc<Recorder>, token: &str) {
+    let digest = (!token.is_empty()).then(|| blake3::hash(format!("Bearer {token}").as_bytes()));
+    let (batches, decoding) = (Semaphore::new(BATCHES_MAX), Arc::new(Semaphore::new(DECODING_MAX)));
+    let intake = Arc::new(Intake { recorder, digest, batches, decoding });
+    let problems = [
+        BODY_INCOMPLETE,
+        BODY_TOO_LARGE,
+        MALFORMED_JSON,
+        MALFORMED_PROTOBUF,
+        UNSUPPORTED_MEDIA_TYPE,
+    ];
+    for (name, path, what) in
+        [("ExportTraces", "/v1/traces", "spans"), ("ExportLogs", "/v1/logs", "log lines")]
+    {
+        node.adapter(Adapter { name, method: MethodFilter::POST, path }, &intake, http);
+        let text = format!(
+            "Takes {what} by OTLP.\n\nThe token may also be `ingest_token` of `[telemetry]`."
+        );
+        Outline::new(name, "operator", &text)
+            .secured("operator")
+            .body(&[PROTOBUF, JSON])
+            .reply(200, "Stored, but for those that it counts as rejected.", &[PROTOBUF, JSON])
+            .problems(Method::Post, &problems)
+            .add(&mut node.description, "post", path);
+    }
+    node.claim("ExportByGrpc", |head| grpc_signal(head).is_some(), &intake, grpc);
+}
+
+async fn http(
+    intake: Arc<Intake>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    let headers = &request.head.headers;
+    let is_logs = request.head.uri.path().starts_with("/v1/logs");
+    let signal = if is_logs { Signal::Logs } else { Signal::Traces };
+    let media_type = text(headers, CONTENT_TYPE.as_str()).split(';').next().unwrap_or_default();
+    let is_json = media_type.trim().eq_ignore_ascii_case(JSON);
+    let (encoding, content_type) =
+        if is_json { (Encoding::Json, JSON) } else { (Encoding::Protobuf, PROTOBUF) };
+    let unpack = |bytes| {
+        if !media_type.trim().eq_ignore_ascii_case(content_type) {
+            return Err(UNSUPPORTED_MEDIA_TYPE.because(format!("Send {PROTOBUF} or {JSON}.")));
+        }
+        Ok(Payload {
+            signal,
+            encoding,
+            is_gzip: is_gzip(headers, CONTENT_ENCODING.as_str())?,
+            bytes,
+        })
+    };
+    let response = match intake.take(&request, body, unpack).await {
+        Ok(response) => ([(CONTENT_TYPE, content_type)], response).into_response(),
+        Err(problem) => respond(&problem, request.arrival.trace),
+    };
+    Ok((Extension(Untraced), response).into_response())
+}
+
+fn grpc_signal(head: &Parts) -> Option<Signal> {
+    let (_, signal) = GRPC_PATHS.iter().find(|it| it.0 == head.uri.path())?;
+    text(&head.headers, CONTENT_TYPE.as_str()).starts_with(GRPC).then_some(*signal)
+}
+
+async fn grpc(
+    intake: Arc<Intake>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    let signal = grpc_signal(&request.head).expect("it is claimed by that");
+    // One message: whether it is compressed, its length, and its bytes.
+    let unpack = |body: Bytes| {
+        let is_one = |&(&[_, length @ ..], rest): &(&[u8; 5], &[u8])| {
+            u32::from_be_bytes(length) as usize == rest.len()
+        };
+        let message = body.split_first_chunk().filter(is_one);
+        let (head, _) =
+            message.ok_or_else(|| MALFORMED_PROTOBUF.because("Send one gRPC message."))?;
+        let is_gzip = head[0] == 1 && is_gzip(&request.head.headers, "grpc-encoding")?;
+        Ok(Payload { signal, encoding: Encoding::Protobuf, is_gzip, bytes: body.slice(5..) })
+    };
+    let mut status = HeaderMap::new();
+    let head =
+        (Extension(Untraced), [(CONTENT_TYPE.as_str(), GRPC), ("grpc-accept-encoding", "gzip")]);
+    match intake.take(&request, body, unpack).await {
+        Ok(response) => {
+            let length = u32::try_from(response.len()).expect("a sentence").to_be_bytes();
+            let message = Full::new(Bytes::from([&[0], &length[..], &response].concat()));
+            status.insert("grpc-status", 0.into());
+            let trailers = std::future::ready(Some(Ok::<_, Infallible>(status)));
+            Ok((head.0, head.1, Body::new(message.with_trailers(trailers))).into_response())
+        }
+        Err(Problem { class, detail }) => {
+            // UNAUTHENTICATED, PERMISSION_DENIED, RESOURCE_EXHAUSTED, UNAVAILABLE, INVALID_ARGUMENT.
+            let code = match class.status {
+                401 => 16,
+                403 => 7,
+                413 => 8,
+                408 | 429 | 500.. => 14,
+                _ => 3,
+            };
+            let detail = detail.replace(|it: char| it == '%' || !(' '..='~').contains(&it), " ");
+            status.insert("grpc-status", code.into());
+            status.insert("grpc-message", HeaderValue::try_from(detail).expect("visible ASCII"));
+            Ok((head.0, head.1, status, ()).into_response())
+        }
+    }
+}
+
+fn text<'a>(headers: &'a HeaderMap, name: &str) -> &'a str {
+    headers.get(name).and_then(|it| it.to_str().ok()).unwrap_or_default()
+}
+
+fn is_gzip(headers: &HeaderMap, name: &str) -> Result<bool, Problem> {
+    match &*text(headers, name).to_ascii_lowercase() {
+        "" | "identity" => Ok(false),
+        "gzip" => Ok(true),
+        _ => Err(UNSUPPORTED_MEDIA_TYPE.because("Compress with gzip, or not at all.")),
+    }
+}
+
+impl Intake {
+    /// Admits a request and stores its batch. Yields the body of the response.
+    async fn take(
+        &self,
+        request: &AdapterRequest,
+        body: Body,
+        unpack: impl FnOnce(Bytes) -> Result<Payload, Problem>,
+    ) -> Result<Vec<u8>, Problem> {
+        let headers = &request.head.headers;
+        if self.digest != Some(blake3::hash(text(headers, AUTHORIZATION.as_str()).as_bytes())) {
+            request.enter(Access::Operator, Credentials::Headers(headers)).await?;
+        }
+        let busy = || OVERLOADED.because("Too many batches are waiting. Try again later.");
+        let _place = self.batches.try_acquire().map_err(|_none| busy())?;
+        let payload = unpack(request.read_at_most(body, BATCH_BYTES_MAX).await?)?;
+        let turn = timeout_at(request.arrival.deadline, Arc::clone(&self.decoding).acquire_owned());
+        let turn = turn.await.map_err(|_late| busy())?;
+        let store = move |recorder: &Recorder| {
+            // Held here, since the work goes on when its client has gone.
+            let _turn = turn;
+            let Payload { signal, encoding, .. } = payload;
+            let accepted = recorder.write(signal, payload.decode()?).map_err(|error| {
+                OVERLOADED.because(format!("The batch was not stored: {error}. Try again later."))
+            })?;
+            Ok(signal.response(encoding, accepted.rejected, Accepted::WHY_REJECTED))
+        };
+        self.recorder.blocking(store).await
+    }
+}
+
+impl Payload {
+    fn decode(self) -> Result<Batch, Problem> {
+        let mut inflated = Vec::new();
+        if self.is_gzip {
+            let mut gzip = MultiGzDecoder::new(&*self.bytes).take(BATCH_BYTES_MAX as u64 + 1);
+            let read = gzip.read_to_end(&mut inflated);
+            read.map_err(|error| {
+                BODY_INCOMPLETE.because(format!("The body is no gzip: {error}."))
+            })?;
+        }
+        if inflated.len() > BATCH_BYTES_MAX {
+            let detail = format!("The body inflates to more than {BATCH_BYTES_MAX} bytes.");
+            return Err(BODY_TOO_LARGE.because(detail));
+        }
+        let bytes = if self.is_gzip { &inflated[..] } else { &self.bytes[..] };
+        Batch::decode(self.signal, self.encoding, bytes).map_err(|error| {
+            let class = match error {
+                DecodeError::TooLarge => BODY_TOO_LARGE,
+                DecodeError::Protobuf(_) => MALFORMED_PROTOBUF,
+                DecodeError::Json(_) => MALFORMED_JSON,
+            };
+            class.because(format!("The body is no batch of OTLP: {:.200}.", error.to_string()))
+        })
+    }
+}

@@ -1,0 +1,224 @@
+//! Jaeger's query API, as its UI and Grafana's data source use it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use axum::routing::MethodFilter;
+use entity::{Method, Problem, Time};
+use gateway::adapter::{Adapter, AdapterRequest};
+use gateway::outline::Outline;
+use gateway::part::Mount;
+use gateway::problem::{DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND};
+use otlp::{Attributes, Level, Record, Signal};
+use serde_json::{Value, json};
+
+use crate::query::{Filter, Wanted};
+use crate::routes::{Parameters, json, trace_id};
+use crate::search::{Gaps, Telemetry};
+use crate::service_map;
+
+const PATH: &str = "/v1/operator/jaeger/api/{*path}";
+
+/// Traces that a search yields, unless `limit` says otherwise, and at most.
+const TRACES: usize = 20;
+const TRACES_MAX: usize = 1_500;
+
+/// Matching spans that are read for each wanted trace.
+const SPANS_PER_TRACE: usize = 20;
+
+pub(crate) fn add(node: &mut Mount<'_>, telemetry: &Telemetry) {
+    let at = Adapter { name: "QueryAsJaeger", method: MethodFilter::GET, path: PATH };
+    node.adapter(at, &Arc::new(telemetry.clone()), serve);
+    let paths = "`services`, `services/S/operations`, `operations`, `traces`, `traces/ID`, `dependencies`, \
+                 `v3/services` or `v3/operations`.";
+    Outline::new(at.name, "operator", "Answers as Jaeger's query API does.")
+        .secured("operator")
+        .required("path", "path", paths)
+        .problems(Method::Get, &[DUPLICATE_PARAMETER, INVALID_INPUT, MALFORMED_QUERY, NOT_FOUND])
+        .reply(200, "The answer, as Jaeger gives it.", &["application/json"])
+        .add(&mut node.description, "get", PATH);
+}
+
+async fn serve(
+    telemetry: Arc<Telemetry>,
+    request: AdapterRequest,
+    _: Body,
+) -> Result<Response, Problem> {
+    let parameters = Parameters::of(&request).await?;
+    let path: Vec<_> = request.head.uri.path().trim_end_matches('/').split('/').skip(5).collect();
+    let named = |it: String| json!({ "name": it, "spanKind": "" });
+    let (data, gaps): (Vec<Value>, _) = match path[..] {
+        ["services"] => names(&telemetry, None, Value::from).await,
+        ["services", service, "operations"] => {
+            let service =
+                gateway::query::parameters(&format!("it={}", service.replace('+', "%2B")))?;
+            names(&telemetry, service.into_values().next(), Value::from).await
+        }
+        ["v3", "services"] => {
+            return Ok(json(&json!({ "services": names(&telemetry, None, Value::from).await.0 })));
+        }
+        ["operations"] | ["v3", "operations"] => {
+            let service = Some(parameters.text("service").unwrap_or_default());
+            let found = names(&telemetry, service, named).await;
+            if path[0] == "v3" {
+                return Ok(json(&json!({ "operations": found.0 })));
+            }
+            found
+        }
+        ["traces"] => search(&telemetry, &parameters).await?,
+        ["traces", id] => {
+            let found = traces(&telemetry, Vec::from_iter(trace_id(id))).await;
+            if found.0.is_empty() {
+                let body =
+                    json!({ "data": null, "errors": [{ "code": 404, "msg": "trace not found" }] });
+                return Ok((StatusCode::NOT_FOUND, json(&body)).into_response());
+            }
+            found
+        }
+        ["dependencies"] => dependencies(&telemetry, &parameters).await?,
+        _ => return Err(NOT_FOUND.because("roost does not serve this part of Jaeger's API.")),
+    };
+    let partial = format!("partial result; nodes without an answer: {:?}", gaps.missing_nodes);
+    let errors = gaps.is_partial.then(|| json!([{ "code": 206, "msg": partial }]));
+    Ok(json(
+        &json!({ "total": data.len(), "data": data, "limit": 0, "offset": 0, "errors": errors }),
+    ))
+}
+
+/// The names of the services, or of the spans of one.
+async fn names(
+    telemetry: &Telemetry,
+    service: Option<String>,
+    show: fn(String) -> Value,
+) -> (Vec<Value>, Gaps) {
+    let (found, gaps) =
+        telemetry.gather(Signal::Traces, &Filter::default(), |_| Wanted::Operations).await;
+    let names =
+        found.into_values().flat_map(|it| it.operations).filter_map(|(of, name)| match &service {
+            Some(service) => (of == *service).then_some(name),
+            None => Some(of),
+        });
+    (names.collect::<BTreeSet<_>>().into_iter().map(show).collect(), gaps)
+}
+
+async fn search(
+    telemetry: &Telemetry,
+    parameters: &Parameters,
+) -> Result<(Vec<Value>, Gaps), Problem> {
+    if let Some(id) = parameters.read("traceID", "a trace id", trace_id)? {
+        return Ok(traces(telemetry, vec![id]).await);
+    }
+    let time =
+        |name| parameters.read(name, "microseconds since 1970", |it| it.parse().ok().map(Time));
+    let duration = |name| parameters.read(name, "a duration such as 1.5s, 100ms or 500us", micros);
+    let tags = |it: &str| serde_json::from_str::<BTreeMap<String, String>>(it).ok();
+    let mut tags = parameters.read("tags", "a JSON object of strings", tags)?.unwrap_or_default();
+    let filter = Filter {
+        service: parameters.text("service"),
+        name: parameters.text("operation"),
+        level: tags.remove("error").filter(|it| it == "true").map(|_| Level::Error),
+        fields: tags.into_iter().collect(),
+        duration_us_min: duration("minDuration")?,
+        duration_us_max: duration("maxDuration")?,
+        since: time("start")?,
+        until: time("end")?,
+        ..Filter::default()
+    };
+    let within = |it: &str| it.parse().ok().filter(|it| *it <= TRACES_MAX);
+    let limit =
+        parameters.read("limit", "at most 1,500", within)?.filter(|it| *it > 0).unwrap_or(TRACES);
+    let found = telemetry.newest(Signal::Traces, &filter, None, limit * SPANS_PER_TRACE).await;
+    let mut seen = BTreeSet::new();
+    let ids =
+        found.records.into_iter().filter_map(|it| it.trace).filter(|it| seen.insert(it.clone()));
+    let (data, mut gaps) = traces(telemetry, ids.take(limit).collect()).await;
+    gaps.is_partial |= found.gaps.is_partial;
+    Ok((data, gaps))
+}
+
+/// A duration as Go writes it, with one unit.
+fn micros(text: &str) -> Option<u64> {
+    let (number, unit) = text.split_at(text.find(|it: char| !it.is_ascii_digit() && it != '.')?);
+    let units = [("us", 1e-6), ("µs", 1e-6), ("ms", 1e-3), ("s", 1.0), ("m", 60.0), ("h", 3_600.0)];
+    let seconds = number.parse::<f64>().ok()? * units.iter().find(|it| it.0 == unit)?.1;
+    std::time::Duration::try_from_secs_f64(seconds).ok()?.as_micros().try_into().ok()
+}
+
+async fn dependencies(
+    telemetry: &Telemetry,
+    parameters: &Parameters,
+) -> Result<(Vec<Value>, Gaps), Problem> {
+    let micros = |name| {
+        parameters.read(name, "milliseconds", |it| it.parse::<u64>().ok()?.checked_mul(1_000))
+    };
+    let until = micros("endTs")?.map_or_else(|| telemetry.0.client.now(), Time);
+    let since = micros("lookback")?.map(|it| Time(until.0.saturating_sub(it)));
+    let map =
+        service_map::read(telemetry, &Filter { since, until: Some(until), ..Filter::default() })
+            .await;
+    let edges = map
+        .edges
+        .iter()
+        .map(|it| json!({ "parent": it.from, "child": it.to, "callCount": it.calls }));
+    Ok((edges.collect(), map.gaps))
+}
+
+async fn traces(telemetry: &Telemetry, ids: Vec<String>) -> (Vec<Value>, Gaps) {
+    if ids.is_empty() {
+        return Default::default();
+    }
+    let (spans, gaps) = telemetry.whole(Signal::Traces, ids.clone()).await;
+    let mut by_trace: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for span in spans {
+        by_trace.entry(span.trace.clone().unwrap_or_default()).or_default().push(span);
+    }
+    (ids.iter().filter_map(|id| Some(trace(id, by_trace.remove(id)?))).collect(), gaps)
+}
+
+fn trace(id: &str, spans: Vec<Record>) -> Value {
+    let mut processes: Vec<Value> = Vec::new();
+    let span = |mut it: Record| {
+        it.resource.insert("service.instance.id".to_owned(), it.node.into());
+        let process = json!({ "serviceName": it.service, "tags": tags(it.resource) });
+        let number = processes.iter().position(|it| *it == process).unwrap_or_else(|| {
+            processes.push(process);
+            processes.len() - 1
+        });
+        it.attributes.insert("span.kind".to_owned(), json!(it.kind));
+        if let Some(error) = it.error {
+            it.attributes.insert("error".to_owned(), true.into());
+            it.attributes.insert("otel.status_description".to_owned(), error.into());
+        }
+        let parent =
+            it.parent.map(|it| json!({ "refType": "CHILD_OF", "traceID": id, "spanID": it }));
+        let logs = it.events.into_iter().map(|mut it| {
+            it.attributes.insert("event".to_owned(), it.name.into());
+            json!({ "timestamp": it.time.0, "fields": tags(it.attributes) })
+        });
+        json!({
+            "traceID": id, "spanID": it.span, "operationName": it.text, "references": Vec::from_iter(parent),
+            "startTime": it.time.0, "duration": it.duration_us, "tags": tags(it.attributes),
+            "logs": logs.collect::<Vec<_>>(), "processID": format!("p{number}"), "warnings": null,
+        })
+    };
+    let spans: Vec<_> = spans.into_iter().map(span).collect();
+    let processes: Value =
+        processes.into_iter().enumerate().map(|(n, it)| (format!("p{n}"), it)).collect();
+    json!({ "traceID": id, "spans": spans, "processes": processes, "warnings": null })
+}
+
+fn tags(attributes: Attributes) -> Vec<Value> {
+    let tag = |(key, value): (String, Value)| {
+        let kind = match &value {
+            Value::Bool(_) => "bool",
+            Value::Number(it) if it.is_f64() => "float64",
+            Value::Number(_) => "int64",
+            Value::Null | Value::String(_) | Value::Array(_) | Value::Object(_) => "string",
+        };
+        json!({ "key": key, "type": kind, "value": if value.is_null() { "".into() } else { value } })
+    };
+    attributes.into_iter().map(tag).collect()
+}

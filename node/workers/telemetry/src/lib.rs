@@ -1,0 +1,31 @@
+//! Traces and logs of all nodes, and of the operator's other programs. Each node stores what it records or receives in
+//! its own data folder, and a search asks all nodes: nothing needs a quorum.
+//!
+//! - `part`: the section `[telemetry]`, and what the part adds to a node
+//! - `recorder`: the stores of a node, and what it writes to them
+//! - `log_layer`: the log lines of this process
+//! - `intake`: OTLP over HTTP and gRPC
+//! - `export`: OTLP to another receiver
+//! - `store`: segment files with Bloom filters, and their search
+//! - `query`: filters, and the words of a record
+//! - `search`: searches across the nodes
+//! - `routes`: `/v1/operator/traces`, `/logs` and `/service-map`
+//! - `service_map`: calls between services
+//! - `jaeger`: Jaeger's query API
+
+mod export;
+mod intake;
+mod jaeger;
+mod log_layer;
+mod part;
+mod query;
+mod recorder;
+mod routes;
+mod search;
+mod service_map;
+mod store;
+
+pub use log_layer::LogLayer;
+pub use otlp::Level;
+pub use part::TelemetryPart;
+pub use search::{LogFilter, Telemetry};

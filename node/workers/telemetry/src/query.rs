@@ -1,0 +1,134 @@
+//! Queries: what a search asks of a node, and the words by which records are found.
+
+use entity::Time;
+use otlp::{Attributes, Level, Record, text_of};
+use serde::{Deserialize, Serialize};
+
+/// Conditions that a record has to meet, all of them.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Filter {
+    /// Words in lower case.
+    pub(crate) words: Vec<String>,
+    /// Trace ids, of which it has one.
+    pub(crate) traces: Vec<String>,
+    pub(crate) service: Option<String>,
+    pub(crate) node: Option<String>,
+    /// The whole name of a span.
+    pub(crate) name: Option<String>,
+    /// This level or a worse one.
+    pub(crate) level: Option<Level>,
+    /// Attributes with their values.
+    pub(crate) fields: Vec<(String, String)>,
+    pub(crate) is_root: bool,
+    pub(crate) duration_us_min: Option<u64>,
+    pub(crate) duration_us_max: Option<u64>,
+    pub(crate) since: Option<Time>,
+    pub(crate) until: Option<Time>,
+}
+
+/// Which of the matching records are wanted.
+#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+pub(crate) enum Wanted {
+    /// The newest, by their time; only those before a time and an ordinal.
+    Newest { before: Option<(Time, u64)>, limit: usize },
+    /// Those from an ordinal on, in the order of their arrival.
+    Arrived { from: u64, limit: usize },
+    /// Only their number.
+    Count,
+    /// Only the services and the names of their spans, whatever the filter.
+    Operations,
+}
+
+impl Filter {
+    /// Whether it may match something between two times.
+    pub(crate) fn overlaps(&self, earliest: Time, latest: Time) -> bool {
+        self.since.is_none_or(|it| latest >= it) && self.until.is_none_or(|it| earliest <= it)
+    }
+
+    pub(crate) fn matches(&self, record: &Record, resource: &Attributes) -> bool {
+        let is =
+            |wanted: &Option<String>, it: &str| wanted.as_ref().is_none_or(|wanted| wanted == it);
+        let has_field = |(name, value): &(String, String)| {
+            record
+                .attributes
+                .get(name)
+                .or(resource.get(name))
+                .is_some_and(|it| text_of(it) == **value)
+        };
+        let has_words = || {
+            let mut missing: Vec<_> = self.words.iter().collect();
+            let mut strike = |word: &str| missing.retain(|it| *it != word);
+            record_words(record, &mut strike);
+            attribute_words(resource, &mut strike);
+            missing.is_empty()
+        };
+        let duration = record.duration_us.unwrap_or(0);
+        self.overlaps(record.time, record.time)
+            && (self.traces.is_empty() || record.trace.iter().any(|it| self.traces.contains(it)))
+            && is(&self.service, &record.service)
+            && is(&self.node, &record.node)
+            && is(&self.name, &record.text)
+            && self.level.is_none_or(|it| record.level >= it)
+            && (record.is_root || !self.is_root)
+            && self.duration_us_min.is_none_or(|it| duration >= it)
+            && self.duration_us_max.is_none_or(|it| duration <= it)
+            && self.fields.iter().all(has_field)
+            && (self.words.is_empty() || has_words())
+    }
+
+    /// Words that each matching record has among its [`record_words`], or those of its resource.
+    pub(crate) fn required_words(&self) -> Vec<String> {
+        let values = self.fields.iter().map(|(_, value)| value);
+        let texts = [&self.service, &self.node, &self.name].into_iter().flatten().chain(values);
+        let level = self.level.and_then(level_word).map(str::to_owned);
+        texts.flat_map(|it| words(it)).chain(self.words.clone()).chain(level).collect()
+    }
+}
+
+/// The words of a text: its runs of letters and digits, in lower case.
+pub(crate) fn words(text: &str) -> Vec<String> {
+    let mut words = Vec::new();
+    text_words(text, &mut |it| words.push(it.to_owned()));
+    words
+}
+
+/// Visits the words of a record.
+pub(crate) fn record_words(record: &Record, visit: &mut impl FnMut(&str)) {
+    let optional = record.trace.iter().chain(&record.error);
+    for text in [&record.text, &record.service, &record.node].into_iter().chain(optional) {
+        text_words(text, visit);
+    }
+    attribute_words(&record.attributes, visit);
+    for event in &record.events {
+        text_words(&event.name, visit);
+        attribute_words(&event.attributes, visit);
+    }
+    let reached = [Level::Warn, Level::Error].into_iter().filter(|it| record.level >= *it);
+    reached.filter_map(level_word).for_each(visit);
+}
+
+/// Visits the words of the values.
+pub(crate) fn attribute_words(attributes: &Attributes, visit: &mut impl FnMut(&str)) {
+    for value in attributes.values() {
+        text_words(&text_of(value), visit);
+    }
+}
+
+/// A word that no text has, for the levels that are rare enough to index.
+fn level_word(level: Level) -> Option<&'static str> {
+    match level {
+        Level::Trace | Level::Debug | Level::Info => None,
+        Level::Warn => Some(":warn"),
+        Level::Error => Some(":error"),
+    }
+}
+
+fn text_words(text: &str, visit: &mut impl FnMut(&str)) {
+    for word in text.split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty()) {
+        if word.bytes().all(|it| it.is_ascii() && !it.is_ascii_uppercase()) {
+            visit(word);
+        } else {
+            visit(&word.to_lowercase());
+        }
+    }
+}

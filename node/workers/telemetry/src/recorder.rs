@@ -1,0 +1,164 @@
+//! Recorder of a node: its two stores, and the task that writes its own spans and log lines to them.
+
+use std::io;
+use std::panic::resume_unwind;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use gateway::Gateway;
+use otlp::{Accepted, Batch, Signal};
+use prometheus::{IntCounterVec, IntGaugeVec, Opts};
+use runtime::client::Client;
+use tokio::task::{JoinError, spawn_blocking};
+use tokio::time::sleep;
+
+use crate::log_layer;
+use crate::store::{Retention, Store};
+
+/// The service of roost's own records.
+pub(crate) const SERVICE: &str = "roost";
+
+/// How often its own records are written. A killed node loses those since.
+const FLUSH_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Most of its own records in one batch.
+const BATCH_RECORDS_MAX: usize = 2_048;
+
+/// Most segments that are indexed between two flushes.
+const INDEXED_MAX: usize = 16;
+
+pub(crate) struct Recorder {
+    pub(crate) client: Client,
+    node: String,
+    traces: Store,
+    logs: Store,
+    stored: IntCounterVec,
+    dropped: IntCounterVec,
+    bytes: IntGaugeVec,
+}
+
+impl Recorder {
+    pub(crate) fn open(gateway: &Gateway, folder: &Path, retention: Retention) -> io::Result<Self> {
+        let open = |signal: Signal| Store::open(folder.join(signal.name()), signal, retention);
+        let stored = Opts::new("roost_telemetry_records_total", "Stored spans and log lines.");
+        let dropped = Opts::new("roost_telemetry_dropped_total", "Dropped spans and log lines.");
+        let bytes = Opts::new("roost_telemetry_bytes", "Disk space of stored spans and log lines.");
+        let router = gateway.client.router();
+        let node = router.roster().nodes.get(&router.peers().me()).map(|it| it.name.clone());
+        let it = Self {
+            client: gateway.client.clone(),
+            node: node.unwrap_or_default(),
+            traces: open(Signal::Traces)?,
+            logs: open(Signal::Logs)?,
+            stored: IntCounterVec::new(stored, &["signal"]).expect("sound names"),
+            dropped: IntCounterVec::new(dropped, &["signal", "reason"]).expect("sound names"),
+            bytes: IntGaugeVec::new(bytes, &["signal"]).expect("sound names"),
+        };
+        gateway.metrics.add(it.stored.clone());
+        gateway.metrics.add(it.dropped.clone());
+        gateway.metrics.add(it.bytes.clone());
+        Ok(it)
+    }
+
+    pub(crate) fn store(&self, signal: Signal) -> &Store {
+        match signal {
+            Signal::Traces => &self.traces,
+            Signal::Logs => &self.logs,
+        }
+    }
+
+    pub(crate) fn count_dropped(&self, signal: Signal, reason: &str, count: u64) {
+        if count > 0 {
+            self.dropped.with_label_values(&[signal.name(), reason]).inc_by(count);
+        }
+    }
+
+    /// Sanitises and stores a batch. Blocks.
+    pub(crate) fn write(&self, signal: Signal, mut batch: Batch) -> io::Result<Accepted> {
+        let (store, now) = (self.store(signal), self.client.now());
+        let accepted = batch.sanitize(now, now - store.retention.age);
+        self.count_dropped(signal, "invalid", accepted.rejected);
+        if accepted.count == 0 {
+            return Ok(accepted);
+        }
+        let appended = if self.client.node().disk().is_full() {
+            Err(io::ErrorKind::StorageFull.into())
+        } else {
+            store.append(&batch.encode(), accepted, now)
+        };
+        appended.inspect_err(|_| self.count_dropped(signal, "disk", accepted.count))?;
+        self.stored.with_label_values(&[signal.name()]).inc_by(accepted.count);
+        Ok(accepted)
+    }
+
+    /// Stores what the node has recorded since the last call. Blocks. What cannot be stored is counted.
+    pub(crate) fn flush(&self) {
+        self.write_own(Signal::Traces, self.client.tracer().take(), Batch::of_spans);
+        self.write_own(Signal::Logs, log_layer::take(), Batch::of_lines);
+    }
+
+    fn write_own<T>(
+        &self,
+        signal: Signal,
+        (mut records, dropped): (Vec<T>, u64),
+        batch: fn(&str, &str, Vec<T>) -> Batch,
+    ) {
+        self.count_dropped(signal, "overload", dropped);
+        while !records.is_empty() {
+            let rest = records.split_off(records.len().min(BATCH_RECORDS_MAX));
+            let records = std::mem::replace(&mut records, rest);
+            drop(self.write(signal, batch(SERVICE, &self.node, records)));
+        }
+    }
+
+    /// Flushes and maintains the stores until the node ends.
+    pub(crate) async fn run(self: Arc<Self>) {
+        let (_last, mut was_failing) = (LastFlush(Arc::clone(&self)), false);
+        loop {
+            sleep(FLUSH_INTERVAL).await;
+            let maintained = self.blocking(Self::maintain).await;
+            if let (Err(error), false) = (&maintained, was_failing) {
+                tracing::warn!(%error, "indexing or expiring stored telemetry failed; retrying");
+            }
+            was_failing = maintained.is_err();
+        }
+    }
+
+    fn maintain(&self) -> io::Result<()> {
+        self.flush();
+        let maintain = |store: &Store| {
+            for _ in 0..INDEXED_MAX {
+                if !store.maintain(self.client.now())? {
+                    break;
+                }
+            }
+            self.bytes.with_label_values(&[store.signal.name()]).set(store.bytes().cast_signed());
+            Ok(())
+        };
+        maintain(&self.traces).and(maintain(&self.logs))
+    }
+
+    /// Runs work that blocks off the threads that serve.
+    pub(crate) async fn blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> T {
+        let recorder = Arc::clone(self);
+        match spawn_blocking(move || work(&recorder)).await.map_err(JoinError::try_into_panic) {
+            Ok(done) => done,
+            Err(Ok(panic)) => resume_unwind(panic),
+            // The runtime shuts down, and drops this task too.
+            Err(Err(_cancelled)) => std::future::pending().await,
+        }
+    }
+}
+
+/// Stores the last lines of a node that stops.
+struct LastFlush(Arc<Recorder>);
+
+impl Drop for LastFlush {
+    fn drop(&mut self) {
+        self.0.flush();
+    }
+}

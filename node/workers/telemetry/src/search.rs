@@ -1,0 +1,204 @@
+//! Searches across the cluster: every node searches its own stores, and the results are merged.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::transport::NodeId;
+use entity::Time;
+use futures::future::join_all;
+use otlp::{Level, Record, Signal};
+use schemars::JsonSchema;
+use serde::Serialize;
+use tokio::sync::Semaphore;
+
+use crate::query::{Filter, Wanted, words};
+use crate::recorder::Recorder;
+use crate::store::Found;
+
+const SERVICE: &str = "telemetry";
+
+/// How long a node that counts as up is waited for. Its search ends after four seconds.
+const CALL_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// Most searches that a node runs at once: each keeps a core busy.
+const SEARCHES_MAX: usize = 2;
+
+/// Most spans or log lines of the traces that are read whole.
+pub(crate) const TRACE_RECORDS_MAX: usize = 10_000;
+
+/// The traces and logs of a cluster. Clones share state.
+#[derive(Clone)]
+pub struct Telemetry(pub(crate) Arc<Recorder>);
+
+/// Conditions on log lines.
+#[derive(Clone, Debug, Default)]
+pub struct LogFilter {
+    /// Words that all occur.
+    pub text: Option<String>,
+    /// The program that has written them.
+    pub service: Option<String>,
+    /// This level or a worse one.
+    pub level: Option<Level>,
+}
+
+/// Orders the records of all nodes: time, node and ordinal.
+pub(crate) type Position = (Time, u32, u64);
+
+/// By node, the ordinal from which later arrivals are found.
+pub(crate) type Ends = BTreeMap<u32, u64>;
+
+/// What a result may lack.
+#[derive(Debug, Default, JsonSchema, Serialize)]
+pub(crate) struct Gaps {
+    /// The nodes that have not answered. What they have recorded is missing.
+    pub(crate) missing_nodes: Vec<String>,
+    /// Whether something may be missing: a node has not answered, or has not read all. Narrow the search.
+    pub(crate) is_partial: bool,
+}
+
+/// The merged result of a search.
+#[derive(Debug, Default)]
+pub(crate) struct Merged {
+    pub(crate) records: Vec<Record>,
+    /// The last of them, if more may follow.
+    pub(crate) next: Option<Position>,
+    pub(crate) ends: Ends,
+    pub(crate) gaps: Gaps,
+}
+
+impl Telemetry {
+    /// Counts the log lines since a time, on the nodes that answer.
+    pub async fn count_logs(&self, filter: &LogFilter, since: Time) -> u64 {
+        let LogFilter { text, service, level } = filter.clone();
+        let (words, since) = (words(&text.unwrap_or_default()), Some(since));
+        let filter = Filter { words, service, level, since, ..Filter::default() };
+        let (found, _) = self.gather(Signal::Logs, &filter, |_| Wanted::Count).await;
+        found.values().map(|it| it.count).sum()
+    }
+
+    /// The newest records, or the next older ones.
+    pub(crate) async fn newest(
+        &self,
+        signal: Signal,
+        filter: &Filter,
+        before: Option<Position>,
+        limit: usize,
+    ) -> Merged {
+        let wanted = |node: u32| {
+            let before = before.map(|(time, of, ordinal)| match node.cmp(&of) {
+                std::cmp::Ordering::Less => (time, u64::MAX),
+                std::cmp::Ordering::Equal => (time, ordinal),
+                std::cmp::Ordering::Greater => (time, 0),
+            });
+            Wanted::Newest { before, limit }
+        };
+        let (found, gaps) = self.gather(signal, filter, wanted).await;
+        // Below the last record of a node that has more, the order is not known.
+        let cut = found.iter().filter(|(_, it)| it.has_more);
+        let last =
+            |(node, it): (&u32, &Found)| it.records.last().map(|it| (it.1.time, *node, it.0));
+        let horizon = cut.filter_map(last).max();
+        let (mut records, ends) = merge(found);
+        records.sort_by_key(|it| Reverse(it.0));
+        records.retain(|it| Some(it.0) >= horizon);
+        let has_more = horizon.is_some() || records.len() > limit;
+        records.truncate(limit);
+        let next = records.last().map(|it| it.0).filter(|_| has_more);
+        Merged { records: records.into_iter().map(|it| it.1).collect(), next, ends, gaps }
+    }
+
+    /// The records that have arrived since an earlier search, at most `limit` of each node, the oldest first.
+    pub(crate) async fn arrived(
+        &self,
+        signal: Signal,
+        filter: &Filter,
+        mut ends: Ends,
+        limit: usize,
+    ) -> Merged {
+        // A node that was missing then is followed from now on.
+        let wanted = |node| Wanted::Arrived { from: *ends.get(&node).unwrap_or(&u64::MAX), limit };
+        let (found, gaps) = self.gather(signal, filter, wanted).await;
+        let (mut records, later) = merge(found);
+        records.sort_by_key(|it| it.0);
+        ends.extend(later);
+        Merged { records: records.into_iter().map(|it| it.1).collect(), next: None, ends, gaps }
+    }
+
+    /// All records of some traces, the oldest first. A span that was sent twice is there once.
+    pub(crate) async fn whole(&self, signal: Signal, traces: Vec<String>) -> (Vec<Record>, Gaps) {
+        let filter = Filter { traces, ..Filter::default() };
+        let Merged { mut records, next, mut gaps, .. } =
+            self.newest(signal, &filter, None, TRACE_RECORDS_MAX).await;
+        gaps.is_partial |= next.is_some();
+        if signal == Signal::Traces {
+            drop_repeats(&mut records);
+        }
+        records.reverse();
+        (records, gaps)
+    }
+
+    /// Asks every node.
+    pub(crate) async fn gather(
+        &self,
+        signal: Signal,
+        filter: &Filter,
+        wanted: impl Fn(u32) -> Wanted,
+    ) -> (BTreeMap<u32, Found>, Gaps) {
+        let client = &self.0.client;
+        let roster = client.router().roster();
+        let asked = roster.nodes.iter().map(|(NodeId(node), record)| {
+            let query = serde_json::to_vec(&(signal, filter, wanted(*node))).expect("plain data");
+            async move {
+                let called =
+                    client.node().rpc().call(NodeId(*node), SERVICE, query.into(), CALL_TIMEOUT);
+                let found =
+                    called.await.ok().and_then(|it| serde_json::from_slice::<Found>(&it).ok());
+                found.map(|it| (*node, it)).ok_or(&record.name)
+            }
+        });
+        let (mut all, mut gaps) = (BTreeMap::new(), Gaps::default());
+        for answer in join_all(asked.collect::<Vec<_>>()).await {
+            gaps.is_partial |= answer.as_ref().map_or(true, |it| it.1.is_partial);
+            match answer {
+                Ok(found) => all.extend([found]),
+                Err(name) => gaps.missing_nodes.push(name.clone()),
+            }
+        }
+        (all, gaps)
+    }
+
+    /// Answers the searches of all nodes.
+    pub(crate) async fn serve(self) {
+        let (recorder, searches) = (&self.0, &Semaphore::new(SEARCHES_MAX));
+        let answer = |query: Bytes| async move {
+            let Ok((signal, filter, wanted)) = serde_json::from_slice::<(_, Filter, _)>(&query)
+            else {
+                return Vec::new();
+            };
+            let _turn = searches.acquire().await;
+            let search = move |it: &Recorder| {
+                it.flush();
+                serde_json::to_vec(&it.store(signal).search(&filter, wanted)).expect("plain data")
+            };
+            recorder.blocking(search).await
+        };
+        recorder.client.node().rpc().serve(SERVICE, answer).await;
+    }
+}
+
+/// Keeps the first of the spans with the same ids.
+pub(crate) fn drop_repeats(spans: &mut Vec<Record>) {
+    let mut seen = std::collections::BTreeSet::new();
+    spans.retain(|it| seen.insert((it.trace.clone(), it.span.clone())));
+}
+
+fn merge(found: BTreeMap<u32, Found>) -> (Vec<(Position, Record)>, Ends) {
+    let ends = found.iter().map(|(node, it)| (*node, it.end)).collect();
+    let placed = found.into_iter().flat_map(|(node, it)| {
+        it.records.into_iter().map(move |(ordinal, it)| ((it.time, node, ordinal), it))
+    });
+    (placed.collect(), ends)
+}

@@ -1,0 +1,16 @@
+//! The store of one signal on one node: an append-only log of compressed OTLP batches, cut into segments.
+//!
+//! Records are numbered in the order of their arrival: their ordinal.
+//!
+//! - `log`: appending, sealing and retention
+//! - `segment`: the files of a segment: blocks, and the index
+//! - `scan`: searches
+
+mod log;
+mod scan;
+mod segment;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use log::{Retention, Store};
+pub(crate) use scan::Found;

@@ -1,0 +1,34 @@
+"""An OTLP receiver that refuses its first two requests of each signal. Prints its URL, then each record as JSON."""
+
+import json
+from collections import Counter
+from http.server import BaseHTTPRequestHandler, HTTPServer
+
+from opentelemetry.proto.collector.logs.v1.logs_service_pb2 import ExportLogsServiceRequest
+from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
+
+attempts: Counter[str] = Counter()
+
+
+def records(path: str, body: bytes) -> list[tuple[object, str]]:
+    if path == "/v1/traces":
+        groups = ExportTraceServiceRequest.FromString(body).resource_spans
+        return [(g.resource, span.name) for g in groups for scope in g.scope_spans for span in scope.spans]
+    groups = ExportLogsServiceRequest.FromString(body).resource_logs
+    return [(g.resource, it.body.string_value) for g in groups for scope in g.scope_logs for it in scope.log_records]
+
+
+class Receiver(BaseHTTPRequestHandler):
+    def do_POST(self) -> None:
+        body = self.rfile.read(int(self.headers["content-length"]))
+        attempts[self.path] += 1
+        is_taken = attempts[self.path] > 2 and self.headers["x-key"] == "open"
+        for resource, text in records(self.path, body) if is_taken else []:
+            print(json.dumps(f"{resource.attributes[0].value.string_value} {text}"), flush=True)
+        self.send_response(200 if is_taken else 503)
+        self.end_headers()
+
+
+server = HTTPServer(("127.0.0.1", 0), Receiver)
+print(f"http://127.0.0.1:{server.server_port}", flush=True)
+server.serve_forever()

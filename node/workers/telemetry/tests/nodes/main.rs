@@ -1,0 +1,8 @@
+//! Traces and logs of a whole node, with OpenTelemetry's SDKs and with bad input.
+//!
+//! Covers: `otlp`, `telemetry`.
+
+mod bad_input;
+mod operator;
+mod sdks;
+mod searches;
