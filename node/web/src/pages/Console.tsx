@@ -14,6 +14,9 @@ import { Queue } from './console/Queue';
 import { Search } from './console/Search';
 import { Stores } from './console/Stores';
 import { leave, link, open, silentMs, status, token } from './console/session';
+import { Records } from './console/telemetry/Records';
+import { ServiceMap } from './console/telemetry/ServiceMap';
+import { Trace } from './console/telemetry/Trace';
 import { texts } from './console/texts';
 import { Video } from './console/Video';
 
@@ -28,6 +31,10 @@ const ROUTES: Routes<Route> = {
   '/console/jobs/:queue': ({ queue }) => ({ tab: 'jobsPage', page: <Queue key={queue} name={queue!} /> }),
   '/console/search': () => ({ tab: 'searchPage', page: <Search /> }),
   '/console/stores': () => ({ tab: 'storesPage', page: <Stores /> }),
+  '/console/logs': () => ({ tab: 'logsPage', page: <Records signal="logs" /> }),
+  '/console/service-map': () => ({ tab: 'tracesPage', page: <ServiceMap /> }),
+  '/console/traces': () => ({ tab: 'tracesPage', page: <Records signal="traces" /> }),
+  '/console/traces/:id': ({ id }) => ({ tab: 'tracesPage', page: <Trace key={id} id={id!} /> }),
   '/console/videos/:video': ({ video }) => ({ tab: 'jobsPage', page: <Video key={video} id={video!} /> }),
 };
 

@@ -12,7 +12,7 @@ use runtime::tracer::Sampling;
 use serde::Deserialize;
 
 use crate::export::{self, Receiver};
-use crate::recorder::Recorder;
+use crate::recorder::{FOLDER, Recorder};
 use crate::search::Telemetry;
 use crate::store::Retention;
 use crate::{intake, jaeger, routes};
@@ -87,8 +87,8 @@ impl Part for TelemetryPart {
         // Half for each signal: a flood of spans does not evict the logs.
         let bytes = (u64::from(it.disk_mib) << 20) / 2;
         let age = Duration::from_hours(24) * it.retention_days;
-        let folder = node.config.data.join("telemetry");
-        let recorder = Recorder::open(&node.gateway, &folder, Retention { bytes, age });
+        let folder = node.config.data.join(FOLDER);
+        let recorder = Recorder::open(&node.gateway, node.config, Retention { bytes, age });
         let recorder =
             recorder.map_err(|error| OpenError::Io(folder.display().to_string(), error))?;
         let telemetry = Telemetry(Arc::new(recorder));

@@ -1,11 +1,13 @@
 //! Recorder of a node: its two stores, and the task that writes its own spans and log lines to them.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::panic::resume_unwind;
-use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cluster::transport::NodeId;
+use config::Config;
 use gateway::Gateway;
 use otlp::{Accepted, Batch, Signal};
 use prometheus::{IntCounterVec, IntGaugeVec, Opts};
@@ -19,6 +21,9 @@ use crate::store::{Retention, Store};
 /// The service of roost's own records.
 pub(crate) const SERVICE: &str = "roost";
 
+/// The folder of the stores, within the data folder.
+pub(crate) const FOLDER: &str = "telemetry";
+
 /// How often its own records are written. A killed node loses those since.
 const FLUSH_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -30,7 +35,8 @@ const INDEXED_MAX: usize = 16;
 
 pub(crate) struct Recorder {
     pub(crate) client: Client,
-    node: String,
+    /// The name of the node until it knows the roster.
+    configured_name: String,
     traces: Store,
     logs: Store,
     stored: IntCounterVec,
@@ -39,16 +45,19 @@ pub(crate) struct Recorder {
 }
 
 impl Recorder {
-    pub(crate) fn open(gateway: &Gateway, folder: &Path, retention: Retention) -> io::Result<Self> {
+    pub(crate) fn open(
+        gateway: &Gateway,
+        config: &Config,
+        retention: Retention,
+    ) -> io::Result<Self> {
+        let folder = config.data.join(FOLDER);
         let open = |signal: Signal| Store::open(folder.join(signal.name()), signal, retention);
         let stored = Opts::new("roost_telemetry_records_total", "Stored spans and log lines.");
         let dropped = Opts::new("roost_telemetry_dropped_total", "Dropped spans and log lines.");
         let bytes = Opts::new("roost_telemetry_bytes", "Disk space of stored spans and log lines.");
-        let router = gateway.client.router();
-        let node = router.roster().nodes.get(&router.peers().me()).map(|it| it.name.clone());
         let it = Self {
             client: gateway.client.clone(),
-            node: node.unwrap_or_default(),
+            configured_name: config.name.clone(),
             traces: open(Signal::Traces)?,
             logs: open(Signal::Logs)?,
             stored: IntCounterVec::new(stored, &["signal"]).expect("sound names"),
@@ -59,6 +68,14 @@ impl Recorder {
         gateway.metrics.add(it.dropped.clone());
         gateway.metrics.add(it.bytes.clone());
         Ok(it)
+    }
+
+    /// The names of the nodes, this one always among them.
+    pub(crate) fn nodes(&self) -> BTreeMap<NodeId, String> {
+        let router = self.client.router();
+        let mut names = BTreeMap::from([(router.peers().me(), self.configured_name.clone())]);
+        names.extend(router.roster().nodes.iter().map(|(node, it)| (*node, it.name.clone())));
+        names
     }
 
     pub(crate) fn store(&self, signal: Signal) -> &Store {
@@ -108,7 +125,10 @@ impl Recorder {
         while !records.is_empty() {
             let rest = records.split_off(records.len().min(BATCH_RECORDS_MAX));
             let records = std::mem::replace(&mut records, rest);
-            drop(self.write(signal, batch(SERVICE, &self.node, records)));
+            drop(self.write(
+                signal,
+                batch(SERVICE, &self.nodes()[&self.client.router().peers().me()], records),
+            ));
         }
     }
 

@@ -148,15 +148,15 @@ impl Telemetry {
         wanted: impl Fn(u32) -> Wanted,
     ) -> (BTreeMap<u32, Found>, Gaps) {
         let client = &self.0.client;
-        let roster = client.router().roster();
-        let asked = roster.nodes.iter().map(|(NodeId(node), record)| {
+        let nodes = self.0.nodes();
+        let asked = nodes.iter().map(|(NodeId(node), name)| {
             let query = serde_json::to_vec(&(signal, filter, wanted(*node))).expect("plain data");
             async move {
                 let called =
                     client.node().rpc().call(NodeId(*node), SERVICE, query.into(), CALL_TIMEOUT);
                 let found =
                     called.await.ok().and_then(|it| serde_json::from_slice::<Found>(&it).ok());
-                found.map(|it| (*node, it)).ok_or(&record.name)
+                found.map(|it| (*node, it)).ok_or(name)
             }
         });
         let (mut all, mut gaps) = (BTreeMap::new(), Gaps::default());

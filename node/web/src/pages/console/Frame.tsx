@@ -9,6 +9,8 @@ import '../../style/console.css';
 
 const TABS = {
   console: '/console',
+  tracesPage: '/console/traces',
+  logsPage: '/console/logs',
   jobsPage: '/console/jobs',
   storesPage: '/console/stores',
   searchPage: '/console/search',

@@ -1,4 +1,6 @@
 // Texts of the operators' console, and of the frame that it shares with the API docs.
+import { en as telemetry } from './telemetry';
+
 type Health = {
   there: number;
   nodes: number;
@@ -12,6 +14,9 @@ const several = (count: number, one: string, many = `${one}s`) => `${count} ${co
 
 export const en = {
   console: 'Console',
+  tracesPage: 'Traces',
+  logsPage: 'Logs',
+  telemetry,
   jobsPage: 'Jobs',
   storesPage: 'Stores',
   searchPage: 'Search',

@@ -1,7 +1,11 @@
 import type { Texts } from './en';
+import { ko as telemetry } from './telemetry';
 
 export const ko: Texts = {
   console: '콘솔',
+  tracesPage: '트레이스',
+  logsPage: '로그',
+  telemetry,
   jobsPage: '작업',
   storesPage: '스토어',
   searchPage: '검색',

@@ -1,6 +1,6 @@
 //! Searches by the operator's routes, and by Jaeger's.
 
-use rig::{Rig, ask, quick, rig};
+use rig::{Rig, ask, browse, quick, rig};
 use serde_json::{Value, json};
 
 use crate::operator::{attribute, each, export, get, line, span};
@@ -99,4 +99,20 @@ async fn jaegers_api_lists_searches_and_shows_traces() {
             .contains(&json!({ "key": "error", "type": "bool", "value": true }))
     );
     assert_eq!(get(&rig, "jaeger/api/traces/9").await.status, 404);
+}
+
+#[tokio::test]
+async fn the_console_leads_from_a_request_id_to_its_cause() {
+    let rig = rig().await;
+    let (ann, markup) = (rig.register("ann").await, "markup <img src=x onerror=undefined()>");
+    let failed = rig.send(ask("POST /v1/test/break").token(&ann.token)).await;
+    export(&rig, "logs", &json!([line(markup)])).await;
+    let arguments = [&rig.url(), &rig.operator, failed.header("x-request-id").unwrap()];
+    let Some(found) = browse("traces.mjs", &arguments).await else { return };
+    assert_eq!((&found["errors"], &found["tooWide"]), (&json!([]), &json!(0)), "{found}");
+    assert_eq!(
+        (&found["failed"][1], &found["lines"]),
+        (&json!("test.probe.Break"), &json!([markup]))
+    );
+    assert!(found["callers"].as_array().unwrap().contains(&"roost/gateway".into()), "{found}");
 }

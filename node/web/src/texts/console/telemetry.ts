@@ -1,0 +1,40 @@
+// Texts of the console's pages of traces and logs.
+export const en = {
+  trace: 'Trace',
+  map: 'Service map',
+  mapText: 'Calls among the newest 10,000 spans.',
+  search: 'Search',
+  all: 'All',
+  none: 'Nothing was found.',
+  unknown: 'Nothing is known of this request: it was not sampled, or has expired.',
+  partial: 'Not everything was read. Narrow the search.',
+  missing: (nodes: string) => `No answer from ${nodes}: what was recorded there is missing.`,
+  spans: (count: number, duration: string) => `Spans: ${count}, within ${duration}`,
+  waited: (duration: string) => `waited ${duration}`,
+  filters: {
+    text: 'Words, or a request id',
+    service: 'Service',
+    fields: 'Fields (name=value)',
+    level: 'Level',
+    minutes: 'Time',
+  },
+  periods: { 15: 'Last 15 minutes', 60: 'Last hour', 1440: 'Last day' },
+  columns: { from: 'Caller', to: 'Callee', calls: 'Calls', errors: 'Errors', mean: 'Mean duration' },
+};
+
+export const ko: typeof en = {
+  trace: '트레이스',
+  map: '서비스 맵',
+  mapText: '최근 스팬 10,000개에 나타난 호출입니다.',
+  search: '검색',
+  all: '전체',
+  none: '찾은 것이 없습니다.',
+  unknown: '이 요청의 기록이 없습니다. 샘플링되지 않았거나 보관 기간이 지났습니다.',
+  partial: '일부만 읽었습니다. 검색 범위를 좁혀 주세요.',
+  missing: (nodes) => `${nodes}에서 응답이 없어 그 기록은 빠져 있습니다.`,
+  spans: (count, duration) => `스팬 ${count}개, ${duration}`,
+  waited: (duration) => `대기 ${duration}`,
+  filters: { text: '단어 또는 요청 ID', service: '서비스', fields: '필드 (이름=값)', level: '수준', minutes: '기간' },
+  periods: { 15: '최근 15분', 60: '최근 1시간', 1440: '최근 하루' },
+  columns: { from: '호출하는 쪽', to: '호출받는 쪽', calls: '호출', errors: '오류', mean: '평균 소요 시간' },
+};
