@@ -26,8 +26,8 @@ pub(super) struct Spans {
     count: u64,
     /// Of the work whose handler runs.
     current: Option<Span>,
-    /// Of handled work, with the time of its handling.
-    open: BTreeMap<(Awaited, u64), (Span, Time)>,
+    /// Of handled work; with the time of its handling, unless it is a query.
+    open: BTreeMap<(Awaited, u64), (Span, Option<Time>)>,
     ended: Vec<Span>,
     wake_ups: BTreeMap<Bytes, Trace>,
 }
@@ -132,7 +132,8 @@ impl Executor {
                 (Awaited::Record(self.flight.proposed + 1), self.spans.count)
             }
         };
-        self.spans.open.insert(key, (span, self.now));
+        let is_query = matches!(work, Work::Request { request, .. } if request.verb == Verb::Query);
+        self.spans.open.insert(key, (span, (!is_query).then_some(self.now)));
     }
 
     /// Tells the nodes that follow the shard of a sampled command, ahead of its items.
@@ -172,12 +173,14 @@ impl Executor {
         }
     }
 
-    /// Ends a span, with a child for the time in which it has waited for a quorum.
-    fn end_span(&mut self, mut span: Span, handled: Time) {
-        span.end = self.now.max(handled);
-        let (id, name) = (self.next_span_id(), "commit".to_owned());
-        let commit = Span::begin(span.context, id, name, SpanKind::Internal, handled);
-        self.spans.ended.push(Span { end: span.end, ..commit });
+    /// Ends a span; that of a command with a child for the time in which it has waited for a quorum.
+    fn end_span(&mut self, mut span: Span, handled: Option<Time>) {
+        span.end = self.now.max(handled.unwrap_or(span.start));
+        if let Some(handled) = handled {
+            let (id, name) = (self.next_span_id(), "commit".to_owned());
+            let commit = Span::begin(span.context, id, name, SpanKind::Internal, handled);
+            self.spans.ended.push(Span { end: span.end, ..commit });
+        }
         self.spans.ended.push(span);
     }
 }

@@ -93,7 +93,10 @@ impl World {
         let Pending { call, verb, attempt, .. } = pending.clone();
         let ShardId(shard) = self.directory.shard_of(&call.to.key);
         let Call { to, caller, tag, body, .. } = call;
-        let request = Request { to, caller, verb, tag, body, trace: Trace::default() };
+        // Every fourth call is sampled: its context must change nothing else, whatever fails.
+        let depth = if id.is_multiple_of(4) { cluster::trace::DEPTH_MAX } else { 0 };
+        let trace = Trace { id: id.into(), span: 1, depth };
+        let request = Request { to, caller, verb, tag, body, trace };
         let ticket = id * ATTEMPTS + u64::from(attempt);
         self.send(&Parcel::Request { to: shard as usize, ticket, request });
         let timeout = self.net.duration(100_000..=2_000_000);
