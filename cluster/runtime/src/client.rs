@@ -10,12 +10,12 @@ use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
 use cluster::sender::{Sender, Sent};
 use cluster::slots::ShardId;
 use cluster::stream::Mark;
-use cluster::trace::SpanKind;
 use entity::{Caller, Time, operation};
 use tasks::{Moment, Shared};
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
+use crate::call_span::CallSpan;
 use crate::clock::Clock;
 use crate::follow::follower::{Follower, Kept};
 use crate::meta;
@@ -161,25 +161,10 @@ impl Client {
 
     /// Sends requests to their shard. If they fail or are slow, a span names the shard.
     async fn route(&self, shard: ShardId, requests: Vec<Request>, deadline: Moment) -> Vec<Answer> {
-        let router = &self.inner.router;
-        let first = requests.first().filter(|_| self.trace.id != 0);
-        let first = first.map(|it| (it.to.kind, it.tag, it.verb == Verb::Query));
-        let began = first.map(|_| router.peers().context().now());
-        let answers = router.ask(shard, requests, deadline).await;
-        let Some(((kind, tag, is_query), began)) = first.zip(began) else { return answers };
-        let took = router.peers().context().now() - began;
-        let failure = answers.iter().find_map(|it| match it {
-            Answer::Failure(failure) => Some(failure),
-            Answer::Outcome(_) => None,
-        });
-        if self.tracer().keeps(failure.is_some(), took, || self.now()) {
-            let name = self.inner.node.registry().operation(kind, tag, is_query);
-            let end = self.now();
-            let mut span = self.tracer().begin(self.trace, name, SpanKind::Client, end - took);
-            span.end = end;
-            span.error = failure.map(|it| format!("{}: {it}", it.class().code));
-            span.number("roost.shard", shard.0);
-            self.tracer().record([span]);
+        let mut span = CallSpan::begin(self, shard, &requests);
+        let answers = self.inner.router.ask(shard, requests, deadline).await;
+        if let Some(span) = &mut span {
+            span.answered(&answers);
         }
         answers
     }
@@ -247,7 +232,7 @@ impl Client {
         let coming = coming.into_iter().map(|(index, shard, request, answer)| async move {
             let answer = match answer.await {
                 Ok(outcome) => Answer::Outcome(outcome),
-                Err(_not_kept) => one(self.inner.router.ask(shard, vec![request], deadline).await),
+                Err(_not_kept) => one(self.route(shard, vec![request], deadline).await),
             };
             (index, answer)
         });

@@ -39,12 +39,13 @@
 //! | `compactor`             | log compaction                                                                   |
 //! | [`supervisor`]          | restarts failed tasks                                                            |
 //! | [`report`], [`traffic`] | status reports and counters, for operators                                       |
-//! | [`tracer`]              | sampling of traces, and the buffer of spans                                      |
+//! | [`tracer`], `call_span` | sampling of traces, and the buffer of spans; spans of failed and slow calls      |
 //! | [`clock`], [`disk`]     | time of day; free space                                                          |
 
 pub mod asker;
 pub mod backup;
 pub mod balancer;
+mod call_span;
 pub mod calls;
 pub mod changes;
 pub mod client;

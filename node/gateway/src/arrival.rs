@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use axum::http::HeaderMap;
 use axum::response::Response;
-use cluster::trace::{DEPTH_MAX, Span, SpanKind, Trace};
+use cluster::trace::{DEPTH_MAX, Span, SpanKind, Trace, span_id};
 use entity::{Problem, Release};
 use runtime::tracer::Origin;
 use tokio::time::Instant;
@@ -14,6 +14,10 @@ use crate::{Gateway, trace};
 
 /// Threshold for logging a request as slow.
 const SLOW: Duration = Duration::from_secs(1);
+
+/// The methods of HTTP and WebDAV, and requests over a socket.
+const METHODS: &str =
+    "GET HEAD POST PUT PATCH DELETE OPTIONS PROPFIND PROPPATCH MKCOL COPY MOVE LOCK UNLOCK rpc";
 
 /// The target by which log filters name requests.
 const TARGET: &str = "gateway::middleware";
@@ -39,6 +43,10 @@ pub struct Waited(pub Duration);
 #[derive(Clone, Copy, Debug)]
 pub struct Untraced;
 
+/// Extension of a response that a claim has made: its name stands for the route.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Claimed(pub(crate) &'static str);
+
 /// What became of a request.
 #[derive(Clone, Copy, Debug)]
 pub struct Outcome<'a> {
@@ -55,7 +63,7 @@ pub struct Outcome<'a> {
 impl Arrival {
     /// A request that arrives now, and has no span.
     pub fn untraced(gateway: &Gateway) -> Self {
-        Self::of(gateway, Trace::unsampled(gateway.driver.ports.id().0), 0)
+        Self::of(gateway, new_trace(gateway), 0)
     }
 
     /// A request that arrives now, and will be [ended](Self::end). Its headers, if it has any, may name a trace.
@@ -63,7 +71,7 @@ impl Arrival {
         let (client, tracer) = (&gateway.client, gateway.client.tracer());
         let (parent, origin) = match headers.and_then(trace::of) {
             Some(parent) => (parent, parent.is_sampled().then_some(Origin::Continued)),
-            None => (Trace::unsampled(gateway.driver.ports.id().0), Some(Origin::New)),
+            None => (new_trace(gateway), Some(Origin::New)),
         };
         // Nodes of release 2 cannot read sampled requests.
         let is_sampled = origin.is_some_and(|it| tracer.samples(it, client.now()))
@@ -91,12 +99,15 @@ impl Arrival {
         what: fmt::Arguments<'_>,
         response: &Response,
     ) {
+        let route = response.extensions().get().map_or(route, |Claimed(name)| name);
         let (status, problem) = (response.status().as_u16(), response.extensions().get());
         let (arrival, outcome) =
             (self.waited(response), Outcome { method, route, status, problem });
-        match response.extensions().get() {
-            Some(Untraced) => arrival.log(what, outcome),
-            None => arrival.end(gateway, what, outcome),
+        // Without a route it is a file of the web app, or a wrong address.
+        if response.extensions().get::<Untraced>().is_some() || route.is_empty() && status < 500 {
+            arrival.log(what, outcome);
+        } else {
+            arrival.end(gateway, what, outcome);
         }
     }
 
@@ -108,6 +119,8 @@ impl Arrival {
         if !self.trace.is_sampled() && !client.tracer().keeps(is_error, took, || client.now()) {
             return;
         }
+        // Clients must not choose the names of spans.
+        let method = if METHODS.split(' ').any(|it| it == method) { method } else { "_OTHER" };
         let (end, name) = (client.now(), format!("{method} {route}").trim_end().to_owned());
         let mut span = Span::begin(self.trace, 0, name, SpanKind::Server, end - took);
         (span.context, span.parent, span.end) = (self.trace, self.parent, end);
@@ -133,4 +146,11 @@ impl Arrival {
             tracing::debug!(target: TARGET, %trace, status, ?took, route, "{what}");
         }
     }
+}
+
+/// Ids begin with the time, and tools show the first digits of a trace id: those are mixed with the random ones.
+fn new_trace(gateway: &Gateway) -> Trace {
+    let id = gateway.driver.ports.id().0;
+    let mixed = span_id(u64::try_from(id & u128::from(u64::MAX)).expect("64 bits"), 0);
+    Trace::unsampled(id ^ u128::from(mixed) << 64)
 }

@@ -13,6 +13,7 @@ use entity::Problem;
 
 use crate::Gateway;
 use crate::adapter::{AdapterRequest, Handler, adapt};
+use crate::arrival::Claimed;
 use crate::limiter::{Scope, Visitor};
 use crate::middleware::{Arrival, Panicked, REQUEST_ID, caught};
 use crate::peer::{Peer, Remote};
@@ -45,7 +46,11 @@ pub(crate) async fn divert(
     let claim = claims.iter().find(|it| (it.recognises)(&head));
     let request = Request::from_parts(head, body);
     match claim {
-        Some(claim) => adapt(claim.name, &claim.handler, gateway, request).await,
+        Some(claim) => {
+            let mut response = adapt(claim.name, &claim.handler, gateway, request).await;
+            response.extensions_mut().insert(Claimed(claim.name));
+            response
+        }
         None => next.run(request).await,
     }
 }

@@ -12,7 +12,8 @@ const SAMPLED: u8 = 1;
 /// The trace that the headers name. Another value than the standard allows names none: the request is
 /// served all the same.
 pub(crate) fn of(headers: &HeaderMap) -> Option<Trace> {
-    let text = headers.get(TRACEPARENT)?.to_str().ok()?;
+    let mut values = headers.get_all(TRACEPARENT).iter();
+    let text = values.next().filter(|_| values.next().is_none())?.to_str().ok()?;
     let mut parts = text.split('-');
     let (version, trace, parent, flags) =
         (parts.next()?, parts.next()?, parts.next()?, parts.next()?);
@@ -32,6 +33,10 @@ pub(crate) fn of(headers: &HeaderMap) -> Option<Trace> {
 /// Makes the receiver of a request continue a sampled trace. The header of another one stays as it is.
 pub fn propagate(trace: Trace, headers: &mut HeaderMap) {
     if let Some(value) = trace.traceparent() {
+        // The state of another trace, or of none, does not belong to a new one.
+        if of(headers).is_none() {
+            headers.remove("tracestate");
+        }
         headers.insert(TRACEPARENT, value.try_into().expect("digits are ASCII"));
     }
 }

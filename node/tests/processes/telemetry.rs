@@ -96,6 +96,11 @@ async fn traces_cross_nodes_and_logs_need_no_quorum() {
         it["missing_nodes"] == json!(["n2", "n3"]) && it["records"][0]["node"] == "n1"
     })
     .await;
+    let failed = send(&cluster, "n1", ask("GET /v1/handles/nobody")).await;
+    until(&cluster, &format!("traces/{}", failed.header("x-request-id").unwrap()), |it| {
+        it["spans"][1]["error"].as_str().is_some_and(|it| it.starts_with("shard "))
+    })
+    .await;
     cluster.revive(&["n2", "n3"]);
     until(&cluster, "logs?text=tea", |it| it["records"].as_array().map(Vec::len) == Some(3)).await;
 }

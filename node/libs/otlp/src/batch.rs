@@ -6,8 +6,11 @@ use opentelemetry_proto::tonic::collector::trace::v1::{
 };
 use prost::Message;
 use prost::encoding::decode_varint;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+
+use crate::repair::repaired;
 
 /// Most nested messages and strings of a batch. Two bytes on the wire can take 300 in memory. A collector's largest
 /// batch, of 8,192 spans, has about half as many.
@@ -108,8 +111,8 @@ impl Batch {
         match (signal, encoding) {
             _ if fields > FIELDS_MAX => Err(DecodeError::TooLarge),
             (_, Encoding::Protobuf) => Self::decode_stored(signal, bytes),
-            (Signal::Traces, _) => Ok(Self(Request::Traces(serde_json::from_slice(bytes)?))),
-            (Signal::Logs, _) => Ok(Self(Request::Logs(serde_json::from_slice(bytes)?))),
+            (Signal::Traces, _) => Ok(Self(Request::Traces(from_json(bytes)?))),
+            (Signal::Logs, _) => Ok(Self(Request::Logs(from_json(bytes)?))),
         }
     }
 
@@ -132,6 +135,14 @@ impl Batch {
             Request::Logs(request) => request.encode_to_vec(),
         }
     }
+}
+
+fn from_json<T: DeserializeOwned>(bytes: &[u8]) -> serde_json::Result<T> {
+    serde_json::from_slice(bytes).or_else(|error| {
+        // A repair holds every value in memory, also those that are no objects.
+        let is_small = memchr::memchr2_iter(b',', b'[', bytes).count() <= FIELDS_MAX;
+        if is_small { serde_json::from_value(repaired(bytes)?) } else { Err(error) }
+    })
 }
 
 /// Counts the length-delimited fields of a message without its schema, up to just above [`FIELDS_MAX`]. A string that

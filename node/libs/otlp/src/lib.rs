@@ -1,6 +1,7 @@
 //! The OpenTelemetry protocol (OTLP): spans and log lines as they are sent, stored and exported.
 //!
 //! - `batch`: an export request, decoded within limits
+//! - `repair`: JSON that is nearly OTLP
 //! - `sanitize`: limits of a record, and records that are rejected
 //! - `redact`: removal of tokens, passwords and mail addresses
 //! - `record`: a span or a log line as operators read it
@@ -10,6 +11,7 @@ mod batch;
 mod own;
 mod record;
 mod redact;
+mod repair;
 mod sanitize;
 
 pub use batch::{Batch, DecodeError, Encoding, Signal};

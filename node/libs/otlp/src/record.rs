@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use data_encoding::{BASE64, HEXLOWER};
 use entity::Time;
 use opentelemetry_proto::tonic::common::v1::any_value::Value as Any;
-use opentelemetry_proto::tonic::common::v1::{AnyValue, KeyValue};
+use opentelemetry_proto::tonic::common::v1::{AnyValue, InstrumentationScope, KeyValue};
 use opentelemetry_proto::tonic::logs::v1::{LogRecord, ResourceLogs};
 use opentelemetry_proto::tonic::resource::v1::Resource;
 use opentelemetry_proto::tonic::trace::v1::status::StatusCode;
@@ -57,6 +57,8 @@ pub struct Record {
     pub resource: Attributes,
     /// What happened during a span, such as exceptions.
     pub events: Vec<Event>,
+    /// The spans that a span is linked to, each as the id of its trace and its own.
+    pub links: Vec<[String; 2]>,
 }
 
 /// An event within a span.
@@ -112,22 +114,23 @@ pub struct Group {
 impl Batch {
     /// Its records.
     pub fn groups(self) -> Vec<Group> {
+        let spans = |it: ResourceSpans| {
+            let scopes = it.scope_spans.into_iter();
+            group(
+                it.resource,
+                scopes.flat_map(|it| scoped(it.scope, it.spans.into_iter().map(span))),
+            )
+        };
+        let lines = |it: ResourceLogs| {
+            let scopes = it.scope_logs.into_iter();
+            group(
+                it.resource,
+                scopes.flat_map(|it| scoped(it.scope, it.log_records.into_iter().map(log_line))),
+            )
+        };
         match self.0 {
-            Request::Traces(request) => {
-                let spans = |it: ResourceSpans| {
-                    group(it.resource, it.scope_spans.into_iter().flat_map(|it| it.spans).map(span))
-                };
-                request.resource_spans.into_iter().map(spans).collect()
-            }
-            Request::Logs(request) => {
-                let lines = |it: ResourceLogs| {
-                    group(
-                        it.resource,
-                        it.scope_logs.into_iter().flat_map(|it| it.log_records).map(log_line),
-                    )
-                };
-                request.resource_logs.into_iter().map(lines).collect()
-            }
+            Request::Traces(request) => request.resource_spans.into_iter().map(spans).collect(),
+            Request::Logs(request) => request.resource_logs.into_iter().map(lines).collect(),
         }
     }
 }
@@ -145,6 +148,18 @@ fn group(resource: Option<Resource>, records: impl Iterator<Item = Record>) -> G
     let node = node.as_ref().map(text_of).unwrap_or_default();
     let named = |it| Record { service: service.to_string(), node: node.to_string(), ..it };
     Group { resource, records: records.map(named).collect() }
+}
+
+/// Gives records the name of their library or logger.
+fn scoped(
+    scope: Option<InstrumentationScope>,
+    records: impl Iterator<Item = Record>,
+) -> impl Iterator<Item = Record> {
+    let name = scope.map(|it| it.name).filter(|it| !it.is_empty());
+    records.map(move |mut it| {
+        it.attributes.extend(name.clone().map(|it| ("otel.scope.name".to_owned(), it.into())));
+        it
+    })
 }
 
 fn span(span: Span) -> Record {
@@ -176,6 +191,11 @@ fn span(span: Span) -> Record {
         error,
         attributes: attributes(span.attributes),
         events: events.collect(),
+        links: span
+            .links
+            .iter()
+            .filter_map(|it| Some([hex(&it.trace_id)?, hex(&it.span_id)?]))
+            .collect(),
         ..Record::default()
     }
 }
@@ -184,8 +204,8 @@ fn log_line(line: LogRecord) -> Record {
     Record {
         time: time_of(line.time_unix_nano),
         text: match json_of(line.body) {
-            Value::String(text) => text,
-            Value::Null => line.event_name,
+            Value::String(text) if !text.is_empty() => text,
+            Value::String(_) | Value::Null => line.event_name,
             other @ (Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_)) => {
                 other.to_string()
             }
@@ -193,9 +213,16 @@ fn log_line(line: LogRecord) -> Record {
         level: match line.severity_number {
             1..=4 => Level::Trace,
             5..=8 => Level::Debug,
+            9..=12 => Level::Info,
             13..=16 => Level::Warn,
             17.. => Level::Error,
-            _ => Level::Info,
+            _ => match line.severity_text.to_ascii_lowercase().get(..3) {
+                Some("tra") => Level::Trace,
+                Some("deb") => Level::Debug,
+                Some("war") => Level::Warn,
+                Some("err" | "cri" | "fat" | "sev" | "pan" | "eme" | "ale") => Level::Error,
+                _ => Level::Info,
+            },
         },
         trace: hex(&line.trace_id),
         span: hex(&line.span_id),

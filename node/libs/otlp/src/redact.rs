@@ -1,28 +1,48 @@
 //! Redaction: tokens, passwords and mail addresses are replaced before anything is stored or exported.
 
-use std::borrow::Cow;
 use std::sync::LazyLock;
 
-use regex::Regex;
+use regex::{Captures, Regex};
+use serde_json::Value;
 
 /// What stands in the place of a secret.
 pub(crate) const REDACTED: &str = "[redacted]";
 
-/// How the names of secrets end.
-const NAMES: &str = "password|passwd|secret|token|authorization|cookie|credentials?|signature|(?:api|access|secret|private)[-_.]?key";
+/// How names end whose values are secrets, up to the end of their line.
+const HEADERS: &str = "authorization|cookie";
 
-static SECRET_NAME: LazyLock<Regex> = LazyLock::new(|| regex(&format!("(?i-u:{NAMES})$")));
+/// How names end whose values are secrets.
+const PASSWORDS: &str = "password|passwd|pwd|secret";
 
-/// Each alternative keeps its groups, and loses the rest.
+/// Names of secrets that also occur in sentences: "invalid token: expired".
+const TOKENS: &str =
+    "token|credentials?|signature|session[-_.]?id|(?:api|access|secret|private)[-_.]?key";
+
+/// What looks like a mail address and is a unit of systemd.
+const UNITS: [&str; 5] = [".service", ".socket", ".timer", ".mount", ".slice"];
+
+static SECRET_NAME: LazyLock<Regex> =
+    LazyLock::new(|| regex(&format!("(?i-u:{HEADERS}|{PASSWORDS}|{TOKENS})$")));
+
+/// Each alternative has one group, which is the secret.
 static SECRET_TEXT: LazyLock<Regex> = LazyLock::new(|| {
-    let value = r#"(?:"[^"]*"?|'[^']*'?|(?i-u:(?:bearer|basic) )?[^\s&,;"']+)"#;
+    let (any, word) = (format!("(?i-u:{HEADERS}|{PASSWORDS}|{TOKENS})"), r#"[^\s&,;"'<]"#);
+    let is = r#"\\?["']? ?(?:=>|[=:]) ?"#;
     let patterns = [
-        &format!(r#"((?i-u:{NAMES})\\?["']? ?[=:] ?\\?){value}"#),
-        r"((?i-u:bearer) )[A-Za-z0-9._~+/=-]{16,}",
-        r"(://)[^/@\s:]*:[^/@\s]+(@)",
-        r"roost_(?:[a-z]+_)?[0-9a-z]{48,}",
-        r"eyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]*",
-        r"[A-Za-z0-9._%+-]+@[A-Za-z][A-Za-z0-9-]*(?:\.[A-Za-z0-9-]+)*\.[A-Za-z]{2,}",
+        &format!(r#"{any}{is}\\?"((?:[^"\\]|\\.)*)"#),
+        &format!(r"{any}{is}'([^']*)"),
+        &format!(r"{any}{is}\[([^\]]*)"),
+        &format!(r#"(?i-u:{HEADERS}){is}([^\r\n"']+)"#),
+        &format!(r"(?i-u:{PASSWORDS}){is}({word}+)"),
+        &format!(r"(?i-u:{TOKENS})=({word}+)"),
+        &format!(r"(?i-u:{TOKENS}){is}({word}*[0-9]{word}*|{word}{{16,}})"),
+        &format!(r"--{any} ({word}+)"),
+        &format!(r"<{any}>([^<]*)"),
+        r"(?i-u:bearer) ([A-Za-z0-9._~+/=-]{16,})",
+        r"://([^/@\s:]*:[^/\s]+)@",
+        r"(roost_(?:[a-z]+_)?[0-9a-z]{48,})",
+        r"(eyJ[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]{8,}\.[A-Za-z0-9_-]*)",
+        r"([A-Za-z0-9._+-]+(?:@|%40)[A-Za-z][A-Za-z0-9-]*(?:\.[A-Za-z0-9-]+)*\.[A-Za-z]{2,})",
     ];
     regex(&patterns.join("|"))
 });
@@ -38,10 +58,29 @@ pub(crate) fn is_secret(name: &str) -> bool {
 
 /// Replaces the secrets in a text.
 pub(crate) fn redact(text: &mut String) {
-    if SECRET_TEXT.is_match(text)
-        && let Cow::Owned(redacted) = SECRET_TEXT.replace_all(text, "${1}${2}${3}[redacted]${4}")
-    {
-        *text = redacted;
+    let replace = |found: &Captures<'_>| {
+        let (all, secret) = (found.get_match(), found.iter().skip(1).flatten().next());
+        let mut replaced = all.as_str().to_owned();
+        let is_harmless =
+            all.as_str().starts_with("git@") || UNITS.iter().any(|it| replaced.ends_with(it));
+        if let Some(secret) = secret.filter(|it| !it.is_empty() && !(is_harmless && *it == all)) {
+            replaced
+                .replace_range(secret.start() - all.start()..secret.end() - all.start(), REDACTED);
+        }
+        replaced
+    };
+    if SECRET_TEXT.is_match(text) {
+        *text = SECRET_TEXT.replace_all(text, replace).into_owned();
+    }
+}
+
+/// Replaces the values of the fields that are named like secrets.
+pub(crate) fn redact_fields(value: &mut Value) {
+    if let Some(items) = value.as_array_mut() {
+        items.iter_mut().for_each(redact_fields);
+    }
+    for (name, value) in value.as_object_mut().into_iter().flatten() {
+        if is_secret(name) { *value = REDACTED.into() } else { redact_fields(value) }
     }
 }
 
@@ -51,28 +90,27 @@ mod tests {
 
     #[test]
     fn secrets_go_and_the_rest_stays() {
-        let session = format!("as roost_{} now", "a1".repeat(58));
+        let session = format!("as «roost_{}» now", "a1".repeat(58));
+        // What is in guillemets goes.
         let cases = [
-            ("GET /a?access_token=abc&page=2", "GET /a?access_token=[redacted]&page=2"),
-            (r#"{"Password":"two words","a":1}"#, r#"{"Password":[redacted],"a":1}"#),
-            ("Authorization: Basic YTpi sent", "Authorization: [redacted] sent"),
-            ("with Bearer abcdefghijklmnop1", "with Bearer [redacted]"),
-            ("postgres://ann:hunter2@db/main", "postgres://[redacted]@db/main"),
-            (&session, "as [redacted] now"),
-            ("eyJhbGciOiJub25lIn0.eyJzdWIiOiJhIn0.c2ln", "[redacted]"),
-            ("to ann.b@example.org.", "to [redacted]."),
+            "GET /a?access_token=«abc»&page=2",
+            r#"{"Password":"«two \" words»","a":1}"#,
+            "Authorization: «Token abc»\nAccept: all",
+            "Cookie: «a=1; id=2»",
+            "map[Authorization:[«Basic YTpi»]]",
+            "password => «tea», pwd=«cake» --password «pie» <secret>«jam»</secret>",
+            "with Bearer «abcdefghijklmnop1», token: «a1b2»",
+            "postgres://«ann:p@ss»@db/main",
+            &session,
+            "«eyJhbGciOiJub25lIn0.eyJzdWIiOiJhIn0.c2ln»",
+            "to «ann.b@example.org». ?to=«ann%40example.org»",
+            "failed to refresh token: connection refused",
+            "roost_requests_total lodash@4.17.21 http://a:80/ getty@tty1.service git@example.org:a/b",
         ];
-        for (text, expected) in cases {
-            let mut text = text.to_owned();
+        for case in cases {
+            let mut text = case.replace(['«', '»'], "");
             redact(&mut text);
-            assert_eq!(text, expected);
-        }
-        for kept in
-            ["the token has expired", "roost_requests_total", "lodash@4.17.21", "http://a:80/"]
-        {
-            let mut text = kept.to_owned();
-            redact(&mut text);
-            assert_eq!(text, kept);
+            assert_eq!(text, regex("«[^»]*»").replace_all(case, REDACTED));
         }
         let names = ["http.request.header.authorization", "API_KEY", "db.password", "input_tokens"];
         assert_eq!(names.map(is_secret), [true, true, true, false]);

@@ -11,7 +11,7 @@ use opentelemetry_proto::tonic::trace::v1::Span;
 
 use crate::batch::{Batch, Request};
 use crate::record::{json_of, time_of};
-use crate::redact::{REDACTED, is_secret, redact};
+use crate::redact::{REDACTED, is_secret, redact, redact_fields};
 
 /// Most text of a record in bytes, names of attributes included. What is beyond it is cut off.
 const RECORD_BYTES_MAX: usize = 64 * 1024;
@@ -181,7 +181,9 @@ impl Room {
         let Some(value) = value.as_mut().and_then(|it| it.value.as_mut()) else { return };
         if matches!(value, Value::ArrayValue(_) | Value::KvlistValue(_) | Value::BytesValue(_)) {
             let nested = AnyValue { value: Some(std::mem::replace(value, Value::IntValue(0))) };
-            *value = Value::StringValue(json_of(Some(nested)).to_string());
+            let mut nested = json_of(Some(nested));
+            redact_fields(&mut nested);
+            *value = Value::StringValue(nested.to_string());
         }
         if let Value::StringValue(text) = value {
             self.text(text, TEXT_BYTES_MAX);
@@ -251,13 +253,13 @@ mod tests {
         let lines = json!([
             { "body": text("가".repeat(100_000)), "attributes": (0..200).map(field).collect::<Vec<_>>() },
             { "body": { "kvlistValue": { "values": nested } }, "attributes": nested },
-            { "body": {} },
+            { "body": {}, "severityText": "Critical" },
         ]);
         let (_, left) = sanitized(Signal::Logs, &lines);
         assert!(left[0].text.ends_with("가…") && left[0].text.len() <= TEXT_BYTES_MAX + 3);
         assert_eq!((left[0].attributes.len(), left[0].time), (33, NOW));
-        assert_eq!(left[1].text, r#"{"password":[redacted]}"#);
+        assert_eq!(left[1].text, r#"{"password":"[redacted]"}"#);
         assert_eq!(left[1].attributes["password"], REDACTED);
-        assert_eq!(left[2].text, "");
+        assert_eq!((&*left[2].text, left[2].level), ("", crate::Level::Error));
     }
 }

@@ -8,6 +8,7 @@ use axum::http::header::{HOST, HeaderName};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Request, Response, StatusCode, Uri};
 use balancer::NoServer;
+use cluster::trace::Trace;
 use entity::{Offset, Problem, ProblemClass};
 use futures::FutureExt;
 use futures::future::try_join;
@@ -213,7 +214,8 @@ async fn serve(
         .remove::<OnUpgrade>()
         .filter(|_| tunnel::is_websocket(&request.head.headers));
     let (backend, fields) = (&route.backend, &mut request.head.headers);
-    headers::prepare(fields, route, &request.peer, request.arrival.trace, identity);
+    let trace = request.arrival.trace;
+    headers::prepare(fields, route, &request.peer, trace, identity);
     fields.append(CDN_LOOP, HeaderValue::from_static(LOOP_NAME));
     let choice = backend.choose(fields);
     if upgrade.is_some() {
@@ -231,7 +233,7 @@ async fn serve(
     let fetched = proxy
         .fetch(route, Request::from_parts(head, streaming(body)), choice, peer.is_secure)
         .await;
-    let mut response = fetched.map_err(|it| problem(it, is_safe, route))?;
+    let mut response = fetched.map_err(|it| problem(it, is_safe, route, trace))?;
     headers::strip(response.headers_mut());
     if !route.rule.response_fields.is_empty() {
         let rewritten = Box::pin(fields::rewrite_response(&route.rule, response)).await;
@@ -320,7 +322,7 @@ fn rewrite(mut request: Request<Body>, route: &Route) -> Request<Body> {
     request
 }
 
-fn problem(failure: Failure, is_safe: bool, route: &Route) -> Problem {
+fn problem(failure: Failure, is_safe: bool, route: &Route, trace: Trace) -> Problem {
     let unknown = |status| {
         ProblemClass { status, ..OUTCOME_UNKNOWN }
             .because("The request was forwarded and got no response; it may have had its effect.")
@@ -340,7 +342,7 @@ fn problem(failure: Failure, is_safe: bool, route: &Route) -> Problem {
         Failure::Malformed(why) => (why, true, false),
         Failure::Server { why, is_sent, is_timeout } => (why, is_sent, is_timeout),
     };
-    tracing::warn!(upstream = route.backend.upstream.name, why, "upstream failed");
+    tracing::warn!(upstream = route.backend.upstream.name, why, %trace, "upstream failed");
     let class = if is_timeout { TIMEOUT } else { UNREACHABLE };
     if is_sent && !is_safe {
         unknown(class.status)

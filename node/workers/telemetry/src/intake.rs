@@ -21,7 +21,7 @@ use gateway::middleware::Untraced;
 use gateway::outline::Outline;
 use gateway::part::Mount;
 use gateway::problem::{
-    BODY_INCOMPLETE, BODY_TOO_LARGE, MALFORMED_JSON, MALFORMED_PROTOBUF, OVERLOADED,
+    BODY_INCOMPLETE, BODY_TOO_LARGE, MALFORMED_JSON, MALFORMED_PROTOBUF, OVERLOADED, TOKEN_INVALID,
     UNSUPPORTED_MEDIA_TYPE, respond,
 };
 use http_body_util::{BodyExt, Full};
@@ -74,6 +74,7 @@ pub(crate) fn add(node: &mut Mount<'_>, recorder: Arc<Recorder>, token: &str) {
         BODY_TOO_LARGE,
         MALFORMED_JSON,
         MALFORMED_PROTOBUF,
+        TOKEN_INVALID,
         UNSUPPORTED_MEDIA_TYPE,
     ];
     for (name, path, what) in
@@ -195,7 +196,15 @@ impl Intake {
     ) -> Result<Vec<u8>, Problem> {
         let headers = &request.head.headers;
         if self.digest != Some(blake3::hash(text(headers, AUTHORIZATION.as_str()).as_bytes())) {
-            request.enter(Access::Operator, Credentials::Headers(headers)).await?;
+            // Routes for operators hide behind 404, which the user of an SDK would take for a wrong URL.
+            let refused = |it: Problem| match it.class.status {
+                404 => TOKEN_INVALID.because("Send the ingest token, or the operator's."),
+                _ => it,
+            };
+            request
+                .enter(Access::Operator, Credentials::Headers(headers))
+                .await
+                .map_err(refused)?;
         }
         let busy = || OVERLOADED.because("Too many batches are waiting. Try again later.");
         let _place = self.batches.try_acquire().map_err(|_none| busy())?;

@@ -26,8 +26,9 @@ const PATH: &str = "/v1/operator/jaeger/api/{*path}";
 const TRACES: usize = 20;
 const TRACES_MAX: usize = 1_500;
 
-/// Matching spans that are read for each wanted trace.
-const SPANS_PER_TRACE: usize = 20;
+/// Matching spans are read in pages until they are of enough traces: spans of a page, and most pages.
+const PAGE_SPANS: usize = 1_000;
+const PAGES_MAX: usize = 30;
 
 pub(crate) fn add(node: &mut Mount<'_>, telemetry: &Telemetry) {
     let at = Adapter { name: "QueryAsJaeger", method: MethodFilter::GET, path: PATH };
@@ -61,6 +62,8 @@ async fn serve(
             return Ok(json(&json!({ "services": names(&telemetry, None, Value::from).await.0 })));
         }
         ["operations"] | ["v3", "operations"] => {
+            parameters
+                .read("spanKind", "nothing: operations are not listed by kind", |_| None::<()>)?;
             let service = Some(parameters.text("service").unwrap_or_default());
             let found = names(&telemetry, service, named).await;
             if path[0] == "v3" {
@@ -116,10 +119,16 @@ async fn search(
     let duration = |name| parameters.read(name, "a duration such as 1.5s, 100ms or 500us", micros);
     let tags = |it: &str| serde_json::from_str::<BTreeMap<String, String>>(it).ok();
     let mut tags = parameters.read("tags", "a JSON object of strings", tags)?.unwrap_or_default();
+    let tag = |it: &str| it.split_once(':').map(|(name, it)| (name.to_owned(), it.to_owned()));
+    tags.extend(parameters.read("tag", "name:value", tag)?);
+    let count = tags.len();
+    tags.retain(|name, it| {
+        !matches!((&**name, &**it), ("error", "true") | ("otel.status_code", "ERROR"))
+    });
     let filter = Filter {
         service: parameters.text("service"),
         name: parameters.text("operation"),
-        level: tags.remove("error").filter(|it| it == "true").map(|_| Level::Error),
+        level: (tags.len() < count).then_some(Level::Error),
         fields: tags.into_iter().collect(),
         duration_us_min: duration("minDuration")?,
         duration_us_max: duration("maxDuration")?,
@@ -130,13 +139,22 @@ async fn search(
     let within = |it: &str| it.parse().ok().filter(|it| *it <= TRACES_MAX);
     let limit =
         parameters.read("limit", "at most 1,500", within)?.filter(|it| *it > 0).unwrap_or(TRACES);
-    let found = telemetry.newest(Signal::Traces, &filter, None, limit * SPANS_PER_TRACE).await;
-    let mut seen = BTreeSet::new();
-    let ids =
-        found.records.into_iter().filter_map(|it| it.trace).filter(|it| seen.insert(it.clone()));
-    let (data, mut gaps) = traces(telemetry, ids.take(limit).collect()).await;
-    gaps.is_partial |= found.gaps.is_partial;
-    Ok((data, gaps))
+    let (mut ids, mut cursor, mut is_partial) = (Vec::new(), None, false);
+    for page in 1..=PAGES_MAX {
+        let found = telemetry.newest(Signal::Traces, &filter, cursor, PAGE_SPANS).await;
+        for id in found.records.into_iter().filter_map(|it| it.trace) {
+            if ids.len() < limit && !ids.contains(&id) {
+                ids.push(id);
+            }
+        }
+        cursor = found.next.filter(|_| ids.len() < limit);
+        is_partial |= found.gaps.is_partial || cursor.is_some() && page == PAGES_MAX;
+        if cursor.is_none() {
+            break;
+        }
+    }
+    let (data, gaps) = traces(telemetry, ids).await;
+    Ok((data, Gaps { is_partial: is_partial || gaps.is_partial, ..gaps }))
 }
 
 /// A duration as Go writes it, with one unit.
@@ -194,12 +212,14 @@ fn trace(id: &str, spans: Vec<Record>) -> Value {
         }
         let parent =
             it.parent.map(|it| json!({ "refType": "CHILD_OF", "traceID": id, "spanID": it }));
+        let link = |[trace, span]: [String; 2]| json!({ "refType": "FOLLOWS_FROM", "traceID": trace, "spanID": span });
+        let references: Vec<_> = parent.into_iter().chain(it.links.into_iter().map(link)).collect();
         let logs = it.events.into_iter().map(|mut it| {
             it.attributes.insert("event".to_owned(), it.name.into());
             json!({ "timestamp": it.time.0, "fields": tags(it.attributes) })
         });
         json!({
-            "traceID": id, "spanID": it.span, "operationName": it.text, "references": Vec::from_iter(parent),
+            "traceID": id, "spanID": it.span, "operationName": it.text, "references": references,
             "startTime": it.time.0, "duration": it.duration_us, "tags": tags(it.attributes),
             "logs": logs.collect::<Vec<_>>(), "processID": format!("p{number}"), "warnings": null,
         })

@@ -34,6 +34,11 @@ impl<S: Subscriber> Layer<S> for LogLayer {
             _ => Level::Trace,
         };
         let target = event.metadata().target();
+        // The export of these lines would cause more of them.
+        if level < Level::Info && ["hyper", "h2", "rustls"].iter().any(|it| target.starts_with(it))
+        {
+            return;
+        }
         let fields = vec![("target", Attribute::Text(target.to_owned()))];
         let mut line =
             Fields(LogLine { time: boot::world::now(), level, fields, ..LogLine::default() });

@@ -49,11 +49,9 @@ impl Filter {
         let is =
             |wanted: &Option<String>, it: &str| wanted.as_ref().is_none_or(|wanted| wanted == it);
         let has_field = |(name, value): &(String, String)| {
-            record
-                .attributes
-                .get(name)
-                .or(resource.get(name))
-                .is_some_and(|it| text_of(it) == **value)
+            let of_events = record.events.iter().map(|it| &it.attributes);
+            let mut all = [&record.attributes, resource].into_iter().chain(of_events);
+            all.any(|it| it.get(name).is_some_and(|it| text_of(it) == **value))
         };
         let has_words = || {
             let mut missing: Vec<_> = self.words.iter().collect();
@@ -124,11 +122,24 @@ fn level_word(level: Level) -> Option<&'static str> {
 }
 
 fn text_words(text: &str, visit: &mut impl FnMut(&str)) {
-    for word in text.split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty()) {
-        if word.bytes().all(|it| it.is_ascii() && !it.is_ascii_uppercase()) {
-            visit(word);
-        } else {
-            visit(&word.to_lowercase());
+    for run in text.split(|it: char| !it.is_alphanumeric()).filter(|it| !it.is_empty()) {
+        if run.bytes().all(|it| it.is_ascii() && !it.is_ascii_uppercase()) {
+            visit(run);
+            continue;
+        }
+        run.split(is_cjk).filter(|it| !it.is_empty()).for_each(|it| visit(&it.to_lowercase()));
+        // Chinese and Japanese have no spaces, and Korean joins its particles: each character and each pair is a word.
+        let mut before = None;
+        for (at, letter) in run.char_indices() {
+            let (start, end) = (is_cjk(letter).then_some(at), at + letter.len_utf8());
+            for start in start.into_iter().chain(start.and(before)) {
+                visit(&run[start..end]);
+            }
+            before = start;
         }
     }
+}
+
+fn is_cjk(letter: char) -> bool {
+    matches!(letter, '\u{3040}'..='\u{9fff}' | '\u{ac00}'..='\u{d7af}')
 }

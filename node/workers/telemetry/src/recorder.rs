@@ -9,7 +9,7 @@ use std::time::Duration;
 use cluster::transport::NodeId;
 use config::Config;
 use gateway::Gateway;
-use otlp::{Accepted, Batch, Signal};
+use otlp::{Accepted, Batch, Level, Signal};
 use prometheus::{IntCounterVec, IntGaugeVec, Opts};
 use runtime::client::Client;
 use tokio::task::{JoinError, spawn_blocking};
@@ -92,14 +92,23 @@ impl Recorder {
     }
 
     /// Sanitises and stores a batch. Blocks.
-    pub(crate) fn write(&self, signal: Signal, mut batch: Batch) -> io::Result<Accepted> {
+    pub(crate) fn write(&self, signal: Signal, batch: Batch) -> io::Result<Accepted> {
+        self.write_unless(self.client.node().disk().is_full(), signal, batch)
+    }
+
+    fn write_unless(
+        &self,
+        is_full: bool,
+        signal: Signal,
+        mut batch: Batch,
+    ) -> io::Result<Accepted> {
         let (store, now) = (self.store(signal), self.client.now());
         let accepted = batch.sanitize(now, now - store.retention.age);
         self.count_dropped(signal, "invalid", accepted.rejected);
         if accepted.count == 0 {
             return Ok(accepted);
         }
-        let appended = if self.client.node().disk().is_full() {
+        let appended = if is_full {
             Err(io::ErrorKind::StorageFull.into())
         } else {
             store.append(&batch.encode(), accepted, now)
@@ -111,12 +120,18 @@ impl Recorder {
 
     /// Stores what the node has recorded since the last call. Blocks. What cannot be stored is counted.
     pub(crate) fn flush(&self) {
-        self.write_own(Signal::Traces, self.client.tracer().take(), Batch::of_spans);
-        self.write_own(Signal::Logs, log_layer::take(), Batch::of_lines);
+        let (is_full, (mut lines, dropped)) =
+            (self.client.node().disk().is_full(), log_layer::take());
+        self.write_own(is_full, Signal::Traces, self.client.tracer().take(), Batch::of_spans);
+        // Warnings may use the reserve of a nearly full disk: they say what is wrong.
+        let lesser = lines.extract_if(.., |it| is_full && it.level < Level::Warn).count();
+        self.count_dropped(Signal::Logs, "disk", lesser as u64);
+        self.write_own(false, Signal::Logs, (lines, dropped), Batch::of_lines);
     }
 
     fn write_own<T>(
         &self,
+        is_full: bool,
         signal: Signal,
         (mut records, dropped): (Vec<T>, u64),
         batch: fn(&str, &str, Vec<T>) -> Batch,
@@ -125,7 +140,8 @@ impl Recorder {
         while !records.is_empty() {
             let rest = records.split_off(records.len().min(BATCH_RECORDS_MAX));
             let records = std::mem::replace(&mut records, rest);
-            drop(self.write(
+            drop(self.write_unless(
+                is_full,
                 signal,
                 batch(SERVICE, &self.nodes()[&self.client.router().peers().me()], records),
             ));

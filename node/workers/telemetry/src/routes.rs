@@ -31,7 +31,7 @@ const LIMIT: usize = 100;
 const LIMIT_MAX: usize = 1_000;
 
 /// Most words and fields of a search.
-const TERMS_MAX: usize = 64;
+const TERMS_MAX: usize = 256;
 
 const TIMES: [(&str, &str); 2] = [("since", "The earliest time."), ("until", "The latest time.")];
 
@@ -251,7 +251,7 @@ impl Parameters {
         let micros = |it: &str| it.parse::<u64>().ok()?.checked_mul(1_000);
         Ok(Filter {
             words: self
-                .read("text", "1 to 64 words of letters or digits", words)?
+                .read("text", "1 to 256 words of letters or digits", words)?
                 .unwrap_or_default(),
             traces: Vec::from_iter(self.read("trace", "32 hexadecimal digits", trace_id)?),
             service: self.text("service"),
@@ -259,7 +259,7 @@ impl Parameters {
             name: self.text("name"),
             level: self.read("level", "trace, debug, info, warn or error", level)?,
             fields: self
-                .read("fields", "name=value, up to 64 with commas", fields)?
+                .read("fields", "name=value, up to 256 with commas", fields)?
                 .unwrap_or_default(),
             is_root: self.read("is_root", "true or false", |it| it.parse().ok())?.unwrap_or(false),
             duration_us_min: self.read("duration_ms_min", "a whole number", micros)?,

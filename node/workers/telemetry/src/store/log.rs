@@ -112,7 +112,9 @@ impl Store {
             state.open.take_if(|it| now.since(it.since) >= SEGMENT_AGE_MAX);
             let (mut expired, mut bytes) = (Vec::new(), state.bytes());
             for oldest in state.complete() {
-                if bytes <= self.retention.bytes && now.since(oldest.latest) <= self.retention.age {
+                // The newest one stays, although one large batch has filled the budget.
+                let fits = bytes <= self.retention.bytes || oldest.end == state.end;
+                if fits && now.since(oldest.latest) <= self.retention.age {
                     break;
                 }
                 bytes -= oldest.bytes;

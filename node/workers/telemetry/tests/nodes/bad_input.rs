@@ -59,6 +59,8 @@ async fn odd_records_are_cut_or_counted_as_rejected() {
         ["GET /users/4999"]
     );
 
+    assert_eq!(get(&rig, "jaeger/api/traces?service=shop").await.json()["total"], 2);
+
     let markup = "<script>\u{1b}[2J\r\n\0 \u{202e}";
     let lines = json!([
         line(&"long ".repeat(2_000_000)),
@@ -78,7 +80,7 @@ async fn the_ingest_token_only_sends_and_accounts_do_nothing() {
     let ann = rig.register("ann").await;
     for (token, may_send) in [(token, true), ("sixteen-characterz", false), (&ann.token, false)] {
         let sent = rig.send(ask("POST /v1/traces").token(token).json("{}")).await;
-        assert_eq!(sent.status == 200, may_send, "{sent:?}");
+        assert_eq!(sent.status, if may_send { 200 } else { 401 }, "{sent:?}");
         for path in ["logs", "traces", "traces/1", "service-map", "jaeger/api/services"] {
             let read = rig.send(ask(&format!("GET /v1/operator/{path}")).token(token)).await;
             assert!(["token_invalid", "not_found"].contains(&&*read.code()), "{read:?}");

@@ -45,7 +45,7 @@ async fn check(program: &str, script: &str, argument: &str) {
     );
     assert_eq!(
         of("front")["attributes"],
-        json!({ "sizes": "[1,2]", "share": 0.5, "db.password": "[redacted]" })
+        json!({ "sizes": "[1,2]", "share": 0.5, "db.password": "[redacted]", "otel.scope.name": "shop" })
     );
     assert_eq!(each(&trace["logs"], "text"), ["out of 차"]);
     assert_eq!(

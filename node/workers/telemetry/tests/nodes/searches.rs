@@ -8,7 +8,8 @@ use crate::operator::{attribute, each, export, get, line, span};
 #[tokio::test]
 async fn logs_are_searched_in_pages_and_followed() {
     let rig = rig().await;
-    let mut lines: Vec<_> = (0..5).map(|it| line(&format!("Order {it} 주문 shipped"))).collect();
+    let mut lines: Vec<_> =
+        (0..5).map(|it| line(&format!("Order {it} 새주문이 shipped"))).collect();
     lines[3]["severityNumber"] = 17.into();
     lines[1]["attributes"] = json!([attribute("shelf", "a b")]);
     assert_eq!(export(&rig, "logs", &lines.into()).await.text(), "{}");
