@@ -193,7 +193,13 @@ impl Inner {
         // After a failure the writer is gone, with all that it has not committed.
         let (mut writer, mut checkpoints) = self.writer.with(Option::take).ok_or_else(closed)?;
         let fields = &self.fields;
-        for Change { shard, stamp, edit } in batch.changes {
+        // tantivy frees a deletion, of more than a kilobyte, when its segments have passed it: without any, never.
+        let is_empty = writer.index().searchable_segment_ids()?.is_empty();
+        let changes = batch
+            .changes
+            .into_iter()
+            .skip_while(|it| is_empty && !matches!(it.edit, Edit::Put(..)));
+        for Change { shard, stamp, edit } in changes {
             match edit {
                 Edit::Put(key, document) => {
                     writer.delete_term(fields.key_term(shard, &key));

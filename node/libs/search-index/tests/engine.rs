@@ -206,3 +206,21 @@ async fn a_failed_write_leaves_the_last_commit() {
     index.write(batch(10, &texts, false)).await.unwrap();
     assert!(search(&index, &query).await.total > before.total);
 }
+
+#[tokio::test]
+async fn removals_from_an_empty_index_take_no_memory() {
+    let anonymous_kib = || {
+        let status = fs::read_to_string("/proc/self/status").unwrap();
+        let line = status.lines().find_map(|it| it.strip_prefix("RssAnon:")).unwrap();
+        line.trim_end_matches("kB").trim().parse::<u64>().unwrap()
+    };
+    let (index, _) = opened("removals").await;
+    let before = anonymous_kib();
+    for round in 0..50 {
+        let mut removals = batch(0, &[], false);
+        removals.changes.extend((0..1_000).map(|it| change(round * 1_000 + it, Edit::Remove)));
+        index.write(removals).await.unwrap();
+    }
+    let grown = anonymous_kib().saturating_sub(before);
+    assert!(grown < 30_000, "{grown} KiB");
+}
