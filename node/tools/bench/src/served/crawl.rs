@@ -99,8 +99,8 @@ impl Crawl {
             crawl = operator
                 .get(&format!("crawls/{}", crawl["crawl"].as_str().unwrap_or_default()))
                 .await?;
-            if crawl["counts"]["stored"].as_u64() >= Some(self.pages / 10) {
-                early.get_or_insert_with(|| spawned.resident_bytes());
+            if early.is_none() && crawl["counts"]["stored"].as_u64() >= Some(self.pages / 10) {
+                early = Some(spawned.resident_kib()?);
             }
         }
         let (took, cpu) = (began.elapsed(), spawned.used().since(before).cpu);
@@ -113,12 +113,16 @@ impl Crawl {
             )));
         }
         let figure = |metric, value, unit| Figure::new("crawl", metric, value, unit);
+        let end = spawned.resident_kib()?;
+        let [early, end] = [early.unwrap_or(end), end].map(|it| it.map(|kib| as_float(kib >> 10)));
         let mut figures = vec![
             figure("pages_per_second", as_float(stored) / took.as_secs_f64(), "pages/s"),
             figure("cpu_per_page_us", cpu.as_secs_f64() * 1e6 / as_float(stored), "µs"),
             figure("gap_min_ms", seen.gap_min.unwrap_or_default().as_secs_f64() * 1e3, "ms"),
-            figure("memory_after_a_tenth_mib", as_float(early.unwrap_or(0) >> 20), "MiB"),
-            figure("memory_at_the_end_mib", as_float(spawned.resident_bytes() >> 20), "MiB"),
+            figure("anonymous_after_a_tenth_mib", early[0], "MiB"),
+            figure("anonymous_at_the_end_mib", end[0], "MiB"),
+            figure("mapped_after_a_tenth_mib", early[1], "MiB"),
+            figure("mapped_at_the_end_mib", end[1], "MiB"),
         ];
         if let Some(scrapy) = &self.scrapy {
             progress.begin("crawling with Scrapy");

@@ -140,6 +140,20 @@ impl Spawned {
         self.nodes.values().filter_map(|it| world::resident_bytes_of(it.pid)).sum()
     }
 
+    /// Resident memory of all of its nodes in two parts, in KiB: anonymous memory, and mapped files, which the kernel may drop at any time.
+    pub(super) fn resident_kib(&self) -> io::Result<[u64; 2]> {
+        let mut sums = [0; 2];
+        for node in self.nodes.values() {
+            let status = fs::read_to_string(format!("/proc/{}/status", node.pid))?;
+            for (sum, name) in sums.iter_mut().zip(["RssAnon:", "RssFile:"]) {
+                let line = status.lines().find_map(|it| it.strip_prefix(name));
+                let kib = line.and_then(|it| it.trim_end_matches("kB").trim().parse::<u64>().ok());
+                *sum += kib.ok_or_else(|| io::Error::other(format!("a node reports no {name}")))?;
+            }
+        }
+        Ok(sums)
+    }
+
     /// Sends a node a signal that ends it. It is started again after some seconds.
     pub(super) fn end(&mut self, name: &str, signal: Signal) -> io::Result<()> {
         let missing = || io::Error::other(format!("there is no node {name}"));
