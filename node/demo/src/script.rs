@@ -99,3 +99,13 @@ impl Scene {
         Duration::from_mins(self.minutes_ago)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    /// The node would fetch its preview.
+    #[test]
+    fn no_text_has_a_link() {
+        let script = include_str!("script.toml");
+        assert!(!script.contains("://") && !script.contains("www."));
+    }
+}
