@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use base::page::{PAGE_ITEMS_MAX, PageLimit};
 use entity::digest::sha256;
-use entity::reply::Reply;
+use entity::reply::{Reply, ReplyForm};
 use entity::route::Input;
 use entity::{Id, Method, Operating, Problem, Route, Stop};
 use schemars::{JsonSchema, SchemaGenerator};
@@ -62,7 +62,7 @@ impl Paging {
     pub(crate) fn of(route: &Route, fields: &Fields, reply: &Value) -> Option<Self> {
         let takes = |name| fields.properties.contains_key(name);
         let source = match (takes(LIMIT), takes(route.cursor.unwrap_or(CURSOR))) {
-            _ if route.method != Method::Get => return None,
+            _ if route.method != Method::Get || route.form != ReplyForm::Json => return None,
             (true, true) => return None,
             (true, false) => Source::Top,
             (false, true) => Source::Fixed(route.item_cursor?),
