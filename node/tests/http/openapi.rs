@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use entity::Method;
+use entity::reply::ReplyForm;
 use rig::{Rig, ask, rig};
 use serde_json::{Value, json};
 
@@ -68,6 +70,10 @@ async fn every_route_is_described() {
             assert!(description.is_some_and(|it| it.contains(&code)), "{route:?} {}", class.code);
         }
         let parameters = operation["parameters"].as_array().expect("there are parameters");
+        let is_paged = parameters.iter().any(|it| it["name"] == "cursor" || it["name"] == "limit");
+        assert!(!is_paged || route.form == ReplyForm::Json, "{route:?}");
+        let reads_crawls = route.method == Method::Get && route.path.contains("/crawls");
+        assert!(!(reads_crawls && responses.contains_key("409")), "{route:?}");
         for part in route.parts() {
             let is_part = |it: &&Value| it["name"] == part && it["in"] == "path";
             assert!(parameters.iter().any(|it| is_part(&it)), "{route:?} {part}");

@@ -1,8 +1,9 @@
-//! A crawl of a real cluster, whose nodes are killed.
+//! A crawl of a real cluster, whose nodes are killed; PDF; and the exit code of `roost crawl`.
 
+use std::process::Command;
 use std::time::Duration;
 
-use rig::Site;
+use rig::{Site, curl};
 use serde_json::Value;
 use testkit::wait_until;
 
@@ -43,4 +44,27 @@ fn a_crawl_stays_polite_and_whole_across_kills() {
     let counts = &crawl()["counts"];
     assert!(counts["stored"] == 4 * PAGES && counts["failed"] == 4, "{counts}");
     assert!(sites.iter().all(|it| it.gap_min() >= Duration::from_millis(100)));
+}
+
+#[test]
+fn a_pdf_is_found_and_a_crawl_without_a_page_fails_the_command() {
+    let cluster =
+        Cluster::with("crawl-pdf", 1, &[("CRAWLER", "{allowed_networks = '127.0.61.0/24'}")]);
+    let site = Site::start(5, |mut visit| match &*visit.path {
+        "/bird" => visit.respond(200, "", include_bytes!("kingfisher.pdf")),
+        _ => visit.respond(404, "", ""),
+    });
+    let (node, pdf) = (cluster.url("n1"), format!("{}/bird", site.url));
+    assert!(
+        cluster.operate(&["crawl", &pdf, "--search", "--pause-ms", "0"]).contains("done: 1 stored")
+    );
+    let search = format!("{node}/v1/search?kind=page&q=kingfisher");
+    let runtime = tokio::runtime::Runtime::new().unwrap();
+    wait_until("the PDF is found", || runtime.block_on(curl(&[&search])).contains(&pdf));
+
+    let crawl =
+        ["crawl", &site.url, "--pause-ms", "0", "--to", &node, "--secret-file", &cluster.secret()];
+    let output = Command::new(env!("CARGO_BIN_EXE_roost")).args(crawl).output().unwrap();
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && errors.contains("/: status 404"), "{output:?}");
 }

@@ -6,36 +6,37 @@ use entity::digest::sha256;
 use entity::{Id, Time, contract, data, event};
 
 pub use crate::crawls::batch::{
-    AddLinks, BATCH_PAGES_MAX, BatchPage, BatchView, Content, CrawlJob, EndBatch, Fetched,
-    HostFailure, Link, PageOutcome, PageText, ROBOTS_BYTES_MAX, ReadBatch, StoreRobots, StoreTexts,
-    Turn, Validators,
+    AddLinks, BATCH_PAGES_MAX, BatchPage, BatchView, Canonicity, Content, CrawlJob, EndBatch,
+    Fetched, HostFailure, Link, PageName, PageOutcome, PageText, ROBOTS_BYTES_MAX, ReadBatch,
+    StoreRobots, StoreTexts, Turn, Validators,
 };
-pub use crate::crawls::refusals::CrawlError;
+pub use crate::crawls::refusals::{OpenCrawlError, SteerCrawlError, UnknownCrawlError};
 pub use crate::crawls::settings::{CrawlArchive, CrawlScope, CrawlSettings};
 
 contract! {
     /// The family of crawls.
     pub Crawls(CrawlId) "crawls.crawl" {
         commands {
-            1: OpenCrawl -> CrawlView | CrawlError,
+            1: OpenCrawl -> CrawlView | OpenCrawlError,
             #[frees_space]
-            2: SteerCrawl -> CrawlView | CrawlError,
+            2: SteerCrawl -> CrawlView | SteerCrawlError,
             #[frees_space]
             3: DeleteCrawl -> (),
             4: WantTurns -> (),
             5: TurnEnded -> (),
+            6: CountAlias -> (),
         }
         queries {
-            1: ReadCrawl -> CrawlView | CrawlError,
-            2: ReadCrawlSettings -> CrawlSettings | CrawlError,
-            3: ListCrawlHosts -> CrawlHostPage | CrawlError,
+            1: ReadCrawl -> CrawlView | UnknownCrawlError,
+            2: ReadCrawlSettings -> CrawlSettings | UnknownCrawlError,
+            3: ListCrawlHosts -> CrawlHostPage | UnknownCrawlError,
         }
     }
 
     /// The family of the one entity that lists all crawls.
     pub CrawlLists(CrawlListId) "crawls.list" {
         commands {
-            1: NoteCrawl -> () | CrawlError,
+            1: NoteCrawl -> () | OpenCrawlError,
             #[frees_space]
             2: ForgetCrawl -> (),
         }
@@ -55,11 +56,15 @@ contract! {
             6: Revisit -> (),
             #[frees_space]
             7: DropCrawl -> (),
+            8: AwaitCanonical -> (),
+            9: ResolveAliases -> (),
+            10: MarkAlias -> (),
         }
         queries {
-            1: ReadBatch -> BatchView | CrawlError,
+            1: ReadBatch -> BatchView | UnknownCrawlError,
             2: ListCrawledPages -> CrawledPages,
-            3: ReadPageText -> PageText | CrawlError,
+            3: ReadPageText -> PageText | UnknownCrawlError,
+            4: IsCanonical -> bool,
         }
     }
 }
@@ -136,6 +141,8 @@ pub enum CrawlState {
     Cancelled,
     /// It has nothing to fetch, unless a revisit becomes due.
     Done,
+    /// As `done`, but no address has led to a page.
+    Failed,
 }
 
 /// Deletes a crawl, and soon after its pages. WARC files stay. A repeat changes nothing.
@@ -164,9 +171,15 @@ pub struct TurnEnded {
     pub queued: u64,
     /// Whether it wants another turn.
     pub wants_more: bool,
-    /// Why it has failed, at most 300 characters.
+    /// Whether it has ever stored a page of the crawl.
+    pub has_stored: bool,
+    /// Why it has failed, or one of its seeds; at most 300 characters.
     pub error: Option<String>,
 }
+
+/// Counts a stored page as a duplicate, because its canonical address has been stored since.
+#[data]
+pub struct CountAlias {}
 
 /// Addresses by what became of them.
 #[data]
@@ -174,10 +187,12 @@ pub struct TurnEnded {
 pub struct PageCounts {
     /// Pages that are no duplicates.
     pub stored: u64,
-    /// Pages that equal another one of their host, or nearly, or that name another as canonical.
+    /// Pages that equal another one of their host, or nearly, or that name a stored one as canonical.
     pub duplicates: u64,
-    /// Redirects, and sitemaps.
+    /// Redirects.
     pub redirects: u64,
+    /// Sitemaps.
+    pub sitemaps: u64,
     /// Errors.
     pub failed: u64,
     /// Not asked for: robots.txt forbids it, or it is in a trap.
@@ -203,7 +218,7 @@ pub struct CrawlView {
     pub seed: String,
     /// How it stands.
     pub state: CrawlState,
-    /// Why it was paused or cancelled, at most 500 characters.
+    /// Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters.
     pub reason: Option<String>,
     /// What became of its addresses.
     pub counts: PageCounts,
@@ -241,7 +256,7 @@ pub struct CrawlHost {
     pub fetched: u64,
     /// Addresses that wait.
     pub queued: u64,
-    /// Why its last turn has failed, at most 300 characters.
+    /// Why its last turn has failed, or one of its seeds; at most 300 characters.
     pub error: Option<String>,
 }
 
@@ -269,6 +284,36 @@ pub struct Revisit(pub CrawlId);
 /// Removes all that a host has of a crawl.
 #[data]
 pub struct DropCrawl(pub CrawlId);
+
+/// Asks whether a page is stored, may be indexed, and names no other as canonical.
+#[data]
+pub struct IsCanonical(pub CrawlId, pub Id);
+
+/// Has a page marked as an alias once the page that it names is canonical. A repeat changes nothing.
+#[data]
+pub struct AwaitCanonical {
+    /// In which crawl.
+    pub crawl: CrawlId,
+    /// The page of this host that is named.
+    pub canonical: Id,
+    /// The page that names it.
+    pub alias: PageName,
+}
+
+/// Has the pages marked that wait for this canonical one. A host sends this to itself.
+#[data]
+pub struct ResolveAliases(pub CrawlId, pub Id);
+
+/// Makes a stored page a duplicate, if it still names this canonical one. A repeat changes nothing.
+#[data]
+pub struct MarkAlias {
+    /// In which crawl.
+    pub crawl: CrawlId,
+    /// The page of this host.
+    pub alias: Id,
+    /// The page that it has named.
+    pub canonical: Id,
+}
 
 /// Asks for the addresses that a crawl knows of a host, in no meaningful order.
 #[data]
@@ -311,6 +356,6 @@ pub struct ReadPageText(pub CrawlId, pub Id);
 impl PageCounts {
     /// Addresses that count against a budget.
     pub fn fetched(&self) -> u64 {
-        self.stored + self.duplicates + self.redirects + self.failed
+        self.stored + self.duplicates + self.redirects + self.sitemaps + self.failed
     }
 }

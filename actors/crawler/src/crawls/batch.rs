@@ -182,10 +182,34 @@ pub struct Content {
     pub title: String,
     /// For the next request.
     pub validators: Validators,
-    /// Whether it names another page of the crawl as canonical.
-    pub is_alias: bool,
+    /// How it stands to its canonical address.
+    pub canonicity: Canonicity,
     /// Whether a [`StoreTexts`] of this batch has its text.
     pub has_text: bool,
+}
+
+/// How a page stands to its canonical address.
+#[data]
+#[derive(Default)]
+pub enum Canonicity {
+    /// It names no other page, and may be indexed: it stands for those that name it.
+    Canonical,
+    /// It names no other page, but has no text that may be indexed.
+    #[default]
+    Unindexable,
+    /// It names this page, which is not canonical so far. Until that is, it stands for itself.
+    Claimed(PageName),
+    /// It names a canonical page.
+    Alias,
+}
+
+/// Names a page within its crawl.
+#[data]
+pub struct PageName {
+    /// Its host.
+    pub host: HostName,
+    /// The fingerprint of its URL.
+    pub page: Id,
 }
 
 /// What became of an address.
@@ -193,7 +217,7 @@ pub struct Content {
 pub enum PageOutcome {
     /// It is a page.
     Stored,
-    /// It equals another page, or nearly, or names another as canonical.
+    /// It equals another page, or nearly, or names a stored one as canonical.
     Duplicate,
     /// It is a redirect.
     Redirect,

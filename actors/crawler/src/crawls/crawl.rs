@@ -5,12 +5,11 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Table, data};
 
 use crate::crawls::api::{
-    BATCH_PAGES_MAX, CrawlError, CrawlHost, CrawlHostPage, CrawlJob, CrawlListId, CrawlSettings,
+    BATCH_PAGES_MAX, CountAlias, CrawlHost, CrawlHostPage, CrawlJob, CrawlListId, CrawlSettings,
     CrawlState, CrawlView, Crawls, DeleteCrawl, DropCrawl, ForgetCrawl, HostName, ListCrawlHosts,
-    NoteCrawl, OpenCrawl, PageCounts, ReadCrawl, ReadCrawlSettings, SteerCrawl, Turn, TurnEnded,
-    WantTurns, batches_queue,
+    NoteCrawl, OpenCrawl, OpenCrawlError, PageCounts, ReadCrawl, ReadCrawlSettings, SteerCrawl,
+    SteerCrawlError, Turn, TurnEnded, UnknownCrawlError, WantTurns, batches_queue,
 };
-use crate::crawls::settings::invalid;
 
 type Cx<'a> = Context<'a, Crawl>;
 
@@ -19,6 +18,9 @@ const TURNS_MAX: usize = 500;
 
 /// Longest reason, in characters.
 const REASON_CHARS_MAX: usize = 500;
+
+/// Most hosts whose errors a reason has.
+const REASON_HOSTS_MAX: usize = 3;
 
 /// A crawl.
 #[data]
@@ -31,6 +33,10 @@ pub(super) struct Crawl {
     counts: PageCounts,
     queued: u64,
     hosts: u64,
+    /// The rows of [`HostErrors`].
+    failed_hosts: u64,
+    /// Whether a page was ever stored, be it at a revisit.
+    has_stored: bool,
     /// Hosts that have a turn.
     turns: u64,
     /// The pages of the budget that they have.
@@ -41,7 +47,7 @@ pub(super) struct Crawl {
 
 impl Entity for Crawl {
     type Kind = Crawls;
-    type Tables = (Rows<Settings>, Rows<Hosts>, Rows<Waiting>);
+    type Tables = (Rows<Settings>, Rows<Hosts>, Rows<Waiting>, Rows<HostErrors>);
 }
 
 /// The settings; one row.
@@ -92,8 +98,21 @@ impl Table for Waiting {
     type Row = HostName;
 }
 
+/// The errors with which hosts have ended their last turn.
+pub(super) enum HostErrors {}
+
+impl Table for HostErrors {
+    const NAME: &'static str = "host_errors";
+    const TAG: u8 = 4;
+    type Key = HostName;
+    type Row = HostError;
+}
+
+#[data]
+pub(super) struct HostError(String);
+
 impl Handle<OpenCrawl> for Crawl {
-    fn handle(&mut self, open: OpenCrawl, cx: &mut Cx<'_>) -> Result<CrawlView, CrawlError> {
+    fn handle(&mut self, open: OpenCrawl, cx: &mut Cx<'_>) -> Result<CrawlView, OpenCrawlError> {
         open.0.check()?;
         if self.state.is_none() {
             (self.state, self.is_seeding) = (Some(CrawlState::Running), true);
@@ -102,19 +121,23 @@ impl Handle<OpenCrawl> for Crawl {
             cx.send_or(&CrawlListId(0), &NoteCrawl(cx.key()), &DeleteCrawl {});
             NewJob::new(JobId(cx.id()), &CrawlJob::Seeds(cx.key())).enqueue(cx, &batches_queue());
         }
-        self.answer(ReadCrawl {}, cx)
+        Ok(self.answer(ReadCrawl {}, cx).expect("it has a state"))
     }
 }
 
 impl Handle<SteerCrawl> for Crawl {
-    fn handle(&mut self, steer: SteerCrawl, cx: &mut Cx<'_>) -> Result<CrawlView, CrawlError> {
+    fn handle(&mut self, steer: SteerCrawl, cx: &mut Cx<'_>) -> Result<CrawlView, SteerCrawlError> {
         let SteerCrawl { state, reason } = steer;
-        if self.state.ok_or(CrawlError::Unknown)? == CrawlState::Cancelled
+        let invalid = |field: &str, expected: &str| SteerCrawlError::Invalid {
+            field: field.to_owned(),
+            expected: expected.to_owned(),
+        };
+        if self.state.ok_or(SteerCrawlError::Unknown)? == CrawlState::Cancelled
             && state != CrawlState::Cancelled
         {
-            return Err(CrawlError::Cancelled);
+            return Err(SteerCrawlError::Cancelled);
         }
-        if state == CrawlState::Done {
+        if matches!(state, CrawlState::Done | CrawlState::Failed) {
             return Err(invalid("state", "running, paused or cancelled"));
         }
         if reason.as_ref().is_some_and(|it| it.chars().count() > REASON_CHARS_MAX) {
@@ -122,7 +145,7 @@ impl Handle<SteerCrawl> for Crawl {
         }
         (self.state, self.reason) = (Some(state), reason);
         self.grant(cx);
-        self.answer(ReadCrawl {}, cx)
+        Ok(self.answer(ReadCrawl {}, cx).expect("it has a state"))
     }
 }
 
@@ -136,7 +159,10 @@ impl Handle<DeleteCrawl> for Crawl {
         if hosts.len() == TURNS_MAX {
             cx.send(&cx.key(), &DeleteCrawl {});
         }
-        for (host, _) in hosts {
+        for (host, known) in hosts {
+            if known.view.error.is_some() {
+                cx.remove::<HostErrors>(&host);
+            }
             cx.remove::<Hosts>(&host);
             cx.send(&host, &DropCrawl(cx.key()));
         }
@@ -182,19 +208,29 @@ impl Handle<WantTurns> for Crawl {
 
 impl Handle<TurnEnded> for Crawl {
     fn handle(&mut self, ended: TurnEnded, cx: &mut Cx<'_>) -> Result<(), Never> {
-        let TurnEnded { host, granted, counts, queued, wants_more, error } = ended;
+        let TurnEnded { host, granted, counts, queued, wants_more, has_stored, error } = ended;
         let Some(known) = self.state.and(cx.get::<Hosts>(&host)) else { return Ok(()) };
         let before = self.counts;
         self.counts = PageCounts {
             stored: before.stored + counts.stored,
             duplicates: before.duplicates + counts.duplicates,
             redirects: before.redirects + counts.redirects,
+            sitemaps: before.sitemaps + counts.sitemaps,
             failed: before.failed + counts.failed,
             skipped: before.skipped + counts.skipped,
             revisits: before.revisits + counts.revisits,
         };
         self.queued = self.queued - known.view.queued + queued;
         (self.turns, self.granted) = (self.turns - 1, self.granted - u64::from(granted));
+        self.has_stored |= has_stored;
+        if known.view.error.is_some() {
+            self.failed_hosts -= 1;
+            cx.remove::<HostErrors>(&host);
+        }
+        if let Some(error) = &error {
+            self.failed_hosts += 1;
+            cx.put::<HostErrors>(&host, &HostError(error.clone()));
+        }
 
         let is_wanted = wants_more || known.phase == HostPhase::FetchingAndWanted;
         let phase = if is_wanted { self.wait(&host, cx) } else { HostPhase::Idle };
@@ -210,15 +246,34 @@ impl Handle<TurnEnded> for Crawl {
     }
 }
 
+impl Handle<CountAlias> for Crawl {
+    fn handle(&mut self, _: CountAlias, _: &mut Cx<'_>) -> Result<(), Never> {
+        // A deleted crawl has no counts.
+        if self.state.is_some() {
+            self.counts.stored -= 1;
+            self.counts.duplicates += 1;
+        }
+        Ok(())
+    }
+}
+
 impl Answer<ReadCrawl> for Crawl {
-    fn answer(&self, _: ReadCrawl, cx: &Cx<'_>) -> Result<CrawlView, CrawlError> {
+    fn answer(&self, _: ReadCrawl, cx: &Cx<'_>) -> Result<CrawlView, UnknownCrawlError> {
         let is_idle = !self.is_seeding && self.turns == 0 && self.waiting.0 == self.waiting.1;
-        let state = self.state.ok_or(CrawlError::Unknown)?;
+        let state = self.state.ok_or(UnknownCrawlError::Unknown)?;
+        let (state, reason) = if state != CrawlState::Running || !is_idle {
+            (state, self.reason.clone())
+        } else if self.has_stored {
+            (CrawlState::Done, self.host_errors(cx))
+        } else {
+            let nothing = || "No address has led to a page.".to_owned();
+            (CrawlState::Failed, Some(self.host_errors(cx).unwrap_or_else(nothing)))
+        };
         Ok(CrawlView {
             crawl: cx.key(),
             seed: self.answer(ReadCrawlSettings {}, cx)?.seeds.swap_remove(0),
-            state: if state == CrawlState::Running && is_idle { CrawlState::Done } else { state },
-            reason: self.reason.clone(),
+            state,
+            reason,
             counts: self.counts,
             queued: self.queued,
             hosts: self.hosts,
@@ -227,14 +282,22 @@ impl Answer<ReadCrawl> for Crawl {
 }
 
 impl Answer<ReadCrawlSettings> for Crawl {
-    fn answer(&self, _: ReadCrawlSettings, cx: &Cx<'_>) -> Result<CrawlSettings, CrawlError> {
-        cx.get::<Settings>(&()).ok_or(CrawlError::Unknown)
+    fn answer(
+        &self,
+        _: ReadCrawlSettings,
+        cx: &Cx<'_>,
+    ) -> Result<CrawlSettings, UnknownCrawlError> {
+        cx.get::<Settings>(&()).ok_or(UnknownCrawlError::Unknown)
     }
 }
 
 impl Answer<ListCrawlHosts> for Crawl {
-    fn answer(&self, list: ListCrawlHosts, cx: &Cx<'_>) -> Result<CrawlHostPage, CrawlError> {
-        self.state.ok_or(CrawlError::Unknown)?;
+    fn answer(
+        &self,
+        list: ListCrawlHosts,
+        cx: &Cx<'_>,
+    ) -> Result<CrawlHostPage, UnknownCrawlError> {
+        self.state.ok_or(UnknownCrawlError::Unknown)?;
         let mut from = list.cursor.unwrap_or(HostName(String::new()));
         from.0.truncate(from.0.floor_char_boundary(u8::MAX.into()));
         let mut rows = cx.scan::<Hosts>(&from, list.limit.items() + 1);
@@ -244,6 +307,17 @@ impl Answer<ListCrawlHosts> for Crawl {
 }
 
 impl Crawl {
+    /// How many hosts have failed, and why the first ones have. None if none has.
+    fn host_errors(&self, cx: &Cx<'_>) -> Option<String> {
+        let Self { failed_hosts, hosts, .. } = *self;
+        (failed_hosts > 0).then(|| {
+            let first = cx.scan_all::<HostErrors>(REASON_HOSTS_MAX).into_iter();
+            let first: Vec<_> = first.map(|(host, error)| format!("{host}: {}", error.0)).collect();
+            let reason = format!("{failed_hosts} of {hosts} hosts failed. {}", first.join("; "));
+            reason.chars().take(REASON_CHARS_MAX).collect()
+        })
+    }
+
     fn wait(&mut self, host: &HostName, cx: &mut Cx<'_>) -> HostPhase {
         cx.put::<Waiting>(&self.waiting.1, host);
         self.waiting.1 += 1;

@@ -3,7 +3,7 @@
 use entity::{Answer, Context, Entity, Handle, Never};
 
 use crate::crawls::api::{
-    CRAWLS_MAX, CrawlError, CrawlIds, CrawlLists, ForgetCrawl, NoteCrawl, ReadCrawlIds,
+    CRAWLS_MAX, CrawlIds, CrawlLists, ForgetCrawl, NoteCrawl, OpenCrawlError, ReadCrawlIds,
 };
 
 impl Entity for CrawlIds {
@@ -12,10 +12,10 @@ impl Entity for CrawlIds {
 }
 
 impl Handle<NoteCrawl> for CrawlIds {
-    fn handle(&mut self, note: NoteCrawl, _: &mut Context<'_, Self>) -> Result<(), CrawlError> {
+    fn handle(&mut self, note: NoteCrawl, _: &mut Context<'_, Self>) -> Result<(), OpenCrawlError> {
         match self.0.binary_search(&note.0) {
             Ok(_) => {}
-            Err(_) if self.0.len() == CRAWLS_MAX => return Err(CrawlError::Full),
+            Err(_) if self.0.len() == CRAWLS_MAX => return Err(OpenCrawlError::Full),
             Err(at) => self.0.insert(at, note.0),
         }
         Ok(())

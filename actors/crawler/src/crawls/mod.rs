@@ -2,11 +2,12 @@
 //!
 //! - [`api`]: contract, with all `refusals`; `settings`: fields of a crawl; `batch`: messages between a host and its job
 //! - `crawl`: entity of a crawl, with its budget and the hosts that wait; `list`: entity with the ids of all crawls
-//! - `site`: entity of a host, with its queues; `tables`: its rows; `results`: the end of a batch
+//! - `site`: entity of a host, with its queues; `tables`: its rows; `results`: the end of a batch; `aliases`: canonical addresses
 //! - `operations`: start and list
 //! - [`service`]: service definition
 //! - `workload`: simulation workload
 
+mod aliases;
 pub mod api;
 mod batch;
 mod crawl;

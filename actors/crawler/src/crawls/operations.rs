@@ -1,11 +1,12 @@
 //! Operations that start a crawl, and list all of them.
 
+use base::accounts::api::{ReadStanding, Standing};
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 use files::objects::api::{ReadBucket, StorageId, is_service_bucket};
 
 use crate::crawls::api::{
-    CRAWLS_MAX, CrawlArchive, CrawlError, CrawlId, CrawlListId, CrawlSettings, CrawlView,
-    OpenCrawl, ReadCrawl, ReadCrawlIds,
+    CRAWLS_MAX, CrawlArchive, CrawlId, CrawlListId, CrawlSettings, CrawlView, OpenCrawl,
+    OpenCrawlError, ReadCrawl, ReadCrawlIds,
 };
 use crate::crawls::settings::invalid;
 
@@ -24,21 +25,25 @@ impl Operation for CrawlSettings {
     type Reply = CrawlView;
 
     fn problems() -> Vec<ProblemClass> {
-        CrawlError::PROBLEMS.to_vec()
+        OpenCrawlError::PROBLEMS.to_vec()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<CrawlView, Stop> {
         self.check()?;
-        if let Some(CrawlArchive { owner, bucket }) = self.archive.clone()
-            && (is_service_bucket(&bucket)
-                || cx.ask(&StorageId(owner), &ReadBucket { bucket })?.is_err())
-        {
-            return Err(invalid("archive", "a bucket that this account has").into());
+        if let Some(CrawlArchive { owner, bucket }) = self.archive.clone() {
+            if cx.ask(&owner, &ReadStanding {})? != Ok(Standing::Active) {
+                return Err(invalid("archive", "an owner whose account is active").into());
+            }
+            if is_service_bucket(&bucket)
+                || cx.ask(&StorageId(owner), &ReadBucket { bucket })?.is_err()
+            {
+                return Err(invalid("archive", "a bucket that this account has").into());
+            }
         }
         let crawl = CrawlId(cx.request()?);
         let others = cx.ask(&CrawlListId(0), &ReadCrawlIds {})??.0;
         if others.len() == CRAWLS_MAX && !others.contains(&crawl) {
-            return Err(CrawlError::Full.into());
+            return Err(OpenCrawlError::Full.into());
         }
         Ok(cx.call(&crawl, &OpenCrawl(self.clone()))??)
     }

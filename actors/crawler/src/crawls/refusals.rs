@@ -5,11 +5,21 @@ use entity::refusals;
 use crate::crawls::api::CRAWLS_MAX;
 
 refusals! {
-    /// Why a crawl stays as it is.
-    pub CrawlError {
+    /// Why a crawl is not started.
+    pub OpenCrawlError {
+        Invalid { field: String, expected: String } => 422 "crawl_invalid" "The field {field} needs {expected}.",
+        Full => 409 "crawls_full" "There are at most {CRAWLS_MAX} crawls; delete one.",
+    }
+
+    /// Why a crawl keeps its state.
+    pub SteerCrawlError {
         Unknown => 404 "crawl_unknown" "There is no such crawl.",
         Invalid { field: String, expected: String } => 422 "crawl_invalid" "The field {field} needs {expected}.",
         Cancelled => 409 "crawl_cancelled" "The crawl is cancelled; start another.",
-        Full => 409 "crawls_full" "There are at most {CRAWLS_MAX} crawls; delete one.",
+    }
+
+    /// Why nothing is shown of a crawl.
+    pub UnknownCrawlError {
+        Unknown => 404 "crawl_unknown" "There is no such crawl.",
     }
 }

@@ -4,14 +4,15 @@ use std::time::Duration;
 
 use entity::{Handle, Id, Never, Time};
 
+use crate::crawls::aliases::remove_text;
 use crate::crawls::api::{
-    Content, CrawlId, DropCrawl, EndBatch, Fetched, PageCounts, PageFetched, PageOutcome, Revisit,
-    Turn,
+    AwaitCanonical, Canonicity, Content, CrawlId, DropCrawl, EndBatch, Fetched, Link, PageCounts,
+    PageFetched, PageName, PageOutcome, ResolveAliases, Revisit, Turn, Validators,
 };
 use crate::crawls::site::{Batch, BatchEntry, Cx, Site, end_turn, known};
 use crate::crawls::tables::{
-    ALL, Bodies, Due, KnownPage, Pages, Patterns, Queue, Simhashes, Texts, Totals, halves, number,
-    range,
+    ALL, Bodies, Due, KnownPage, Pages, Patterns, Queue, SeedError, Simhashes, SiteTotals, Totals,
+    halves, number, range,
 };
 
 /// Requests for a page without a response, after which it has failed.
@@ -31,6 +32,9 @@ const DISTANCE_MAX: u32 = 3;
 
 /// Most pages with an equal quarter that are compared.
 const CANDIDATES_MAX: usize = 16;
+
+/// Longest error of a host, in characters.
+const ERROR_CHARS_MAX: usize = 300;
 
 impl Handle<EndBatch> for Site {
     fn handle(&mut self, end: EndBatch, cx: &mut Cx<'_>) -> Result<(), Never> {
@@ -62,13 +66,16 @@ impl Handle<EndBatch> for Site {
         }
 
         let mut counts = PageCounts::default();
+        let mut totals = cx.get::<Totals>(&(turn.crawl, Id::MIN)).unwrap_or_default();
         for (entry, result) in entries.iter().zip(results) {
-            let outcome = store(&turn, batch, *entry, result, cx);
+            let (link, outcome) = store(&turn, batch, *entry, result, cx);
+            totals.note(entry.page, &link, &outcome);
             *match outcome {
                 _ if entry.is_revisit => &mut counts.revisits,
                 PageOutcome::Stored => &mut counts.stored,
                 PageOutcome::Duplicate => &mut counts.duplicates,
-                PageOutcome::Redirect | PageOutcome::Sitemap => &mut counts.redirects,
+                PageOutcome::Redirect => &mut counts.redirects,
+                PageOutcome::Sitemap => &mut counts.sitemaps,
                 PageOutcome::Failed(_) => &mut counts.failed,
                 PageOutcome::Disallowed | PageOutcome::Trap => &mut counts.skipped,
             } += 1;
@@ -77,11 +84,32 @@ impl Handle<EndBatch> for Site {
             // Its crawl is deleted, and its job may have added links since.
             cx.send(&cx.key(), &DropCrawl(turn.crawl));
         } else {
-            settle(&turn, counts.fetched() + counts.skipped, cx);
+            totals.queued -= counts.fetched() + counts.skipped;
+            settle(&turn, totals, cx);
             end_turn(&turn, counts, failure.map(|it| it.why), goes_on, cx);
         }
         self.begin(cx);
         Ok(())
+    }
+}
+
+impl SiteTotals {
+    /// Notes whether the host has yielded a page, and why a seed has not.
+    fn note(&mut self, page: Id, link: &Link, outcome: &PageOutcome) {
+        self.has_stored |= *outcome == PageOutcome::Stored;
+        self.seed_error.take_if(|it| it.page == page);
+        let why = match outcome {
+            _ if link.depth > 0 || link.is_sitemap => return,
+            PageOutcome::Failed(why) => why.as_str(),
+            PageOutcome::Disallowed => "robots.txt forbids it",
+            PageOutcome::Stored
+            | PageOutcome::Duplicate
+            | PageOutcome::Redirect
+            | PageOutcome::Sitemap
+            | PageOutcome::Trap => return,
+        };
+        let why = format!("seed {:.100}: {why}", link.url).chars().take(ERROR_CHARS_MAX).collect();
+        self.seed_error = Some(SeedError { page, why });
     }
 }
 
@@ -92,35 +120,35 @@ fn store(
     entry: BatchEntry,
     result: Fetched,
     cx: &mut Cx<'_>,
-) -> PageOutcome {
+) -> (Link, PageOutcome) {
     let (crawl, key) = (turn.crawl, (turn.crawl, entry.page));
     let mut page = known(crawl, entry.page, cx);
+    let was_stored = page.is_stored();
     let before = page.outcome.take().map(|it| it.0);
     let (outcome, is_changed) = match result {
         Fetched::NotModified => (before.unwrap_or(PageOutcome::Failed("status 304".into())), false),
         Fetched::Content(content) => {
             let is_changed = page.digest != Some(content.digest);
-            let is_duplicate = content.is_alias || is_duplicate(crawl, entry.page, &content, cx);
+            let is_duplicate = content.canonicity == Canonicity::Alias
+                || is_duplicate(crawl, entry.page, &content, cx);
             if is_duplicate || !content.has_text {
-                cx.remove::<Texts>(&key);
+                remove_text(key, cx);
             }
             if !entry.is_revisit {
                 count_pattern(crawl, &page, is_duplicate, cx);
             }
-            if is_changed && !is_duplicate {
-                cx.publish(&PageFetched {
-                    crawl,
-                    url: page.link.url.clone(),
-                    title: content.title,
-                    batch,
-                });
+            if !is_duplicate && (is_changed || !was_stored) {
+                let (url, title) = (page.link.url.clone(), content.title);
+                cx.publish(&PageFetched { crawl, url, title, batch });
             }
-            (page.digest, page.validators) = (Some(content.digest), content.validators);
+            // A duplicate is fetched whole at a revisit: its original may have gone.
+            page.validators = if is_duplicate { Validators::default() } else { content.validators };
+            (page.digest, page.canonicity) = (Some(content.digest), content.canonicity);
             (if is_duplicate { PageOutcome::Duplicate } else { PageOutcome::Stored }, is_changed)
         }
         Fetched::Other(outcome) => {
-            cx.remove::<Texts>(&key);
-            (page.digest, page.validators) = Default::default();
+            remove_text(key, cx);
+            (page.digest, page.validators, page.canonicity) = Default::default();
             (outcome, false)
         }
     };
@@ -137,17 +165,41 @@ fn store(
         let at = cx.now() + Duration::from_secs(u64::from(seconds) << page.doublings);
         cx.put::<Due>(&(crawl, number(at.0, halves(entry.place).1)), &entry.page);
     }
-    cx.put::<Pages>(
-        &key,
-        &KnownPage { outcome: Some((outcome.clone(), cx.now())), failures: 0, ..page },
-    );
-    outcome
+    (page.outcome, page.failures) = (Some((outcome.clone(), cx.now())), 0);
+    link_aliases(crawl, entry, &mut page, cx);
+    cx.put::<Pages>(&key, &page);
+    (page.link, outcome)
 }
 
-/// Whether another page of the host has this body, or nearly this text. If none has, this one is noted.
+/// Has a new page wait for the canonical one that it names, or ends the wait of those that name this one.
+fn link_aliases(crawl: CrawlId, entry: BatchEntry, page: &mut KnownPage, cx: &mut Cx<'_>) {
+    // Revisits are not counted as stored, and the job of each one asks anew.
+    if let Canonicity::Claimed(named) = &page.canonicity
+        && page.is_stored()
+        && !entry.is_revisit
+    {
+        let alias = PageName { host: cx.key(), page: entry.page };
+        cx.send(&named.host, &AwaitCanonical { crawl, canonical: named.page, alias });
+    } else if page.is_awaited && page.is_canonical() {
+        page.is_awaited = false;
+        cx.send(&cx.key(), &ResolveAliases(crawl, entry.page));
+    }
+}
+
+/// Whether another stored page of the host has this body, or nearly this text. If none has, this one is noted.
 fn is_duplicate(crawl: CrawlId, page: Id, content: &Content, cx: &mut Cx<'_>) -> bool {
-    if let Some(first) = cx.get::<Bodies>(&(crawl, content.digest)) {
-        return first != page;
+    // A page that names this one as canonical gives way to it.
+    let is_original = |other: Id| {
+        other != page && {
+            let other = known(crawl, other, cx);
+            other.is_stored()
+                && !(content.canonicity == Canonicity::Canonical && other.claims(page))
+        }
+    };
+    match cx.get::<Bodies>(&(crawl, content.digest)) {
+        Some(first) if first == page => return false,
+        Some(first) if is_original(first) => return true,
+        Some(_) | None => {}
     }
     let quarters = |hash: u64| (0..4).map(move |at| (at << 16 | hash >> (16 * at) & 0xffff, hash));
     let is_near = |(quarter, hash): (u64, u64)| {
@@ -157,7 +209,9 @@ fn is_duplicate(crawl: CrawlId, page: Id, content: &Content, cx: &mut Cx<'_>) ->
             CANDIDATES_MAX,
             cx,
         );
-        others.iter().any(|it| it.1 != page && (halves(it.0).1 ^ hash).count_ones() <= DISTANCE_MAX)
+        others
+            .iter()
+            .any(|it| (halves(it.0).1 ^ hash).count_ones() <= DISTANCE_MAX && is_original(it.1))
     };
     if content.simhash.into_iter().flat_map(quarters).any(is_near) {
         return true;
@@ -176,11 +230,8 @@ fn count_pattern(crawl: CrawlId, page: &KnownPage, is_duplicate: bool, cx: &mut 
     cx.put::<Patterns>(&key, &counts);
 }
 
-/// Counts what has left the queue, and has the host woken for its next revisit.
-fn settle(turn: &Turn, dequeued: u64, cx: &mut Cx<'_>) {
-    let key = (turn.crawl, Id::MIN);
-    let mut totals = cx.get::<Totals>(&key).expect("its links were counted");
-    totals.queued -= dequeued;
+/// Stores the totals, and has the host woken for its next revisit.
+fn settle(turn: &Turn, mut totals: SiteTotals, cx: &mut Cx<'_>) {
     let next = turn.revisit_seconds.and_then(|seconds| {
         let at = Time(halves(range::<Due>(turn.crawl, ALL, 1, cx).first()?.0).0);
         // A host that has given up with pages due tries again a period later.
@@ -190,5 +241,5 @@ fn settle(turn: &Turn, dequeued: u64, cx: &mut Cx<'_>) {
         totals.wakes_at = Some(at);
         cx.wake_at(at, &Revisit(turn.crawl));
     }
-    cx.put::<Totals>(&key, &totals);
+    cx.put::<Totals>(&(turn.crawl, Id::MIN), &totals);
 }

@@ -4,7 +4,7 @@ use base::accounts::api::UserId;
 use base::jobs::api::Priority;
 use entity::{Data, Release, data};
 
-use crate::crawls::api::CrawlError;
+use crate::crawls::api::OpenCrawlError;
 
 /// Largest settings as they are stored, in bytes: about 1,000 seeds.
 const SETTINGS_BYTES_MAX: usize = 50_000;
@@ -75,7 +75,7 @@ pub struct CrawlArchive {
 }
 
 impl CrawlSettings {
-    pub(super) fn check(&self) -> Result<(), CrawlError> {
+    pub(super) fn check(&self) -> Result<(), OpenCrawlError> {
         let is_seed = |it: &String| it.len() <= 2_000 && base::url::normalize(it).is_ok();
         let checks = [
             (
@@ -102,8 +102,8 @@ impl CrawlSettings {
     }
 }
 
-pub(super) fn invalid(field: &str, expected: &str) -> CrawlError {
-    CrawlError::Invalid { field: field.to_owned(), expected: expected.to_owned() }
+pub(super) fn invalid(field: &str, expected: &str) -> OpenCrawlError {
+    OpenCrawlError::Invalid { field: field.to_owned(), expected: expected.to_owned() }
 }
 
 fn number<const N: u32>() -> u32 {

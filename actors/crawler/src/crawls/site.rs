@@ -8,14 +8,14 @@ use entity::search::{Document, Related};
 use entity::{Answer, Context, Entity, Handle, Id, Never, Time, data};
 
 use crate::crawls::api::{
-    AddLinks, BATCH_PAGES_MAX, BatchPage, BatchView, CrawlError, CrawlId, CrawlJob, CrawledPage,
+    AddLinks, BATCH_PAGES_MAX, BatchPage, BatchView, Canonicity, CrawlId, CrawlJob, CrawledPage,
     CrawledPages, DropCrawl, HostName, ListCrawledPages, PageCounts, PageText, ReadBatch,
-    ReadPageText, Revisit, Sites, StoreRobots, StoreTexts, Turn, TurnEnded, Validators, WantTurns,
-    batches_queue, fingerprint,
+    ReadPageText, Revisit, Sites, StoreRobots, StoreTexts, Turn, TurnEnded, UnknownCrawlError,
+    Validators, WantTurns, batches_queue, fingerprint,
 };
 use crate::crawls::tables::{
-    ALL, Bodies, Due, KnownPage, Pages, Patterns, Queue, RobotsFiles, Simhashes, StoredRobots,
-    Texts, Totals, number, range, remove_some,
+    ALL, Aliases, Bodies, Due, KnownPage, Pages, Patterns, Queue, RobotsFiles, Simhashes,
+    SiteTotals, StoredRobots, Texts, Totals, number, range, remove_some,
 };
 
 pub(super) type Cx<'a> = Context<'a, Site>;
@@ -75,6 +75,7 @@ impl Entity for Site {
         Rows<Patterns>,
         Rows<Totals>,
         Rows<RobotsFiles>,
+        Rows<Aliases>,
     );
 }
 
@@ -89,11 +90,17 @@ impl Handle<AddLinks> for Site {
         for (key, link) in keys.iter().zip(links) {
             if totals.seen < host_pages_max.into() && cx.get::<Pages>(key).is_none() {
                 cx.put::<Queue>(&(crawl, number(link.depth.into(), totals.seen)), &key.1);
-                let (outcome, validators, digest) = (None, Validators::default(), None);
-                cx.put::<Pages>(
-                    key,
-                    &KnownPage { link, outcome, validators, digest, failures: 0, doublings: 0 },
-                );
+                let page = KnownPage {
+                    link,
+                    outcome: None,
+                    validators: Validators::default(),
+                    digest: None,
+                    canonicity: Canonicity::default(),
+                    is_awaited: false,
+                    failures: 0,
+                    doublings: 0,
+                };
+                cx.put::<Pages>(key, &page);
                 (totals.seen, totals.queued) = (totals.seen + 1, totals.queued + 1);
             }
         }
@@ -163,8 +170,9 @@ impl Handle<DropCrawl> for Site {
 }
 
 impl Answer<ReadBatch> for Site {
-    fn answer(&self, _: ReadBatch, cx: &Cx<'_>) -> Result<BatchView, CrawlError> {
-        let Batch { id, turn, origin, entries } = self.batch.as_ref().ok_or(CrawlError::Unknown)?;
+    fn answer(&self, _: ReadBatch, cx: &Cx<'_>) -> Result<BatchView, UnknownCrawlError> {
+        let Batch { id, turn, origin, entries } =
+            self.batch.as_ref().ok_or(UnknownCrawlError::Unknown)?;
         let page = |it: &BatchEntry| {
             let KnownPage { link, validators, .. } = known(turn.crawl, it.page, cx);
             let counts =
@@ -199,8 +207,8 @@ impl Answer<ListCrawledPages> for Site {
 }
 
 impl Answer<ReadPageText> for Site {
-    fn answer(&self, it: ReadPageText, cx: &Cx<'_>) -> Result<PageText, CrawlError> {
-        cx.get::<Texts>(&(it.0, it.1)).ok_or(CrawlError::Unknown)
+    fn answer(&self, it: ReadPageText, cx: &Cx<'_>) -> Result<PageText, UnknownCrawlError> {
+        cx.get::<Texts>(&(it.0, it.1)).ok_or(UnknownCrawlError::Unknown)
     }
 }
 
@@ -241,11 +249,20 @@ pub(super) fn end_turn(
     goes_on: bool,
     cx: &mut Cx<'_>,
 ) {
-    let queued = cx.get::<Totals>(&(turn.crawl, Id::MIN)).map_or(0, |it| it.queued);
+    let SiteTotals { queued, has_stored, seed_error, .. } =
+        cx.get::<Totals>(&(turn.crawl, Id::MIN)).unwrap_or_default();
+    let error = error.or(seed_error.map(|it| it.why));
     let wants_more =
         goes_on && (queued > 0 && turn.pages > 0 || !due(turn.crawl, 1, cx).is_empty());
-    let ended =
-        TurnEnded { host: cx.key(), granted: turn.pages, counts, queued, wants_more, error };
+    let ended = TurnEnded {
+        host: cx.key(),
+        granted: turn.pages,
+        counts,
+        queued,
+        wants_more,
+        has_stored,
+        error,
+    };
     cx.send(&turn.crawl, &ended);
 }
 

@@ -2,7 +2,7 @@
 
 use entity::{Context, Id, Table, Time, data};
 
-use crate::crawls::api::{CrawlId, Link, PageOutcome, PageText, Validators};
+use crate::crawls::api::{Canonicity, CrawlId, Link, PageName, PageOutcome, PageText, Validators};
 use crate::crawls::site::Site;
 
 macro_rules! tables {
@@ -43,6 +43,8 @@ tables! {
     Patterns "patterns" 7: PatternCounts;
     /// One row, with the number 0.
     Totals "totals" 8: SiteTotals;
+    /// The pages that wait for their canonical address, by half of its fingerprint and half of their own.
+    Aliases "aliases" 10: PageName;
 }
 
 /// The robots.txt of each origin.
@@ -65,6 +67,9 @@ pub(super) struct KnownPage {
     pub(super) outcome: Option<(PageOutcome, Time)>,
     pub(super) validators: Validators,
     pub(super) digest: Option<Id>,
+    pub(super) canonicity: Canonicity,
+    /// Whether it has rows in [`Aliases`].
+    pub(super) is_awaited: bool,
     /// Requests without a response since the last one with.
     pub(super) failures: u8,
     /// How often the time between its revisits has doubled.
@@ -85,12 +90,38 @@ pub(super) struct SiteTotals {
     pub(super) queued: u64,
     /// The time of the latest wake-up for a revisit.
     pub(super) wakes_at: Option<Time>,
+    pub(super) has_stored: bool,
+    /// The latest seed that has failed, until a revisit of it succeeds.
+    pub(super) seed_error: Option<SeedError>,
+}
+
+#[data]
+pub(super) struct SeedError {
+    pub(super) page: Id,
+    pub(super) why: String,
 }
 
 #[data]
 pub(super) struct StoredRobots {
     pub(super) rules: String,
     pub(super) at: Time,
+}
+
+impl KnownPage {
+    /// Whether it is a page, and no duplicate.
+    pub(super) fn is_stored(&self) -> bool {
+        matches!(self.outcome, Some((PageOutcome::Stored, _)))
+    }
+
+    /// Whether it stands for the pages that name it.
+    pub(super) fn is_canonical(&self) -> bool {
+        self.is_stored() && self.canonicity == Canonicity::Canonical
+    }
+
+    /// Whether it names this page as canonical, and is no alias of it yet.
+    pub(super) fn claims(&self, canonical: Id) -> bool {
+        matches!(&self.canonicity, Canonicity::Claimed(it) if it.page == canonical)
+    }
 }
 
 /// A key that sorts by `high`, then by `low`.

@@ -10,9 +10,9 @@ use entity::setting::Settings;
 use workload::{Call, Chance, Done, View, Workload, Wrong, holds};
 
 use crate::crawls::api::{
-    AddLinks, BatchView, Content, CrawlId, CrawlScope, CrawlSettings, CrawlState, EndBatch,
-    Fetched, HostName, Link, ListCrawledPages, OpenCrawl, PageOutcome, ReadBatch, ReadCrawl,
-    Validators, WantTurns, fingerprint,
+    AddLinks, BatchView, Canonicity, Content, CrawlId, CrawlScope, CrawlSettings, CrawlState,
+    EndBatch, Fetched, HostName, Link, ListCrawledPages, OpenCrawl, PageOutcome, ReadBatch,
+    ReadCrawl, Validators, WantTurns, fingerprint,
 };
 
 const CRAWL: CrawlId = CrawlId(Id(61_000_000));
@@ -73,7 +73,7 @@ impl Crawling {
                 simhash: None,
                 title,
                 validators,
-                is_alias: false,
+                canonicity: Canonicity::Canonical,
                 has_text: false,
             })
         };
@@ -160,7 +160,7 @@ impl Workload for Crawling {
         }
         let wanted = self.pages.min(self.pages_max.into());
         let is_sound = crawl.counts.fetched() <= stored && stored <= wanted;
-        let is_whole = crawl.state != CrawlState::Done || crawl.counts.stored == wanted;
+        let is_whole = crawl.state == CrawlState::Running || crawl.counts.stored == wanted;
         Ok(holds(is_sound && is_whole, || format!("{stored} of {wanted} are stored: {crawl:?}"))?)
     }
 }

@@ -64,7 +64,7 @@ impl Operation for ShowPreviewPicture {
     type Reply = Content;
 
     fn problems() -> Vec<ProblemClass> {
-        PreviewError::PROBLEMS.to_vec()
+        [PreviewError::Unknown, PreviewError::Off].map(|it| it.problem().class).to_vec()
     }
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<Content, Stop> {

@@ -10,7 +10,7 @@ use super::moves::word;
 use super::progress::{Waiting, print, read};
 use super::table::Table;
 
-/// Crawls from some URLs, and shows the progress. Without one it lists the crawls.
+/// Crawls from some URLs, and shows the progress. It fails unless the crawl ends with a page. Without a URL it lists the crawls.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct Crawl {
@@ -88,13 +88,16 @@ impl Crawl {
             _ => self.start().await?,
         };
         let view: CrawlView = read(&answer)?;
-        let reason = view.reason.iter().map(|it| format!("\n{it}")).collect::<Vec<_>>().concat();
-        print(
-            asking,
-            &answer,
-            &format!("Crawl {} is {}: {}.{reason}", view.crawl, view.state, view.progress()),
-        );
-        Ok(())
+        let summary = format!("Crawl {} is {}: {}.", view.crawl, view.state, view.progress());
+        // It may have words of a site.
+        let reason = view.reason.map(|it| it.replace(char::is_control, " "));
+        if self.seeds.is_empty() || matches!(&*view.state, "running" | "done") {
+            print(asking, &answer, &format!("{summary}\n{}", reason.unwrap_or_default()));
+            return Ok(());
+        }
+        print(asking, &answer, &summary);
+        let reason = reason.unwrap_or_else(|| "An operator has stopped it.".to_owned());
+        Err(OperateError::Refused(format!("crawl_{}: {reason}", view.state)))
     }
 
     async fn start(&self) -> Result<Value, OperateError> {

@@ -12,14 +12,16 @@ const PRESCAN_BYTES_MAX: usize = 4 << 10;
 /// Bytes that detection reads, from the first one that is not ASCII.
 const SAMPLE_BYTES_MAX: usize = 16 << 10;
 
+/// Fewest invalid sequences that refute a declaration of UTF-8. Each valid one that is not ASCII excuses two more.
+const REFUTING_SEQUENCES_MIN: usize = 3;
+
 /// Decodes by the byte order mark, the first plausible declaration, or detection. It also returns the encoding.
 pub(crate) fn decode(
     body: &[u8],
     declared: impl IntoIterator<Item = &'static Encoding>,
 ) -> (Cow<'_, str>, &'static Encoding) {
-    let mut candidates = declared.into_iter().chain([UTF_8]);
-    let encoding =
-        candidates.find(|it| *it != UTF_8 || is_utf8(body)).unwrap_or_else(|| detect(body));
+    let declared = declared.into_iter().find(|it| *it != UTF_8 || !refutes_utf8(body));
+    let encoding = declared.unwrap_or_else(|| if is_utf8(body) { UTF_8 } else { detect(body) });
     let (text, encoding, _) = encoding.decode(body);
     (text, encoding)
 }
@@ -42,13 +44,21 @@ pub(crate) fn in_meta(html: &[u8]) -> Option<&'static Encoding> {
     Some(encoding.output_encoding())
 }
 
-/// Tolerates a truncated end and stray bytes. In legacy encodings, invalid sequences outnumber valid ones.
+/// Whether a body without a declaration is UTF-8. It tolerates a truncated end and stray bytes.
 fn is_utf8(body: &[u8]) -> bool {
-    if from_utf8(body).err().is_none_or(|it| it.error_len().is_none()) {
-        return true;
-    }
+    sequences(body).is_none_or(|(valid, invalid)| valid >= 2 * invalid)
+}
+
+/// Whether a body that is declared as UTF-8 is plainly in a legacy encoding, where invalid sequences far outnumber valid ones.
+fn refutes_utf8(body: &[u8]) -> bool {
+    sequences(body).is_some_and(|(valid, invalid)| invalid >= REFUTING_SEQUENCES_MIN + 2 * valid)
+}
+
+/// Counts the valid sequences of UTF-8 beyond ASCII, and the invalid ones. None if only the end is cut, or nothing.
+fn sequences(body: &[u8]) -> Option<(usize, usize)> {
+    from_utf8(body).err()?.error_len()?;
     let valid = body.utf8_chunks().flat_map(|it| it.valid().chars()).filter(|it| !it.is_ascii());
-    valid.count() >= 2 * body.utf8_chunks().filter(|it| !it.invalid().is_empty()).count()
+    Some((valid.count(), body.utf8_chunks().filter(|it| !it.invalid().is_empty()).count()))
 }
 
 fn detect(body: &[u8]) -> &'static Encoding {

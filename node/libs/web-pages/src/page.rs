@@ -12,7 +12,7 @@ pub const LINKS_MAX: usize = 50_000;
 /// Bytes that sniffing reads. Source: WHATWG MIME Sniffing, 5.2.
 const SNIFF_BYTES_MAX: usize = 1_445;
 
-/// What a document says. Texts have collapsed whitespace and no control characters, and URLs are normalised.
+/// What a document says. Texts are in NFC, have collapsed whitespace and no control characters, and URLs are normalised.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Page {
     /// The `og:title` or else the `title`, at most 300 characters. Only HTML has one.

@@ -2,6 +2,8 @@
 
 use xxhash_rust::xxh3::xxh3_64;
 
+use crate::text::composed;
+
 /// Fewest distinct shingles of a text that is fingerprinted.
 const SHINGLES_MIN: usize = 32;
 
@@ -11,7 +13,7 @@ const FNV_PRIME: u64 = 0x0100_0000_01B3;
 
 pub(crate) fn simhash(text: &str) -> Option<u64> {
     let mut shingles: Vec<_> =
-        tokens(text).windows(3).map(|it| xxh3_64(it.as_flattened())).collect();
+        tokens(&composed(text)).windows(3).map(|it| xxh3_64(it.as_flattened())).collect();
     // Each counts once, or a repeated phrase would outvote the rest of the text.
     shingles.sort_unstable();
     shingles.dedup();

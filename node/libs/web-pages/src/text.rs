@@ -1,5 +1,9 @@
 //! Plain text documents, and the cleaning of all extracted text.
 
+use std::borrow::Cow;
+
+use unicode_normalization::{IsNormalized, UnicodeNormalization, is_nfc_quick};
+
 use crate::page::{Page, TEXT_BYTES_MAX};
 use crate::simhash::simhash;
 
@@ -7,8 +11,9 @@ pub(crate) fn read(text: &str) -> Page {
     Page { text: clean(text), simhash: simhash(text), ..Page::default() }
 }
 
-/// Collapses whitespace and control characters into single spaces, and cuts at [`TEXT_BYTES_MAX`].
+/// Composes to NFC, collapses whitespace and control characters into single spaces, and cuts at [`TEXT_BYTES_MAX`].
 pub(crate) fn clean(text: &str) -> String {
+    let text = composed(text);
     let mut clean = String::with_capacity(text.len().min(TEXT_BYTES_MAX));
     for word in
         text.split(|it: char| it.is_whitespace() || it.is_control()).filter(|it| !it.is_empty())
@@ -22,4 +27,13 @@ pub(crate) fn clean(text: &str) -> String {
     }
     clean.truncate(clean.trim_end().len());
     clean
+}
+
+/// The text in NFC, so that equal letters have equal bytes.
+pub(crate) fn composed(text: &str) -> Cow<'_, str> {
+    if text.is_ascii() || is_nfc_quick(text.chars()) == IsNormalized::Yes {
+        Cow::Borrowed(text)
+    } else {
+        Cow::Owned(text.nfc().collect())
+    }
 }

@@ -6870,7 +6870,7 @@ export interface components {
         };
         /** @description A host of a crawl. */
         CrawlHost: {
-            /** @description Why its last turn has failed, at most 300 characters. */
+            /** @description Why its last turn has failed, or one of its seeds; at most 300 characters. */
             error?: string | null;
             /**
              * Format: uint64
@@ -6888,7 +6888,7 @@ export interface components {
         /** @description Which links a crawl follows. */
         CrawlScope: "folder" | "host" | "domain" | "any";
         /** @description How a crawl stands. */
-        CrawlState: "running" | "paused" | "cancelled" | "done";
+        CrawlState: "running" | "paused" | "cancelled" | "done" | "failed";
         /** @description A crawl. */
         CrawlView: {
             /** @description What became of its addresses. */
@@ -6908,7 +6908,7 @@ export interface components {
              * @description Addresses that wait, as of the last turn of each host.
              */
             queued: number;
-            /** @description Why it was paused or cancelled, at most 500 characters. */
+            /** @description Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */
             reason?: string | null;
             /** @description Its first seed, at most 2,000 bytes. */
             seed: string;
@@ -8792,7 +8792,7 @@ export interface components {
         PageCounts: {
             /**
              * Format: uint64
-             * @description Pages that equal another one of their host, or nearly, or that name another as canonical.
+             * @description Pages that equal another one of their host, or nearly, or that name a stored one as canonical.
              */
             duplicates: number;
             /**
@@ -8802,7 +8802,7 @@ export interface components {
             failed: number;
             /**
              * Format: uint64
-             * @description Redirects, and sitemaps.
+             * @description Redirects.
              */
             redirects: number;
             /**
@@ -8810,6 +8810,11 @@ export interface components {
              * @description Requests for pages that were fetched before.
              */
             revisits: number;
+            /**
+             * Format: uint64
+             * @description Sitemaps.
+             */
+            sitemaps: number;
             /**
              * Format: uint64
              * @description Not asked for: robots.txt forbids it, or it is in a trap.
@@ -45380,7 +45385,7 @@ export interface operations {
                          * @description Addresses that wait, as of the last turn of each host.
                          */
                         queued: number;
-                        /** @description Why it was paused or cancelled, at most 500 characters. */
+                        /** @description Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */
                         reason?: string | null;
                         /** @description Its first seed, at most 2,000 bytes. */
                         seed: string;
@@ -45552,7 +45557,7 @@ export interface operations {
                          * @description Addresses that wait, as of the last turn of each host.
                          */
                         queued: number;
-                        /** @description Why it was paused or cancelled, at most 500 characters. */
+                        /** @description Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */
                         reason?: string | null;
                         /** @description Its first seed, at most 2,000 bytes. */
                         seed: string;
@@ -46129,7 +46134,7 @@ export interface operations {
                          * @description Addresses that wait, as of the last turn of each host.
                          */
                         queued: number;
-                        /** @description Why it was paused or cancelled, at most 500 characters. */
+                        /** @description Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */
                         reason?: string | null;
                         /** @description Its first seed, at most 2,000 bytes. */
                         seed: string;

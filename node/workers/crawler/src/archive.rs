@@ -1,15 +1,19 @@
 //! The WARC file of a batch, as an object of a bucket. Another attempt replaces it, so no page is in two.
 
+use base::accounts::api::{ReadStanding, Standing};
 use blobs::{ObjectClient, Received};
 use bytes::Bytes;
-use crawler::crawls::api::{CrawlArchive, CrawlId};
+use crawler::crawls::api::{CrawlArchive, CrawlId, CrawlSettings};
 use entity::digest::hex;
 use entity::{Id, Problem, Time};
 use files::objects::api::{Condition, ObjectHeaders, ObjectPlace, PutObject, StorageId};
 use futures::stream;
 use md5::{Digest, Md5};
+use pool::Failure;
+use runtime::client::Client;
 use web_pages::Warc;
 
+use crate::batch::ask;
 use crate::fetcher::Fetch;
 
 /// The responses of a batch.
@@ -51,4 +55,19 @@ impl Archive {
         };
         objects.put(owner, &put).await.map(drop)
     }
+}
+
+/// Why the owner of a crawl's archive may store nothing, if so. Storage does not ask: the job acts as the operator.
+pub(crate) async fn owner_refusal(
+    client: &Client,
+    settings: &CrawlSettings,
+) -> Result<Option<&'static str>, Failure> {
+    let Some(archive) = &settings.archive else { return Ok(None) };
+    Ok(match ask(client, &archive.owner, &ReadStanding {}).await? {
+        Ok(Standing::Active) => None,
+        Ok(Standing::Pending | Standing::Suspended) => Some(
+            "The owner of the archive is suspended; resume the crawl once the account is active.",
+        ),
+        Err(_) => Some("The owner of the archive is deleted; start a crawl with another archive."),
+    })
 }

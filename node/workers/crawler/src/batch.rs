@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use blobs::ObjectClient;
 use crawler::crawls::api::{
-    BatchPage, BatchView, CrawlJob, CrawlSettings, CrawlState, EndBatch, Fetched, HostFailure,
-    HostName, PageOutcome, PageText, ReadBatch, ReadCrawl, ReadCrawlSettings, SteerCrawl,
-    StoreTexts, Validators,
+    BatchPage, BatchView, CrawlId, CrawlJob, CrawlSettings, CrawlState, EndBatch, Fetched,
+    HostFailure, HostName, PageOutcome, PageText, ReadBatch, ReadCrawl, ReadCrawlSettings,
+    SteerCrawl, StoreTexts, Validators,
 };
 use entity::{Command, Id, Kind, Query, Refusal};
 use http::header::RETRY_AFTER;
@@ -19,7 +19,7 @@ use runtime::calls;
 use runtime::client::Client;
 use tokio::time::{Instant, sleep};
 
-use crate::archive::Archive;
+use crate::archive::{Archive, owner_refusal};
 use crate::fetcher::{BODY_BYTES_MAX, Fetch, Fetcher};
 use crate::links::{Links, in_commands};
 
@@ -102,6 +102,11 @@ pub(crate) async fn run(
 
 impl Batch<'_> {
     async fn run(mut self, objects: &ObjectClient, batch: Id) -> Result<EndBatch, Failure> {
+        let unfetched = |pause_ms| EndBatch { batch, results: Vec::new(), pause_ms, failure: None };
+        if let Some(reason) = owner_refusal(self.client, self.settings).await? {
+            pause_crawl(self.client, self.view.crawl, reason).await?;
+            return Ok(unfetched(self.view.first_pause_ms));
+        }
         let failure = self.fetch_all().await?.err();
         let pause_ms = self.pause.max(self.first_pause).as_millis().try_into().unwrap_or(u32::MAX);
         if let Some(archive) = self.archive
@@ -110,17 +115,11 @@ impl Batch<'_> {
             if problem.class.status >= 500 && problem.class.status != 507 {
                 return Err(Failure::retry(problem.detail));
             }
-            let reason = Some(shortened(&format!("The archive is refused: {}", problem.detail)));
-            // A crawl that is cancelled or deleted needs no pause.
-            calls::call(
-                self.client,
-                &self.view.crawl,
-                &SteerCrawl { state: CrawlState::Paused, reason },
-            )
-            .await
-            .map_err(|it| Failure::retry(it.problem().detail))?
-            .ok();
-            return Ok(EndBatch { batch, results: Vec::new(), pause_ms, failure: None });
+            // Its owner may have been deleted meanwhile.
+            let refused = format!("The archive is refused: {}", problem.detail);
+            let reason = owner_refusal(self.client, self.settings).await?.unwrap_or(&refused);
+            pause_crawl(self.client, self.view.crawl, reason).await?;
+            return Ok(unfetched(pause_ms));
         }
         self.links.deliver(self.client, Some(self.host)).await?;
         for texts in in_commands(self.texts, |it| it.url.len() + it.title.len() + it.text.len()) {
@@ -154,8 +153,8 @@ impl Batch<'_> {
             if let Some(archive) = &mut self.archive {
                 archive.add(&fetch, self.client.now());
             }
-            let result = self.read(link, &fetch).await;
-            self.results.push(result.unwrap_or_else(|why| failed(&why)));
+            let result = self.read(link, &fetch).await?;
+            self.results.push(result);
         }
         Ok(Ok(()))
     }
@@ -188,11 +187,20 @@ impl Batch<'_> {
     }
 }
 
+async fn pause_crawl(client: &Client, crawl: CrawlId, reason: &str) -> Result<(), Failure> {
+    let pause = SteerCrawl { state: CrawlState::Paused, reason: Some(shortened(reason)) };
+    // A crawl that is cancelled or deleted refuses, and needs no pause.
+    calls::call(client, &crawl, &pause)
+        .await
+        .map(drop)
+        .map_err(|it| Failure::retry(it.problem().detail))
+}
+
 pub(crate) fn host_failure(why: &str) -> HostFailure {
     HostFailure { why: shortened(why), retry_seconds: None, is_of_page: false, is_permanent: false }
 }
 
-fn failed(why: &str) -> Fetched {
+pub(crate) fn failed(why: &str) -> Fetched {
     Fetched::Other(PageOutcome::Failed(shortened(why)))
 }
 
@@ -210,7 +218,7 @@ pub(crate) async fn call<C: Command>(
     called.and_then(|it| it.map_err(|it| it.problem())).map_err(|it| Failure::retry(it.detail))
 }
 
-async fn ask<Q: Query>(
+pub(crate) async fn ask<Q: Query>(
     client: &Client,
     of: &<Q::Kind as Kind>::Key,
     query: &Q,

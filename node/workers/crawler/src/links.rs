@@ -126,7 +126,7 @@ impl<'a> Links<'a> {
     }
 
     fn insert(&mut self, url: String, depth: u32, hops: u8, is_sitemap: bool) {
-        if self.found.len() < LINKS_MAX && split(&url).0.len() <= HOST_BYTES_MAX {
+        if self.found.len() < LINKS_MAX && host(&url).is_some() {
             let link = Link { pattern: pattern(&url), url: url.clone(), depth, hops, is_sitemap };
             self.found.insert(url, (self.found.len(), link));
         }
@@ -146,6 +146,11 @@ pub(crate) fn in_commands<T>(items: Vec<T>, bytes: fn(&T) -> usize) -> Vec<Vec<T
         lists.last_mut().expect("the first item has found no room").push(item);
     }
     lists
+}
+
+/// The entity of the host of a URL, unless its name is too long to be one.
+pub(crate) fn host(url: &str) -> Option<HostName> {
+    Some(split(url).0).filter(|it| it.len() <= HOST_BYTES_MAX).map(|it| HostName(it.to_owned()))
 }
 
 /// The host of a URL in its normal form, and its path with the query.

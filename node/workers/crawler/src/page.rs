@@ -1,58 +1,61 @@
 //! A response of a batch as a result, with its links and its text.
 
 use crawler::crawls::api::{
-    Content, Fetched, Link, PageOutcome, PageText, Validators, fingerprint,
+    Canonicity, Content, Fetched, IsCanonical, Link, PageName, PageOutcome, PageText, Validators,
+    fingerprint,
 };
 use http::StatusCode;
 use http::header::{ETAG, LAST_MODIFIED};
+use pool::Failure;
+use web_pages::Page;
 
-use crate::batch::Batch;
+use crate::batch::{Batch, ask, failed};
 use crate::fetcher::{Fetch, REDIRECTS_MAX};
+use crate::links::host;
 
 /// Longest validator, in bytes.
 const VALIDATOR_BYTES_MAX: usize = 200;
 
 impl Batch<'_> {
-    pub(crate) async fn read(&mut self, link: &Link, fetch: &Fetch) -> Result<Fetched, String> {
-        let (status, hops) = (fetch.head.status, link.hops + 1);
+    pub(crate) async fn read(&mut self, link: &Link, fetch: &Fetch) -> Result<Fetched, Failure> {
+        let status = fetch.head.status;
         if let Some(to) = fetch.redirect() {
-            if link.hops >= REDIRECTS_MAX {
-                return Err("there are too many redirects".to_owned());
-            } else if link.is_sitemap {
-                self.links.add_sitemap(&to, hops);
-            } else {
-                self.links.add(to, link.depth, hops);
-            }
-            return Ok(Fetched::Other(PageOutcome::Redirect));
-        }
-        if status == StatusCode::NOT_MODIFIED {
+            return Ok(self.follow(link, to));
+        } else if status == StatusCode::NOT_MODIFIED {
             return Ok(Fetched::NotModified);
         } else if !status.is_success() {
-            return Err(format!("status {}", status.as_u16()));
+            return Ok(failed(&format!("status {}", status.as_u16())));
         }
-        let content = fetch.content()?;
+        let content = match fetch.content() {
+            Ok(content) => content,
+            Err(why) => return Ok(failed(&why)),
+        };
         if link.is_sitemap {
             let sitemap = web_pages::sitemap(&link.url, &content);
             for url in sitemap.pages {
                 self.links.add(url, 1, 0);
             }
             for url in sitemap.sitemaps.iter().filter(|_| link.hops < REDIRECTS_MAX) {
-                self.links.add_sitemap(url, hops);
+                self.links.add_sitemap(url, link.hops + 1);
             }
             return Ok(Fetched::Other(PageOutcome::Sitemap));
         }
 
-        let page = fetch.read(&content).await?;
-        // An address that a redirect or a canonical link has led to stands for itself, so that two cannot name each other.
-        let canonical = page
-            .canonical
-            .filter(|it| *it != link.url && link.hops == 0 && self.links.is_in_scope(it));
-        let is_alias = canonical.map(|it| self.links.add(it, link.depth, hops)).is_some();
-        for url in page.links {
+        let page = match fetch.read(&content).await {
+            Ok(page) => page,
+            Err(why) => return Ok(failed(&why)),
+        };
+        let is_indexable = !page.is_noindex && !page.text.is_empty();
+        let canonicity = match self.canonicity(link, &page).await? {
+            Some(canonicity) => canonicity,
+            None if is_indexable => Canonicity::Canonical,
+            None => Canonicity::Unindexable,
+        };
+        for url in page.canonical.into_iter().chain(page.links) {
             self.links.add(url, link.depth + 1, 0);
         }
         let has_text =
-            self.settings.is_searchable && !page.is_noindex && !is_alias && !page.text.is_empty();
+            self.settings.is_searchable && is_indexable && canonicity != Canonicity::Alias;
         if has_text {
             let (url, title, at) = (link.url.clone(), page.title.clone(), self.client.now());
             self.texts.push(PageText { url, title, text: page.text, at });
@@ -63,6 +66,35 @@ impl Batch<'_> {
         let validators =
             Validators { etag: validator(&ETAG), last_modified: validator(&LAST_MODIFIED) };
         let (digest, simhash, title) = (fingerprint(&content), page.simhash, page.title);
-        Ok(Fetched::Content(Content { digest, simhash, title, validators, is_alias, has_text }))
+        Ok(Fetched::Content(Content { digest, simhash, title, validators, canonicity, has_text }))
+    }
+
+    fn follow(&mut self, link: &Link, to: String) -> Fetched {
+        if link.hops >= REDIRECTS_MAX {
+            return failed("there are too many redirects");
+        } else if link.is_sitemap {
+            self.links.add_sitemap(&to, link.hops + 1);
+        } else if link.depth == 0 && !self.links.is_in_scope(&to) {
+            return failed(&format!("it redirects out of scope, to {to}"));
+        } else {
+            self.links.add(to, link.depth, link.hops + 1);
+        }
+        Fetched::Other(PageOutcome::Redirect)
+    }
+
+    /// None unless the page names another address of the crawl as canonical.
+    async fn canonicity(&self, link: &Link, page: &Page) -> Result<Option<Canonicity>, Failure> {
+        let url =
+            page.canonical.as_ref().filter(|it| **it != link.url && self.links.is_in_scope(it));
+        let named =
+            url.and_then(|it| Some(PageName { host: host(it)?, page: fingerprint(it.as_bytes()) }));
+        let Some(named) = named else { return Ok(None) };
+        let asked =
+            ask(self.client, &named.host, &IsCanonical(self.view.crawl, named.page)).await?;
+        Ok(Some(if matches!(asked, Ok(true)) {
+            Canonicity::Alias
+        } else {
+            Canonicity::Claimed(named)
+        }))
     }
 }

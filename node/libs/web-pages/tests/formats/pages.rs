@@ -106,6 +106,44 @@ fn charsets_are_declared_or_detected() {
 }
 
 #[test]
+fn stray_bytes_do_not_refute_a_declaration_of_utf8() {
+    let cases: [(&[u8], &str); 3] = [
+        (b"plain \xFF text", "plain \u{FFFD} text"),
+        (b"caf\xC3\xA9 \xFF", "café \u{FFFD}"),
+        (b"\x93caf\xC3\xA9\x94 \xA9", "\u{FFFD}café\u{FFFD} \u{FFFD}"),
+    ];
+    for (body, expected) in cases {
+        for (kind, header, start) in [
+            (Kind::Html, "text/html; charset=utf-8", ""),
+            (Kind::Html, "text/html", "<meta charset=utf-8>"),
+            (Kind::Text, "text/plain; charset=utf-8", ""),
+        ] {
+            let body = [start.as_bytes(), body].concat();
+            assert_eq!(
+                read(kind, "http://h/", Some(header), &[], &body).text,
+                expected,
+                "{header}"
+            );
+        }
+    }
+}
+
+#[test]
+fn text_is_composed() {
+    let words =
+        |word: &str| ('a'..='z').map(|it| format!("{word}{it} {it} ")).collect::<Vec<_>>().concat();
+    let html = |it: &str| {
+        page(&format!("<title>{it}</title><meta name=description content={it}>{}", words(it)))
+    };
+    let composed = html("é한");
+    assert!(composed.title == "é한" && composed.simhash.is_some(), "{composed:?}");
+    assert_eq!(html("e&#x301;\u{1112}\u{1161}\u{11AB}"), composed);
+    for kind in [Kind::Text, Kind::Pdf] {
+        assert_eq!(read(kind, "http://h/", None, &[], "e\u{301}".as_bytes()).text, "é");
+    }
+}
+
+#[test]
 fn near_duplicates_have_near_simhashes() {
     for (first, letters, space) in [('a', 26, " "), ('가', 2_000, " "), ('一', 2_000, "")] {
         let letter =

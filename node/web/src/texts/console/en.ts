@@ -348,7 +348,7 @@ export const en = {
       error: 'Last error',
       actions: 'Actions',
     },
-    states: { running: 'running', paused: 'paused', cancelled: 'cancelled', done: 'done' },
+    states: { running: 'running', paused: 'paused', cancelled: 'cancelled', done: 'done', failed: 'failed' },
     new: 'New crawl',
     seeds: 'Seeds, one URL on each line',
     scope: 'Scope of the links that are followed',

@@ -346,7 +346,7 @@ export const ko: Texts = {
       error: '마지막 오류',
       actions: '동작',
     },
-    states: { running: '실행 중', paused: '일시 중지됨', cancelled: '취소됨', done: '완료' },
+    states: { running: '실행 중', paused: '일시 중지됨', cancelled: '취소됨', done: '완료', failed: '실패' },
     new: '새 크롤',
     seeds: '시드(한 줄에 URL 하나)',
     scope: '따라갈 링크의 범위',

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use rig::{Site, Visit};
+use rig::{Site, Visit, ask};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -45,7 +45,9 @@ async fn a_site_is_read_as_it_asks() {
     });
     let rig = crawler().await;
     let crawl = start(&rig, json!({ "seeds": [site.url], "is_searchable": true })).await;
-    assert_eq!(done(&rig, &crawl).await["hosts"], 1);
+    let ended = done(&rig, &crawl).await;
+    let counted = [&ended["hosts"], &ended["counts"]["redirects"], &ended["counts"]["sitemaps"]];
+    assert_eq!(counted, [1, 1, 1], "{ended}");
     let expected = json!({ "": "stored", "a": "stored", "alias": "duplicate", "busy": "stored", "copy": "duplicate",
         "gone": { "failed": "status 404" }, "hidden": "stored", "korean": "stored", "listed": "stored", "map": "sitemap",
         "moved": "redirect", "private": "disallowed" });
@@ -135,4 +137,35 @@ async fn pages_are_fetched_again_as_often_as_they_change() {
     assert!(count("/") > count("/still") && count("/still") > 1, "{:?}", site.requests());
     found(&rig, "%22still0%22&matching=all", 1).await;
     found(&rig, "newsa&matching=all", 0).await;
+}
+
+/// A batch has 16 revisits. The other four are overdue at its end, and its wake-up for them finds them fetched.
+#[tokio::test]
+async fn revisits_go_on_after_a_wake_up_that_finds_none_due() {
+    let (rig, site) =
+        (crawler().await, Site::start(7, |mut visit| visit.html(&visit.path.clone())));
+    let seeds: Vec<_> = (0..20).map(|it| format!("{}/{it}", site.url)).collect();
+    let crawl = start(&rig, json!({ "seeds": seeds, "revisit_seconds": 2 })).await;
+    until(&rig, &crawl, |it| it["counts"]["revisits"].as_u64() >= Some(40)).await;
+}
+
+#[tokio::test]
+async fn a_page_is_published_once_and_its_duplicate_not_at_all() {
+    let site =
+        Site::start(8, |mut visit| visit.html(&format!("<title>Wren</title>{}", links("/copy"))));
+    let rig = crawler().await;
+    let crawl = start(&rig, json!({ "seeds": [site.url], "revisit_seconds": 1 })).await;
+    until(&rig, &crawl, |it| it["counts"]["revisits"].as_u64() >= Some(2)).await;
+    let mut pages = Vec::new();
+    for shard in 0..4 {
+        let request = ask(&format!("GET /v1/operator/shards/{shard}/events")).token(&rig.operator);
+        let log = rig.send(request).await.json();
+        for event in
+            log["events"].as_array().unwrap().iter().filter(|it| it["name"] == "crawls.fetched")
+        {
+            let body: Value = serde_json::from_str(event["body"].as_str().unwrap()).unwrap();
+            pages.push(json!([body["crawl"], body["url"], body["title"]]));
+        }
+    }
+    assert_eq!(pages, [json!([&crawl[1..], format!("{}/", site.url), "Wren"])]);
 }

@@ -2,7 +2,9 @@
 //!
 //! Covers: `crawls`, `previews`, `web-pages`.
 
+mod canonical;
 mod crawls;
+mod failures;
 mod hostile;
 mod operator;
 mod previews;
