@@ -13754,7 +13754,7 @@ export interface operations {
                     [name: string]: unknown;
                 };
                 content: {
-                    "application/json": components["schemas"]["FileView"];
+                    "application/json": components["schemas"]["FileView"] | components["schemas"]["DriveEntry"];
                 };
             };
             /** @description `body_incomplete`, `consistency_invalid`, `content_incomplete`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
@@ -25572,8 +25572,6 @@ export interface operations {
     DrawLink: {
         parameters: {
             query?: {
-                cursor?: string;
-                limit?: number;
                 origin?: string;
             };
             header?: {
@@ -42082,10 +42080,7 @@ export interface operations {
     };
     AskToUnsubscribe: {
         parameters: {
-            query?: {
-                cursor?: string;
-                limit?: number;
-            };
+            query?: never;
             header?: never;
             path: {
                 token: string;
@@ -45412,7 +45407,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_unknown`, `not_found` */
+            /** @description `not_found` */
             404: {
                 headers: {
                     [name: string]: unknown;
@@ -45430,7 +45425,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_cancelled`, `crawls_full`, `request_expired` */
+            /** @description `crawls_full`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -45602,15 +45597,6 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_cancelled`, `crawls_full` */
-            409: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
             /** @description `body_too_large`, `reply_too_large` */
             413: {
                 headers: {
@@ -45620,7 +45606,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_invalid`, `invalid_input`, `unknown_field` */
+            /** @description `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
@@ -45880,15 +45866,6 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_cancelled`, `crawls_full` */
-            409: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
             /** @description `body_too_large`, `reply_too_large` */
             413: {
                 headers: {
@@ -45898,7 +45875,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_invalid`, `invalid_input`, `unknown_field` */
+            /** @description `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
@@ -46179,7 +46156,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_cancelled`, `crawls_full`, `request_expired` */
+            /** @description `crawl_cancelled`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -59324,10 +59301,7 @@ export interface operations {
     };
     ShowPreviewPicture: {
         parameters: {
-            query?: {
-                cursor?: string;
-                limit?: number;
-            };
+            query?: never;
             header?: never;
             path: {
                 preview: string;
@@ -59424,7 +59398,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `invalid_input`, `preview_url`, `unknown_field` */
+            /** @description `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
