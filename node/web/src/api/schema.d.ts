@@ -7014,7 +7014,7 @@ export interface components {
         };
         /** @description A host of a crawl. */
         CrawlHost: {
-            /** @description Why its last turn has failed, at most 300 characters. */
+            /** @description Why its last turn has failed, or one of its seeds; at most 300 characters. */
             error?: string | null;
             /**
              * Format: uint64
@@ -7032,7 +7032,7 @@ export interface components {
         /** @description Which links a crawl follows. */
         CrawlScope: "folder" | "host" | "domain" | "any";
         /** @description How a crawl stands. */
-        CrawlState: "running" | "paused" | "cancelled" | "done";
+        CrawlState: "running" | "paused" | "cancelled" | "done" | "failed";
         /** @description A crawl. */
         CrawlView: {
             /** @description What became of its addresses. */
@@ -7052,7 +7052,7 @@ export interface components {
              * @description Addresses that wait, as of the last turn of each host.
              */
             queued: number;
-            /** @description Why it was paused or cancelled, at most 500 characters. */
+            /** @description Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */
             reason?: string | null;
             /** @description Its first seed, at most 2,000 bytes. */
             seed: string;
@@ -8941,7 +8941,7 @@ export interface components {
         PageCounts: {
             /**
              * Format: uint64
-             * @description Pages that equal another one of their host, or nearly, or that name another as canonical.
+             * @description Pages that equal another one of their host, or nearly, or that name a stored one as canonical.
              */
             duplicates: number;
             /**
@@ -8951,7 +8951,7 @@ export interface components {
             failed: number;
             /**
              * Format: uint64
-             * @description Redirects, and sitemaps.
+             * @description Redirects.
              */
             redirects: number;
             /**
@@ -8959,6 +8959,11 @@ export interface components {
              * @description Requests for pages that were fetched before.
              */
             revisits: number;
+            /**
+             * Format: uint64
+             * @description Sitemaps.
+             */
+            sitemaps: number;
             /**
              * Format: uint64
              * @description Not asked for: robots.txt forbids it, or it is in a trap.
@@ -25833,8 +25838,6 @@ export interface operations {
     DrawLink: {
         parameters: {
             query?: {
-                cursor?: string;
-                limit?: number;
                 origin?: string;
             };
             header?: {
@@ -42495,10 +42498,7 @@ export interface operations {
     };
     AskToUnsubscribe: {
         parameters: {
-            query?: {
-                cursor?: string;
-                limit?: number;
-            };
+            query?: never;
             header?: never;
             path: {
                 token: string;
@@ -45798,7 +45798,7 @@ export interface operations {
                          * @description Addresses that wait, as of the last turn of each host.
                          */
                         queued: number;
-                        /** @description Why it was paused or cancelled, at most 500 characters. */
+                        /** @description Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */
                         reason?: string | null;
                         /** @description Its first seed, at most 2,000 bytes. */
                         seed: string;
@@ -45825,7 +45825,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_unknown`, `not_found` */
+            /** @description `not_found` */
             404: {
                 headers: {
                     [name: string]: unknown;
@@ -45843,7 +45843,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_cancelled`, `crawls_full`, `request_expired` */
+            /** @description `crawls_full`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -45970,7 +45970,7 @@ export interface operations {
                          * @description Addresses that wait, as of the last turn of each host.
                          */
                         queued: number;
-                        /** @description Why it was paused or cancelled, at most 500 characters. */
+                        /** @description Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */
                         reason?: string | null;
                         /** @description Its first seed, at most 2,000 bytes. */
                         seed: string;
@@ -46015,15 +46015,6 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_cancelled`, `crawls_full` */
-            409: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
             /** @description `body_too_large`, `reply_too_large` */
             413: {
                 headers: {
@@ -46033,7 +46024,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_invalid`, `invalid_input`, `unknown_field` */
+            /** @description `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
@@ -46293,15 +46284,6 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_cancelled`, `crawls_full` */
-            409: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
             /** @description `body_too_large`, `reply_too_large` */
             413: {
                 headers: {
@@ -46311,7 +46293,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_invalid`, `invalid_input`, `unknown_field` */
+            /** @description `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
@@ -46547,7 +46529,7 @@ export interface operations {
                          * @description Addresses that wait, as of the last turn of each host.
                          */
                         queued: number;
-                        /** @description Why it was paused or cancelled, at most 500 characters. */
+                        /** @description Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */
                         reason?: string | null;
                         /** @description Its first seed, at most 2,000 bytes. */
                         seed: string;
@@ -46592,7 +46574,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_cancelled`, `crawls_full`, `request_expired` */
+            /** @description `crawl_cancelled`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -60366,10 +60348,7 @@ export interface operations {
     };
     ShowPreviewPicture: {
         parameters: {
-            query?: {
-                cursor?: string;
-                limit?: number;
-            };
+            query?: never;
             header?: never;
             path: {
                 preview: string;
@@ -60466,7 +60445,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `invalid_input`, `preview_url`, `unknown_field` */
+            /** @description `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
