@@ -15,7 +15,7 @@ use crate::{Gateway, trace};
 /// Threshold for logging a request as slow.
 const SLOW: Duration = Duration::from_secs(1);
 
-/// The methods of HTTP and WebDAV, and requests over a socket.
+/// The methods of HTTP and `WebDAV`, and requests over a socket.
 const METHODS: &str =
     "GET HEAD POST PUT PATCH DELETE OPTIONS PROPFIND PROPPATCH MKCOL COPY MOVE LOCK UNLOCK rpc";
 

@@ -63,7 +63,7 @@ pub(crate) fn redact(text: &mut String) {
         let mut replaced = all.as_str().to_owned();
         let is_harmless =
             all.as_str().starts_with("git@") || UNITS.iter().any(|it| replaced.ends_with(it));
-        if let Some(secret) = secret.filter(|it| !it.is_empty() && !(is_harmless && *it == all)) {
+        if let Some(secret) = secret.filter(|it| !(it.is_empty() || is_harmless && *it == all)) {
             replaced
                 .replace_range(secret.start() - all.start()..secret.end() - all.start(), REDACTED);
         }

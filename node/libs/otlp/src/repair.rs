@@ -58,7 +58,7 @@ fn repair_fields(fields: &mut Map<String, Value>) {
         repair(value);
         match (name.as_str(), &*value) {
             ("arrayValue" | "kvlistValue", Value::Object(it)) if it.is_empty() => {
-                *value = json!({ "values": [] })
+                *value = json!({ "values": [] });
             }
             ("kind" | "code" | "severityNumber", Value::String(text)) => {
                 *value = ENUMS.iter().find(|it| text.starts_with(it.0)).map_or(0, |it| it.1).into();

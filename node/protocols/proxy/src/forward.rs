@@ -237,7 +237,8 @@ async fn serve(
     headers::strip(response.headers_mut());
     if !route.rule.response_fields.is_empty() {
         let rewritten = Box::pin(fields::rewrite_response(&route.rule, response)).await;
-        response = rewritten.map_err(|why| problem(Failure::Malformed(why), is_safe, route))?;
+        response =
+            rewritten.map_err(|why| problem(Failure::Malformed(why), is_safe, route, trace))?;
     }
     headers::apply(response.headers_mut(), &route.rule.response_headers);
     *response.version_mut() = axum::http::Version::HTTP_11;
