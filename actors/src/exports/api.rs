@@ -7,6 +7,7 @@ use drive::drive::api::DriveEntry;
 use entity::{Time, data};
 use files::media::api::FileView;
 use links::links::api::LinkView;
+use recommend::recommendations::api::ViewHistory;
 use search::search::api::RecentSearches;
 use social::blocks::api::BarredUser;
 use social::follows::api::Followed;
@@ -55,6 +56,8 @@ pub enum ExportItem {
     Searches(RecentSearches),
     /// A file or folder of the drive. The bytes of a file are at `/v1/drive/content?path=PATH`.
     DriveEntry(DriveEntry),
+    /// The posts that the user has seen lately, and what the user is not interested in.
+    Views(ViewHistory),
 }
 
 /// A message that the user has written.

@@ -7,6 +7,7 @@ use drive::drive::api::{DriveId, EntryId, PageEntries};
 use entity::{Id, Operating, Stop, data};
 use files::media::api::{FileId, LibraryId, ListFiles};
 use links::links::api::{LinkOwnerId, ListLinks, ReadLink};
+use recommend::recommendations::api::{ReadViewer, ViewHistory, ViewerId};
 use search::search::api::{ListSearches, SearcherId};
 use social::blocks::api::{BarredPage, BarredUser, BlockerId, ListBlocked, ListMuted};
 use social::follows::api::{FollowerId, Following};
@@ -61,6 +62,8 @@ pub enum Section {
     Searches,
     /// Files and folders of the drive.
     Drive,
+    /// Seen posts, and dismissed recommendations.
+    Views,
 }
 
 /// Some items of a section.
@@ -72,7 +75,7 @@ pub(super) struct Part {
 
 impl Section {
     /// Every section.
-    pub(super) const ALL: [Self; 18] = [
+    pub(super) const ALL: [Self; 19] = [
         Self::Profile,
         Self::Posts,
         Self::Comments,
@@ -91,6 +94,7 @@ impl Section {
         Self::Notifications,
         Self::Searches,
         Self::Drive,
+        Self::Views,
     ];
 
     /// What it is called in cursors.
@@ -114,6 +118,7 @@ impl Section {
             Self::Notifications => "notifications",
             Self::Searches => "searches",
             Self::Drive => "drive",
+            Self::Views => "views",
         }
     }
 
@@ -179,6 +184,7 @@ impl Section {
             }
             Self::Searches => searches(owner, cx)?,
             Self::Drive => entries(owner, PageEntries { after: after.map(EntryId), limit }, cx)?,
+            Self::Views => views(owner, cx)?,
         })
     }
 }
@@ -187,6 +193,12 @@ fn searches(owner: UserId, cx: &mut Operating<'_>) -> Result<Part, Stop> {
     let recent = cx.if_supported(|cx| cx.ask(&SearcherId(owner), &ListSearches {}))?;
     let recent = recent.into_iter().flatten().filter(|it| !it.searches.is_empty());
     Ok(Part { items: recent.map(ExportItem::Searches).collect(), next: None })
+}
+
+fn views(owner: UserId, cx: &mut Operating<'_>) -> Result<Part, Stop> {
+    let viewer = cx.if_supported(|cx| Ok(cx.ask(&ViewerId(owner), &ReadViewer {})??.history))?;
+    let history = viewer.into_iter().filter(|it| *it != ViewHistory::default());
+    Ok(Part { items: history.map(ExportItem::Views).collect(), next: None })
 }
 
 fn entries(owner: UserId, list: PageEntries, cx: &mut Operating<'_>) -> Result<Part, Stop> {

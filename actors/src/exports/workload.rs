@@ -121,6 +121,7 @@ fn export(owner: UserId, view: &mut View<'_>) -> Result<BTreeMap<Thing, u64>, St
                 other @ (ExportItem::Profile(_)
                 | ExportItem::Comment(_)
                 | ExportItem::DriveEntry(_)
+                | ExportItem::Views(_)
                 | ExportItem::Block(_)
                 | ExportItem::Mute(_)
                 | ExportItem::Follower(_)

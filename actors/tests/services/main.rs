@@ -8,5 +8,6 @@ mod feeds;
 mod home;
 mod lifecycle;
 mod notifications;
+mod recommendations;
 mod sagas;
 mod world;

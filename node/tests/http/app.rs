@@ -95,6 +95,18 @@ async fn pictures_are_posted_and_looked_at_in_a_browser() {
 }
 
 #[tokio::test]
+async fn a_new_account_sees_and_dismisses_recommendations() {
+    let mut config = quick();
+    config.settings.insert("posts.public_feed".to_owned(), 1);
+    let rig = Rig::start(&config).await;
+    let Some(told) = browse("recommend.mjs", &[&rig.url()]).await else { return };
+    assert_eq!(
+        told,
+        json!({ "reason": "Posted recently", "left": 0, "dismissed": 1, "errors": [] })
+    );
+}
+
+#[tokio::test]
 async fn a_visitor_reads_a_thread_joins_and_manages_the_account() {
     let mut config = quick();
     config.settings.insert("posts.public_feed".to_owned(), 1);

@@ -197,6 +197,22 @@ fn no_request_fails_during_a_split() {
 }
 
 #[test]
+fn recommendations_are_measured() {
+    let [follows, ratings] = ["bench-follows.txt", "bench-ratings.csv"]
+        .map(|it| format!("{}/{it}", env!("CARGO_TARGET_TMPDIR")));
+    // Of these friendships only the first is held out.
+    fs::write(&follows, "1 6\n1 3\n6 3\n").expect("it can be written");
+    let rows = "user,item,at\n1,7,1375315000\n1,8,1375315001\n2,7,1375315002\n2,8,1375315200\n2,9,1375315201\n";
+    fs::write(&ratings, rows).expect("it can be written");
+    let line = "recommend --spawn 1 --shards 1 --json --seconds 1 --rate 20";
+    let files = ["--follows", &follows, "--ratings", &ratings];
+    let figures = figures_of(&line.split(' ').chain(files).collect::<Vec<_>>());
+    for (case, recall) in [("people", 100.0), ("posts", 50.0)] {
+        assert!((figures[&format!("recall_at_10 {case}")] - recall).abs() < 1e-6, "{figures:?}");
+    }
+}
+
+#[test]
 fn search_is_measured() {
     let [texts, judged] = ["bench-texts.csv", "bench-judged.json"]
         .map(|it| format!("{}/{it}", env!("CARGO_TARGET_TMPDIR")));

@@ -8,6 +8,7 @@ import { later } from './later';
 import { Reporting } from './moderation/report';
 import { Bookmarks } from './pages/Bookmarks';
 import { Enter } from './pages/Enter';
+import { ForYou } from './pages/ForYou';
 import { Everyone, Home } from './pages/Home';
 import { Links } from './pages/Links';
 import { NotFound } from './pages/NotFound';
@@ -130,6 +131,8 @@ const FOR_ACCOUNTS: Routes<ComponentChildren> = {
   '/links': () => <Links />,
   '/sessions': () => <Sessions />,
   '/bookmarks': () => <Bookmarks />,
+  '/for-you': () => <ForYou kind="posts" />,
+  '/for-you/videos': () => <ForYou kind="videos" />,
   '/trends': () => <Trends />,
   '/u/:handle/followers': ({ handle }) => <FollowersPage key={handle} handle={handle!.toLowerCase()} />,
   '/u/:handle/following': ({ handle }) => <FollowingPage key={handle} handle={handle!.toLowerCase()} />,

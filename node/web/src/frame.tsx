@@ -103,7 +103,9 @@ const Unread = ({ count }: { count: number }) =>
 export const Side = () => (
   <aside class="side" aria-label={texts.value.aside}>
     {me.value && isWide.matches && place.value.path !== '/trends' && <TrendingTags most={TAGS_MAX} />}
-    {me.value ? isWide.matches && <Suggested /> : place.value.path !== '/settings' && <Looks place="side" />}
+    {me.value
+      ? isWide.matches && <Suggested key={place.value.path} />
+      : place.value.path !== '/settings' && <Looks place="side" />}
     <p>
       <a href="/docs">{texts.value.docs}</a>
       <a href="/console">{texts.value.console}</a>

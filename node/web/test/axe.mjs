@@ -59,6 +59,7 @@ const MEMBER = {
   settings: '/settings',
   profile: '/u/ben',
   bookmarks: '/bookmarks',
+  'for-you': '/for-you',
   trends: '/trends',
   tag: '/tags/birds',
   own: '/u/ann',

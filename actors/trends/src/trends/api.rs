@@ -6,7 +6,7 @@ use base::accounts::api::UserId;
 use entity::{Id, contract, data};
 
 use crate::trends::score::Score;
-use crate::trends::subject::Subject;
+pub use crate::trends::subject::Subject;
 
 contract! {
     /// The family of counters, one for each hashtag and post that is used.

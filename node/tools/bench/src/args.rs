@@ -29,6 +29,7 @@ use super::served::files::Files;
 use super::served::jobs::Jobs;
 use super::served::keys::Keys;
 use super::served::limits::Limits;
+use super::served::recommend::Recommend;
 use super::served::restart::Restart;
 use super::served::rolling::Rolling;
 use super::served::search::Search;
@@ -71,6 +72,7 @@ Examples:
   roost bench keys --spawn 3
   roost bench limits --spawn 3
   roost bench push
+  roost bench recommend --spawn 3 --follows follows.txt --ratings ratings.csv
   roost bench restart --spawn 3 --data 1024
   roost bench rolling --spawn 3
   roost bench search --spawn 3 --texts posts.csv
@@ -152,6 +154,9 @@ enum What {
     /// Rate at which messages are encrypted and sent to browsers, with a push service in the same process.
     #[command(after_help = OF_PUSH)]
     Push(Push),
+    /// Recommendations: recall@10 on held-out follows and ratings, variety, and latency.
+    #[command(after_help = OF_RECOMMEND)]
+    Recommend(Recommend),
     /// Recovery of a node with much data after a kill.
     #[command(after_help = OF_RESTART)]
     Restart(Restart),
@@ -258,6 +263,10 @@ const OF_PUSH: &str = "\
 Examples:
   roost bench push
   roost bench push --count 100000 --in-flight 1000";
+
+const OF_RECOMMEND: &str = "\
+Examples:
+  roost bench recommend --spawn 3 --follows follows.txt --ratings ratings.csv";
 
 const OF_RESTART: &str = "\
 Examples:
@@ -400,6 +409,7 @@ impl What {
             Self::Jobs(jobs) => jobs.run(progress).boxed_local(),
             Self::Keys(keys) => keys.run(progress).boxed_local(),
             Self::Limits(limits) => limits.run(progress).boxed_local(),
+            Self::Recommend(recommend) => recommend.run(progress).boxed_local(),
             Self::Restart(restart) => restart.run(progress).boxed_local(),
             Self::Rolling(rolling) => rolling.run(progress).boxed_local(),
             Self::Search(search) => search.run(progress).boxed_local(),

@@ -10,6 +10,7 @@ import { Suggested } from '../people/Suggested';
 import { Composer } from '../posts/Composer';
 import { chooseOrder, type FeedOrder, feedOrder, homeList, type PostList, publicList } from '../posts/lists';
 import { Posts } from '../posts/Posts';
+import { Recommended } from '../posts/Recommended';
 import { me } from '../state';
 import { texts } from '../texts';
 import { useTitle } from '../title';
@@ -130,6 +131,9 @@ export const Tabs = ({ at, children }: { at: string; children?: ComponentChildre
     <a href="/" aria-current={at === '/' ? 'page' : undefined}>
       {texts.value.following}
     </a>
+    <a href="/for-you" aria-current={at === '/for-you' ? 'page' : undefined}>
+      {texts.value.forYou}
+    </a>
     <a href="/everyone" aria-current={at === '/everyone' ? 'page' : undefined}>
       {texts.value.everyone}
     </a>
@@ -141,10 +145,13 @@ export const Tabs = ({ at, children }: { at: string; children?: ComponentChildre
 );
 
 const NoFeed = () => (
-  <Empty title={texts.value.feedEmpty}>
-    <p>{texts.value.feedEmptyMore}</p>
-    <a class="button" href="/everyone">
-      {texts.value.seeEveryone}
-    </a>
-  </Empty>
+  <>
+    <Empty title={texts.value.feedEmpty}>
+      <p>{texts.value.feedEmptyMore}</p>
+      <a class="button" href="/everyone">
+        {texts.value.seeEveryone}
+      </a>
+    </Empty>
+    <Recommended query={{ kind: 'posts', limit: 10 }} title={texts.value.forYou} />
+  </>
 );

@@ -8,6 +8,7 @@ import { Empty } from '../parts/Empty';
 import { Ghosts } from '../parts/Ghosts';
 import { Name } from '../parts/Name';
 import { Problem } from '../parts/Problem';
+import { isVideo } from '../pictures/address';
 import { Actions } from '../posts/Actions';
 import { addressOf } from '../posts/address';
 import { Attached } from '../posts/Attached';
@@ -18,6 +19,7 @@ import { HistoryButton } from '../posts/History';
 import { removed } from '../posts/lists';
 import { OwnActions } from '../posts/OwnActions';
 import { OwnPostAbove, ReadBy } from '../posts/PostCard';
+import { Recommended } from '../posts/Recommended';
 import { Text } from '../posts/Text';
 import {
   branchOf,
@@ -28,6 +30,7 @@ import {
   readThread,
   type Thread,
 } from '../posts/thread';
+import { useSeen } from '../posts/views';
 import { me } from '../state';
 import { dateAndTime, texts } from '../texts';
 import { useTitle } from '../title';
@@ -123,6 +126,9 @@ const Whole = ({ thread, id }: { thread: Thread; id: string }) => {
           />
         </OwnPostAbove.Provider>
       </div>
+      {me.value && shown?.attachments?.some((it) => 'files' in it && it.files.some(isVideo)) && (
+        <Recommended query={{ kind: 'videos', after: id, limit: 5 }} title={texts.value.watchNext} />
+      )}
     </>
   );
 };
@@ -133,7 +139,7 @@ const Article = ({ post, onEdited, onComment }: ArticleProps) => {
   const { likes = 0, shares = 0 } = engagementOf(post.post).value ?? {};
   const { postBy, copyAddress, likeCount, shareCount } = texts.value;
   return (
-    <article class="whole">
+    <article ref={useSeen(post)} class="whole">
       <h1 class="unseen">{postBy(post.handle)}</h1>
       <header>
         <Face user={post.author} handle={post.handle} />

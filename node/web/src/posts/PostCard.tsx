@@ -1,5 +1,5 @@
 import { useSignal } from '@preact/signals';
-import { createContext } from 'preact';
+import { type ComponentChildren, createContext } from 'preact';
 import { useContext } from 'preact/hooks';
 import { call, type Post } from '../api/client';
 import { Face } from '../parts/Face';
@@ -15,14 +15,18 @@ import { addressOf } from './address';
 import { Attached } from './Attached';
 import { removeEverywhere } from './lists';
 import { Text } from './Text';
+import { useSeen } from './views';
 import { VISIBILITY_ICONS } from './WriteForm';
 
 // More than fits a small screen is shown on the post's own page.
 const isLong = ({ body, warning }: Post) => !warning && (body.length > 600 || body.split('\n').length > 11);
 
-/** A post in a list. `onComment` opens a form for a comment in place. */
-export const PostCard = ({ post, onComment }: { post: Post; onComment?: (() => void) | undefined }) => (
-  <article class="post" aria-labelledby={`by-${post.post}`}>
+type Props = { post: Post; onComment?: (() => void) | undefined; children?: ComponentChildren };
+
+/** A post in a list, below its `children`. `onComment` opens a form for a comment in place. */
+export const PostCard = ({ post, onComment, children }: Props) => (
+  <article ref={useSeen(post)} class="post" aria-labelledby={`by-${post.post}`}>
+    {children}
     {post.share && <SharedBy share={post.share} />}
     <Face user={post.author} handle={post.handle} />
     <div class="said">

@@ -1,7 +1,8 @@
 // A <video> element and the stream that it shows, from the click on its poster until it leaves the page.
 import { type Signal, useSignal } from '@preact/signals';
 import type { RefObject } from 'preact';
-import { useEffect, useRef } from 'preact/hooks';
+import { useContext, useEffect, useRef } from 'preact/hooks';
+import { ShownPost } from '../posts/views';
 import { Gone, readVideo } from './known';
 import { EVENTS, habits, learn, play, type State, stateOf } from './media';
 import { openStream, type Stream } from './stream';
@@ -24,6 +25,7 @@ export type Shown = {
 /** Plays a video once it is wanted and can be watched. */
 export function usePlayer(id: string, isPlayable: boolean, duration: number): Shown {
   const element = useRef<HTMLVideoElement>(null);
+  const post = useContext(ShownPost);
   const [state, stream] = [useSignal<State | null>(null), useSignal<Stream | null>(null)];
   const [error, isWanted] = [useSignal<unknown>(null), useSignal(false)];
 
@@ -49,7 +51,7 @@ export function usePlayer(id: string, isPlayable: boolean, duration: number): Sh
       else stream.value = opened;
     }, fail);
     const endWatching = watch(video, duration, state);
-    const endNotes = noteWatching(video, id);
+    const endNotes = noteWatching(video, id, post);
     return () => {
       endNotes();
       endWatching();

@@ -13,6 +13,7 @@
 //! - [`jobs`]: how many small jobs it runs, and how soon one begins
 //! - [`keys`]: how quick its key-value stores are, beside Redis
 //! - [`limits`]: how many requests pass a rate limit that all nodes share
+//! - [`recommend`]: how well and how quickly it recommends
 //! - [`restart`]: how long a node with much data takes to be back, and what clients notice
 //! - [`rolling`]: whether sockets miss anything while nodes restart, and how soon they resume
 //! - [`search`]: how well and how quickly it finds, and what indexing costs
@@ -26,6 +27,7 @@
 //! - `phases`: writes that go on meanwhile
 //! - `way`: requests over HTTP, over sockets, or to etcd
 //! - `http`, `socket`, `etcd`: each of them
+//! - `load`: clients that send prepared requests
 //! - `tus`: uploads over tus
 //! - `wire`: a socket, with TLS or without
 //! - `publishing`: posts, and how each of them arrives
@@ -49,6 +51,7 @@ pub mod files;
 pub mod jobs;
 pub mod keys;
 pub mod limits;
+pub mod recommend;
 pub mod restart;
 pub mod rolling;
 pub mod search;
@@ -60,6 +63,7 @@ mod audience;
 mod etcd;
 mod http;
 mod latency;
+mod load;
 mod map;
 mod members;
 mod nodes;

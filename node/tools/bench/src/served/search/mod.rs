@@ -1,10 +1,9 @@
 //! Search: ranking, the rate of queries beside tantivy and `OpenSearch`, suggestions, and what indexing costs.
 //!
 //! - `run`: the command line, and the measurements
-//! - `site`: a cluster with posts; `rival`: `OpenSearch` with the same texts; `load`: clients of either
+//! - `site`: a cluster with posts; `rival`: `OpenSearch` with the same texts
 //! - `texts`: posts and queries; `relevance`: nDCG on a judged set
 
-mod load;
 mod relevance;
 mod rival;
 mod run;

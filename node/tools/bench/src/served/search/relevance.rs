@@ -7,11 +7,11 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::load::{Request, all};
 use super::rival::Rival;
 use super::site::Site;
 use crate::figure::as_float;
 use crate::served::ServedError;
+use crate::served::load::{Request, all};
 
 /// Queries that are sent at once.
 const IN_FLIGHT: usize = 4;

@@ -4,9 +4,9 @@ use axum::http::Method;
 use boot::world;
 use serde_json::{Value, json};
 
-use super::load::Request;
 use crate::served::ServedError;
 use crate::served::http::Http;
+use crate::served::load::Request;
 
 /// Documents of one bulk request.
 const BULK_DOCUMENTS: usize = 10_000;
@@ -42,7 +42,8 @@ impl Rival {
     pub(super) fn search(&self, text: &str, operator: &str) -> Request {
         let query = json!({ "match": { "body": { "query": text, "operator": operator } } });
         let body = json!({ "size": 10, "track_total_hits": true, "query": query }).to_string();
-        Request { path: format!("/{}/_search", self.index), token: String::new(), body }
+        let path = format!("/{}/_search", self.index);
+        Request { method: Method::POST, path, token: String::new(), body }
     }
 
     pub(super) async fn delete(self) -> Result<(), ServedError> {

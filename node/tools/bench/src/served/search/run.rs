@@ -10,13 +10,13 @@ use futures::future::try_join;
 use search_index::Baseline;
 use tokio::time::Instant;
 
-use super::load::{Request, all, during};
 use super::relevance::JudgedSet;
 use super::rival::Rival;
 use super::site::{POSTS_IN_FLIGHT, Site};
 use super::texts::Texts;
 use crate::figure::{Figure, as_float};
 use crate::progress::Progress;
+use crate::served::load::{Request, all, during};
 use crate::served::target::{ServedError, Target};
 
 /// Accounts that share the posts and the searches.

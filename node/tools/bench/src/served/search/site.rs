@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use axum::http::Method;
 use client::api::Api;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use super::load::{Request, all};
 use crate::progress::Progress;
+use crate::served::load::{Request, all};
 use crate::served::operator::Operator;
 use crate::served::spawned::Spawned;
 use crate::served::target::{ServedError, Target, register};
@@ -50,7 +51,7 @@ impl Site {
 
     pub(super) fn post(&self, turn: usize, text: &str) -> Request {
         let (path, body) = ("/v1/me/feed".to_owned(), json!({ "body": text }).to_string());
-        Request { path, token: self.token(turn).to_owned(), body }
+        Request { method: Method::POST, path, token: self.token(turn).to_owned(), body }
     }
 
     /// Publishes texts, and yields the ids of their posts.

@@ -14,9 +14,10 @@ use crate::served::http::Http;
 use crate::served::latency::Latencies;
 use crate::served::pace::Pace;
 
-/// A request: a `POST` if it has a body.
+/// A request.
 #[derive(Clone, Default)]
 pub(super) struct Request {
+    pub method: Method,
     pub path: String,
     pub token: String,
     pub body: String,
@@ -25,12 +26,11 @@ pub(super) struct Request {
 impl Request {
     pub(super) fn get(path: &str, query: &str, token: &str) -> Self {
         let query: String = form_urlencoded::byte_serialize(query.as_bytes()).collect();
-        Self { path: format!("{path}q={query}"), token: token.to_owned(), body: String::new() }
+        Self { path: format!("{path}q={query}"), token: token.to_owned(), ..Self::default() }
     }
 
     async fn send(&self, http: &mut Http) -> Result<Bytes, ServedError> {
-        let method = if self.body.is_empty() { Method::GET } else { Method::POST };
-        match http.exchange(method, &self.path, &self.token, self.body.clone()).await {
+        match http.exchange(self.method.clone(), &self.path, &self.token, self.body.clone()).await {
             Ok((status, body)) if status.is_success() => Ok(body),
             Ok((_, body)) => Err(ServedError::Other(format!(
                 "{}: {}",

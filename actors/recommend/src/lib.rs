@@ -1,0 +1,3 @@
+//! Recommendations: people to follow, and posts and videos to see.
+
+pub mod recommendations;

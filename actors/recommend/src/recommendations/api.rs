@@ -1,0 +1,272 @@
+//! Contract of recommendations: commands, queries, events, and limits.
+
+use std::time::Duration;
+
+use base::accounts::api::UserId;
+use entity::{Id, Time, contract, data, event};
+use files::media::api::FileId;
+use social::posts::api::{PostId, PostRef};
+
+pub use crate::recommendations::heat::Heat;
+pub use crate::recommendations::refusals::{DismissError, RecommendError, RecordViewsError};
+
+contract! {
+    /// The family of viewers, one per user.
+    pub Viewers(ViewerId) "recommendations.viewer" {
+        commands {
+            1: NoteViews -> (),
+            2: Dismiss -> () | DismissError,
+            #[frees_space]
+            3: Undismiss -> (),
+            #[frees_space]
+            4: EraseViewer -> (),
+        }
+        queries {
+            1: ReadViewer -> ViewerState,
+        }
+    }
+
+    /// The family of posts that were viewed lately.
+    pub ViewedPosts(ViewedPostId) "recommendations.post" {
+        commands {
+            1: CountViewer -> (),
+            2: CountCovisit -> (),
+            #[frees_space]
+            3: ExpireViews -> (),
+        }
+        queries {
+            1: ListCovisits -> HotPosts,
+        }
+    }
+
+    /// The family of charts: the most viewed posts, and the most watched videos.
+    pub Charts(ChartId) "recommendations.chart" {
+        commands {
+            1: EnterChart -> (),
+        }
+        queries {
+            1: ListChart -> HotPosts,
+        }
+    }
+}
+
+/// Names a user as a viewer. Lives where the user's account lives.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct ViewerId(pub UserId);
+
+/// Names the view counts of a post.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct ViewedPostId(pub PostId);
+
+/// Names a chart.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct ChartId(pub u8);
+
+entity::key! { ViewerId(UserId) ViewedPostId(PostId) ChartId(u8) }
+
+impl ChartId {
+    /// The chart of all posts.
+    pub const POSTS: Self = Self(0);
+    /// The chart of posts with a video.
+    pub const VIDEOS: Self = Self(1);
+}
+
+/// Most views in one report. With [`COVISIT_WINDOW`] it bounds the messages of a command.
+pub const VIEWS_MAX: usize = 100;
+
+/// Greatest age of a reported view, in seconds: a year.
+pub const AGE_SECONDS_MAX: u32 = 365 * 24 * 60 * 60;
+
+/// Longest watch time of one view, in milliseconds: a day.
+pub const WATCHED_MS_MAX: u32 = 24 * 60 * 60 * 1_000;
+
+/// Most posts in the history of a viewer: as many as one scan reads.
+pub const HISTORY_MAX: usize = 1_000;
+
+/// Most people and posts that one user dismisses.
+pub const DISMISSED_MAX: u32 = 10_000;
+
+/// Earlier posts of a history with which a view counts as a co-visit.
+pub const COVISIT_WINDOW: usize = 5;
+
+/// Most co-visited posts that a post keeps.
+pub const COVISITS_MAX: usize = 32;
+
+/// Most posts on a chart. More than a page shows, because readers have seen some.
+pub const CHART_MAX: usize = 200;
+
+/// How long a post keeps its counts after the last one. A view has lost all but 1/32,768 of its weight by then.
+pub const COUNTS_TTL: Duration = Duration::from_hours(30 * 24);
+
+event! { ViewRecorded "views.recorded" }
+
+/// A user has seen a post, or watched a video. Repeats are published too.
+#[data]
+#[derive(Copy)]
+pub struct ViewRecorded {
+    /// Who.
+    pub account: UserId,
+    /// The id of the post or of the video.
+    pub item: Id,
+    /// Which of the two.
+    pub kind: ViewedKind,
+    /// For how long the video played, in milliseconds.
+    pub watched_ms: Option<u32>,
+}
+
+/// The kind of a viewed item.
+#[data]
+#[derive(Copy)]
+pub enum ViewedKind {
+    /// A post.
+    Post,
+    /// A video of a post.
+    Video,
+}
+
+/// A view, as a client reports it.
+#[data]
+#[derive(Copy)]
+pub struct ReportedView {
+    /// Who published the post.
+    pub author: UserId,
+    /// The post.
+    pub post: PostId,
+    /// The video of the post, if that was watched.
+    pub video: Option<FileId>,
+    /// For how long the video played since the last report, in milliseconds: at most a day.
+    #[schemars(range(max = WATCHED_MS_MAX))]
+    pub watched_ms: Option<u32>,
+    /// How long ago it was, in seconds: at most a year, 0 when not given. Older views count less.
+    #[schemars(range(max = AGE_SECONDS_MAX))]
+    pub age_seconds: Option<u32>,
+}
+
+/// Publishes views, and counts those of recommendable posts that are not in the history yet.
+#[data]
+pub struct NoteViews {
+    /// The oldest first, at most [`VIEWS_MAX`].
+    pub views: Vec<CheckedView>,
+}
+
+/// A view of a post that the viewer may read.
+#[data]
+#[derive(Copy)]
+pub struct CheckedView {
+    /// What was reported.
+    pub view: ReportedView,
+    /// Whether it counts for recommendations.
+    pub is_counted: bool,
+}
+
+/// Says "not interested": the post, or the person and their posts, are not recommended any more. A repeat changes nothing.
+#[data]
+pub struct Dismiss {
+    /// The id of a post or of a user.
+    pub item: Id,
+}
+
+/// Takes "not interested" back. A repeat changes nothing.
+#[data]
+pub struct Undismiss {
+    /// The id of a post or of a user.
+    pub item: Id,
+}
+
+/// Removes history and dismissals, page by page, because the account was deleted.
+#[data]
+#[derive(Copy)]
+pub struct EraseViewer {
+    /// Whether it is the last time: the first time it comes again later, for requests that were still under way.
+    pub is_last: bool,
+}
+
+/// Asks what the user has seen and dismissed.
+#[data]
+pub struct ReadViewer {}
+
+/// A viewer at a moment.
+#[data]
+pub struct ViewerState {
+    /// What the user has seen and dismissed.
+    pub history: ViewHistory,
+    /// When it was read.
+    pub now: Time,
+}
+
+/// What a user has seen and dismissed.
+#[data]
+#[derive(Default)]
+pub struct ViewHistory {
+    /// The last reported first, at most 1,000.
+    pub seen: Vec<SeenPost>,
+    /// Ids of posts and users, in their order, at most 10,000.
+    pub dismissed: Vec<Id>,
+}
+
+/// A post that a user has seen.
+#[data]
+#[derive(Copy)]
+pub struct SeenPost {
+    /// Which one.
+    pub post: PostId,
+    /// Whether its video was watched.
+    pub is_video: bool,
+    /// When it was seen first.
+    pub at: Time,
+}
+
+/// Counts a viewer of the post.
+#[data]
+pub struct CountViewer {
+    /// The post, with the heat of this one view.
+    pub view: HotPost,
+    /// Whether its video was watched.
+    pub is_video: bool,
+}
+
+/// Counts that a viewer of the post has seen another one soon afterwards.
+#[data]
+pub struct CountCovisit {
+    /// The other post, with the heat of this one view.
+    pub view: HotPost,
+}
+
+/// Removes the counts of a post that nobody has seen for [`COUNTS_TTL`]. Posts send this to themselves.
+#[data]
+pub struct ExpireViews {}
+
+/// Asks what the viewers of the post have seen next.
+#[data]
+pub struct ListCovisits {}
+
+/// Tells a chart the heat of a post. A full chart keeps the hottest.
+#[data]
+pub struct EnterChart {
+    /// The post, with the heat of all its views.
+    pub post: HotPost,
+}
+
+/// Asks for the posts of a chart.
+#[data]
+pub struct ListChart {}
+
+/// Posts with their heat.
+#[data]
+pub struct HotPosts {
+    /// In the order of their ids, at most [`CHART_MAX`].
+    pub posts: Vec<HotPost>,
+}
+
+/// A post with its heat.
+#[data]
+#[derive(Copy)]
+pub struct HotPost {
+    /// Which one.
+    pub of: PostRef,
+    /// Its views.
+    pub heat: Heat,
+}

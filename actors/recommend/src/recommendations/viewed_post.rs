@@ -1,0 +1,84 @@
+//! Viewed post entity: the heat of one post, and the posts that its viewers have seen next.
+
+use entity::registry::Rows;
+use entity::{Answer, Context, Entity, Handle, Never, Time, data};
+
+use crate::recommendations::api::{
+    COUNTS_TTL, COVISITS_MAX, ChartId, CountCovisit, CountViewer, EnterChart, ExpireViews, Heat,
+    HotPost, HotPosts, ListCovisits, ViewedPosts,
+};
+use crate::recommendations::top::{Hottest, Top, list};
+
+/// Growth of the heat at which the charts are told again: a million views are some two hundred messages.
+const REPORTED_GROWTH: f64 = 1.0625;
+
+/// The counts of a post. They name no viewer.
+#[data]
+#[derive(Default)]
+pub(super) struct ViewedPost {
+    heat: Heat,
+    /// The heat that the charts know.
+    reported: Heat,
+    covisits: Top,
+    /// While there is one, a wake-up is under way.
+    expires_at: Option<Time>,
+}
+
+impl Entity for ViewedPost {
+    type Kind = ViewedPosts;
+    type Tables = (Rows<Hottest>,);
+}
+
+impl Handle<CountViewer> for ViewedPost {
+    fn handle(&mut self, count: CountViewer, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        self.heat = self.heat.plus(count.view.heat);
+        self.keep(cx);
+
+        if self.heat.weight(self.reported.0) >= REPORTED_GROWTH {
+            self.reported = self.heat;
+            let charts = count.is_video.then_some(ChartId::VIDEOS).into_iter();
+            let post = HotPost { heat: self.heat, ..count.view };
+            cx.send_many(charts.chain([ChartId::POSTS]), &EnterChart { post });
+        }
+        Ok(())
+    }
+}
+
+impl Handle<CountCovisit> for ViewedPost {
+    fn handle(&mut self, count: CountCovisit, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let HotPost { of, heat } = count.view;
+        let heat = cx.get::<Hottest>(&of.post).map_or(heat, |it| it.heat.plus(heat));
+        self.covisits.put(HotPost { of, heat }, COVISITS_MAX, cx);
+        self.keep(cx);
+        Ok(())
+    }
+}
+
+impl Handle<ExpireViews> for ViewedPost {
+    fn handle(&mut self, expire: ExpireViews, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        if let Some(later) = self.expires_at.filter(|it| *it > cx.now()) {
+            cx.wake_at(later, &expire);
+            return Ok(());
+        }
+        for it in list(cx).posts {
+            cx.remove::<Hottest>(&it.of.post);
+        }
+        *self = Self::default();
+        Ok(())
+    }
+}
+
+impl Answer<ListCovisits> for ViewedPost {
+    fn answer(&self, _: ListCovisits, view: &Context<'_, Self>) -> Result<HotPosts, Never> {
+        Ok(list(view))
+    }
+}
+
+impl ViewedPost {
+    fn keep(&mut self, cx: &mut Context<'_, Self>) {
+        let expires_at = cx.now() + COUNTS_TTL;
+        if self.expires_at.replace(expires_at).is_none() {
+            cx.wake_at(expires_at, &ExpireViews {});
+        }
+    }
+}

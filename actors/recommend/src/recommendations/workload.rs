@@ -1,0 +1,95 @@
+//! Simulation workload: accounts that report the same posts again and again. Each counts once for a post, in its history
+//! and on the chart.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use base::accounts::api::UserId;
+use entity::Id;
+use entity::setting::Settings;
+use social::posts::api::PostId;
+use workload::{Call, Chance, Done, Fate, PendingOperations, View, Workload, Wrong, holds};
+
+use crate::recommendations::api::{
+    COUNTS_TTL, ChartId, CheckedView, Heat, ListChart, NoteViews, ReadViewer, ReportedView,
+    ViewerId,
+};
+
+/// The first user of this workload, and the first post.
+const IDS_FROM: u128 = 63_000_000;
+
+/// The workload of recommendations.
+pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    Box::new(Viewing {
+        clients: chance.within(1..=6).try_into().expect("a few"),
+        // So few that the chart hears of every viewer.
+        users: chance.within(1..=10),
+        posts: chance.within(1..=40),
+        pending: PendingOperations::default(),
+        tried: BTreeSet::new(),
+        done: BTreeSet::new(),
+    })
+}
+
+#[derive(Debug)]
+struct Viewing {
+    clients: usize,
+    users: u64,
+    posts: u64,
+    pending: PendingOperations<(UserId, PostId)>,
+    tried: BTreeSet<(UserId, PostId)>,
+    done: BTreeSet<(UserId, PostId)>,
+}
+
+fn id(number: u64) -> Id {
+    Id(IDS_FROM + u128::from(number))
+}
+
+impl Workload for Viewing {
+    fn clients(&self) -> usize {
+        self.clients
+    }
+
+    fn retention(&self) -> Duration {
+        COUNTS_TTL
+    }
+
+    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        let (user, post) =
+            (UserId(id(chance.below(self.users))), PostId(id(chance.below(self.posts))));
+        self.tried.insert((user, post));
+        self.pending.begin(client, (user, post));
+        let author = UserId(id(self.users));
+        let view = ReportedView { author, post, video: None, watched_ms: None, age_seconds: None };
+        let views = vec![CheckedView { view, is_counted: true }];
+        Some(Call::command(&ViewerId(user), &NoteViews { views }))
+    }
+
+    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        let (view, fate) = (self.pending.end(client), Fate::of(done));
+        self.done.extend((fate == Fate::Done).then_some(view));
+        holds(fate != Fate::Refused, || format!("{view:?} is refused"))
+    }
+
+    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        let (mut stored, mut heats) = (BTreeSet::new(), BTreeMap::<PostId, Heat>::new());
+        for user in (0..self.users).map(|it| UserId(id(it))) {
+            for seen in view.ask(&ViewerId(user), &ReadViewer {})?.history.seen {
+                holds(stored.insert((user, seen.post)), || format!("{user} has {seen:?} twice"))?;
+                let heat = heats.entry(seen.post).or_default();
+                *heat = heat.plus(Heat(seen.at));
+            }
+        }
+        holds(self.done.is_subset(&stored) && stored.is_subset(&self.tried), || {
+            format!("histories have {stored:?}; acknowledged are {:?}", self.done)
+        })?;
+        let chart = view.ask(&ChartId::POSTS, &ListChart {})?.posts;
+        for (post, heat) in heats {
+            let share = chart.iter().find(|it| it.of.post == post).map(|it| it.heat.weight(heat.0));
+            holds(share.is_some_and(|it| (it - 1.0).abs() < 1e-3), || {
+                format!("the chart has {share:?} of the views of {post}")
+            })?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,46 @@
+// A new account gets recommendations, sees one and dismisses others. It says what it has found: one object of JSON.
+//
+// node recommend.mjs MODULES BROWSER URL      of a node with the public feed
+import { enter, launch, request } from './browser.mjs';
+
+const [, , base] = process.argv.slice(2);
+const browser = await launch();
+const open = () => browser.newPage({ locale: 'en-GB', viewport: { width: 390, height: 844 } });
+const [wren, lark] = [await open(), await open()];
+const errors = [];
+lark.on('pageerror', (error) => errors.push(error.message));
+/** Reads a list of lark until it has so many items. */
+async function until(path, count) {
+  for (;;) {
+    if ((await request(lark, 'GET', path)).items.length === count) return;
+    await lark.waitForTimeout(100);
+  }
+}
+
+await enter(wren, base, 'join', 'wren', 'correct horse');
+await request(wren, 'POST', '/me/feed', { body: 'the cranes are back' });
+await enter(lark, base, 'join', 'lark', 'correct horse');
+await until('/me/recommendations', 1);
+
+// The empty feed has the post, and what is on the screen is seen.
+await lark.reload();
+await lark.locator('.recommended .post').evaluate((it) => it.scrollIntoView({ block: 'center' }));
+const reason = await lark.innerText('.recommended .why > span');
+await until('/me/recommendations', 0);
+
+await request(wren, 'POST', '/me/feed', { body: 'and the geese' });
+await until('/me/recommendations', 1);
+await lark.click('[href="/for-you"]');
+await lark.click('.post:has-text("geese") [title="Not interested"]');
+await lark.waitForSelector('.recommended [title="Undo"]');
+const left = await lark.locator('.post').count();
+
+await lark.goto(`${base}/people`);
+await lark.click('main .suggested [title="Not interested"]');
+await until('/me/recommendations?kind=people', 0);
+await lark.click('main .suggested [title="Undo"]');
+await until('/me/recommendations?kind=people', 1);
+const { items } = await request(lark, 'GET', '/me/export?cursor=views');
+
+await browser.close();
+console.log(JSON.stringify({ reason, left, dismissed: items[0].dismissed.length, errors }));
