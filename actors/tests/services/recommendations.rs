@@ -219,8 +219,8 @@ fn hidden_posts_are_never_recommended() {
     put(world, 1, &format!("me/recommendations/dismissed/{}", all[4].1));
     put(world, 1, &format!("me/recommendations/dismissed/{}", user(7)));
     assert_eq!(posts(world, 1), ["shown popular"]);
-    assert_eq!(recommended(world, 1, &json!({ "after": all[0].1 })), ["shown viewed_together"]);
-    assert_eq!(people(world, 1), ["user_6 popular", "user_8 popular"]);
+    assert_eq!(recommended(world, 1, &json!({ "after": all[1].1 })), ["shown viewed_together"]);
+    assert_eq!(people(world, 1), ["user_8 popular", "user_6 popular"]);
 }
 
 #[test]

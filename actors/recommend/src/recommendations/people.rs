@@ -53,7 +53,7 @@ fn from_graph(reader: &Reader, cx: &mut Operating<'_>) -> Result<Vec<Candidate<U
     });
 
     let lists = cx.ask_many_recent(voters.iter().map(|it| (FollowerId(it.1), AllFollowed {})))?;
-    let votes =
+    let shares =
         voters.into_iter().zip(lists.into_iter().flatten()).flat_map(|((count, user), list)| {
             let mut others = list.users;
             let common = others.extract_if(.., |it| reader.follows(*it)).map(|_| 1.0).sum::<f64>();
@@ -61,7 +61,7 @@ fn from_graph(reader: &Reader, cx: &mut Operating<'_>) -> Result<Vec<Candidate<U
             let reason = RecommendationReason::FollowedBy(Acquaintance { user });
             others.into_iter().map(move |item| Candidate { item, score, reason })
         });
-    Ok(summed(votes))
+    Ok(summed(shares))
 }
 
 /// The authors of the public posts that a new account would get.

@@ -140,8 +140,8 @@ fn covisited(
 /// The posts that followed users have liked last.
 fn liked(reader: &Reader, cx: &mut Operating<'_>) -> Result<Candidates, Stop> {
     let users = reader.acquaintances(LIKERS_MAX, cx)?;
-    let likes = ListOwn { reaction: Reaction::Like, before: None, limit: PageLimit::default() };
-    let pages = cx.ask_many_recent(users.iter().map(|it| (ReactorId(*it), likes.clone())))?;
+    let latest = ListOwn { reaction: Reaction::Like, before: None, limit: PageLimit::default() };
+    let pages = cx.ask_many_recent(users.iter().map(|it| (ReactorId(*it), latest.clone())))?;
     let liked = users.into_iter().zip(pages.into_iter().flatten()).flat_map(|(user, page)| {
         let reason = Reason::LikedBy(Acquaintance { user });
         let of_others = page.posts.into_iter().filter(move |it| it.author != user);

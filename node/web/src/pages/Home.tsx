@@ -145,13 +145,14 @@ export const Tabs = ({ at, children }: { at: string; children?: ComponentChildre
 );
 
 const NoFeed = () => (
-  <>
-    <Empty title={texts.value.feedEmpty}>
-      <p>{texts.value.feedEmptyMore}</p>
-      <a class="button" href="/everyone">
-        {texts.value.seeEveryone}
-      </a>
-    </Empty>
-    <Recommended query={{ kind: 'posts', limit: 10 }} title={texts.value.forYou} />
-  </>
+  <Recommended query={{ kind: 'posts', limit: 10 }} title={texts.value.forYou} empty={<NothingAtAll />} />
+);
+
+const NothingAtAll = () => (
+  <Empty title={texts.value.feedEmpty}>
+    <p>{texts.value.feedEmptyMore}</p>
+    <a class="button" href="/everyone">
+      {texts.value.seeEveryone}
+    </a>
+  </Empty>
 );

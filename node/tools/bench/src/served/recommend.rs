@@ -27,6 +27,9 @@ const HELD_OUT_BELOW: u8 = 51;
 /// Requests that are sent at once.
 const IN_FLIGHT: usize = 64;
 
+/// Registrations that are sent at once: nodes queue few passwords for hashing.
+const REGISTRATIONS_IN_FLIGHT: usize = 8;
+
 /// Most views in one report, as the route has it.
 const VIEWS_MAX: usize = 100;
 
@@ -204,7 +207,15 @@ impl Site {
     }
 
     async fn send(&self, requests: &[Request]) -> Result<Vec<Value>, ServedError> {
-        let answers = all(&self.spawned.urls(), IN_FLIGHT, requests).await?;
+        self.send_at(IN_FLIGHT, requests).await
+    }
+
+    async fn send_at(
+        &self,
+        in_flight: usize,
+        requests: &[Request],
+    ) -> Result<Vec<Value>, ServedError> {
+        let answers = all(&self.spawned.urls(), in_flight, requests).await?;
         let json =
             |it: &[u8]| if it.is_empty() { Ok(Value::Null) } else { serde_json::from_slice(it) };
         answers.iter().map(|it| Ok(json(it)?)).collect()
@@ -224,7 +235,8 @@ impl Site {
             body: json!({ "handle": format!("{role}_{number}"), "password": "only for the bench" })
                 .to_string(),
         };
-        let accounts = self.send(&numbers.iter().map(register).collect::<Vec<_>>()).await?;
+        let requests: Vec<_> = numbers.iter().map(register).collect();
+        let accounts = self.send_at(REGISTRATIONS_IN_FLIGHT, &requests).await?;
         Ok(Accounts(numbers.into_iter().zip(accounts).collect()))
     }
 
