@@ -1540,28 +1540,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/v1/logs": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Takes log lines by OTLP.
-         * @description Takes log lines by OTLP.
-         *
-         *     The token may also be `ingest_token` of `[telemetry]`.
-         */
-        post: operations["ExportLogs"];
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/v1/me": {
         parameters: {
             query?: never;
@@ -2836,6 +2814,50 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/v1/me/recommendations": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /**
+         * Asks for people to follow, or for posts or videos to see. For more of them, report views and ask again.
+         * @description Asks for people to follow, or for posts or videos to see. For more of them, report views and ask again.
+         */
+        get: operations["Recommend"];
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/me/recommendations/dismissed/{item}": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        /**
+         * Says "not interested": the post, or the person and their posts, are not recommended any more. A repeat changes nothing.
+         * @description Says "not interested": the post, or the person and their posts, are not recommended any more. A repeat changes nothing.
+         */
+        put: operations["Dismiss"];
+        post?: never;
+        /**
+         * Takes "not interested" back. A repeat changes nothing.
+         * @description Takes "not interested" back. A repeat changes nothing.
+         */
+        delete: operations["Undismiss"];
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/v1/me/role": {
         parameters: {
             query?: never;
@@ -3106,6 +3128,26 @@ export interface paths {
         get: operations["ReadUsage"];
         put?: never;
         post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/me/views": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        /**
+         * Reports posts that the caller has seen, and videos of posts that the caller has watched.
+         * @description Reports posts that the caller has seen, and videos of posts that the caller has watched.
+         */
+        post: operations["RecordViews"];
         delete?: never;
         options?: never;
         head?: never;
@@ -3884,26 +3926,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/v1/operator/jaeger/api/{path}": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Answers as Jaeger's query API does.
-         * @description Answers as Jaeger's query API does.
-         */
-        get: operations["QueryAsJaeger"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/v1/operator/limits": {
         parameters: {
             query?: never;
@@ -3943,26 +3965,6 @@ export interface paths {
          * @description Removes a rule. One of the settings with the same name holds again.
          */
         delete: operations["DeleteLimit"];
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/v1/operator/logs": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Searches the logs of all nodes.
-         * @description Searches the logs of all nodes.
-         */
-        get: operations["SearchLogs"];
-        put?: never;
-        post?: never;
-        delete?: never;
         options?: never;
         head?: never;
         patch?: never;
@@ -4574,26 +4576,6 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
-    "/v1/operator/service-map": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Shows who calls whom.
-         * @description Shows who calls whom.
-         */
-        get: operations["ReadServiceMap"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
     "/v1/operator/shards": {
         parameters: {
             query?: never;
@@ -4821,46 +4803,6 @@ export interface paths {
         };
         /** Lists the nodes that serve the Redis protocol, with their addresses. */
         get: operations["ListStorePorts"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/v1/operator/traces": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Searches the spans of all nodes.
-         * @description Searches the spans of all nodes.
-         */
-        get: operations["SearchSpans"];
-        put?: never;
-        post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/v1/operator/traces/{trace}": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        /**
-         * Reads the spans and log lines of a trace.
-         * @description Reads the spans and log lines of a trace.
-         */
-        get: operations["ReadTrace"];
         put?: never;
         post?: never;
         delete?: never;
@@ -5509,28 +5451,6 @@ export interface paths {
         get: operations["TagPosts"];
         put?: never;
         post?: never;
-        delete?: never;
-        options?: never;
-        head?: never;
-        patch?: never;
-        trace?: never;
-    };
-    "/v1/traces": {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        get?: never;
-        put?: never;
-        /**
-         * Takes spans by OTLP.
-         * @description Takes spans by OTLP.
-         *
-         *     The token may also be `ingest_token` of `[telemetry]`.
-         */
-        post: operations["ExportTraces"];
         delete?: never;
         options?: never;
         head?: never;
@@ -7014,7 +6934,7 @@ export interface components {
         };
         /** @description A host of a crawl. */
         CrawlHost: {
-            /** @description Why its last turn has failed, or one of its seeds; at most 300 characters. */
+            /** @description Why its last turn has failed, at most 300 characters. */
             error?: string | null;
             /**
              * Format: uint64
@@ -7032,7 +6952,7 @@ export interface components {
         /** @description Which links a crawl follows. */
         CrawlScope: "folder" | "host" | "domain" | "any";
         /** @description How a crawl stands. */
-        CrawlState: "running" | "paused" | "cancelled" | "done" | "failed";
+        CrawlState: "running" | "paused" | "cancelled" | "done";
         /** @description A crawl. */
         CrawlView: {
             /** @description What became of its addresses. */
@@ -7052,7 +6972,7 @@ export interface components {
              * @description Addresses that wait, as of the last turn of each host.
              */
             queued: number;
-            /** @description Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */
+            /** @description Why it was paused or cancelled, at most 500 characters. */
             reason?: string | null;
             /** @description Its first seed, at most 2,000 bytes. */
             seed: string;
@@ -7657,6 +7577,13 @@ export interface components {
              * @example /Photos/cat.jpg
              */
             path: string;
+        } | {
+            /** @description Ids of posts and users, in their order, at most 10,000. */
+            dismissed: string[];
+            /** @constant */
+            kind: "views";
+            /** @description The last reported first, at most 1,000. */
+            seen: components["schemas"]["SeenPost"][];
         };
         /** @description A run without a job. */
         FailedRun: {
@@ -8457,11 +8384,6 @@ export interface components {
         };
         /** @description Which jobs are listed. */
         ListedJobs: "running" | "dead";
-        /**
-         * @description Severity.
-         * @enum {string}
-         */
-        LogLevel: "trace" | "debug" | "info" | "warn" | "error";
         /** @description An action with its subject. */
         LoggedAction: {
             /** @description The action. */
@@ -8941,7 +8863,7 @@ export interface components {
         PageCounts: {
             /**
              * Format: uint64
-             * @description Pages that equal another one of their host, or nearly, or that name a stored one as canonical.
+             * @description Pages that equal another one of their host, or nearly, or that name another as canonical.
              */
             duplicates: number;
             /**
@@ -8951,7 +8873,7 @@ export interface components {
             failed: number;
             /**
              * Format: uint64
-             * @description Redirects.
+             * @description Redirects, and sitemaps.
              */
             redirects: number;
             /**
@@ -8959,11 +8881,6 @@ export interface components {
              * @description Requests for pages that were fetched before.
              */
             revisits: number;
-            /**
-             * Format: uint64
-             * @description Sitemaps.
-             */
-            sitemaps: number;
             /**
              * Format: uint64
              * @description Not asked for: robots.txt forbids it, or it is in a trap.
@@ -9453,18 +9370,44 @@ export interface components {
             /** @description The query in lower case, at most 80 characters. */
             q: string;
         };
-        /** @description A page of spans or log lines. */
-        RecordPage: {
-            /** @description The `after` that yields later arrivals. */
-            end: string;
-            /** @description Whether something may be missing: a node has not answered, or has not read all. Narrow the search. */
-            is_partial: boolean;
-            /** @description The nodes that have not answered. What they have recorded is missing. */
-            missing_nodes: string[];
-            /** @description The `cursor` of the next page, if there is one. */
-            next?: string | null;
-            /** @description The newest first. */
-            records: components["schemas"]["TelemetryRecord"][];
+        /** @description A post or a person that is recommended. */
+        Recommendation: {
+            /** @description The person, if people were asked for. */
+            person?: components["schemas"]["Person"] | null;
+            /** @description The post, unless people were asked for. */
+            post?: components["schemas"]["PostCard"] | null;
+            /** @description What has added most to its score. */
+            reason: components["schemas"]["RecommendationReason"];
+        };
+        /** @description Why something is recommended. For a person, `popular`, `trending` and `new` are said of a post of theirs. */
+        RecommendationReason: {
+            /** @constant */
+            kind: "followed_by";
+            /**
+             * @description Who.
+             * @example 0000000000000g000000000001
+             */
+            user: string;
+        } | {
+            /** @constant */
+            kind: "liked_by";
+            /**
+             * @description Who.
+             * @example 0000000000000g000000000001
+             */
+            user: string;
+        } | {
+            /** @constant */
+            kind: "viewed_together";
+        } | {
+            /** @constant */
+            kind: "popular";
+        } | {
+            /** @constant */
+            kind: "trending";
+        } | {
+            /** @constant */
+            kind: "new";
         };
         /**
          * Format: uint16
@@ -9517,6 +9460,34 @@ export interface components {
              * @example 0000000000000g000000000001
              */
             account: string;
+        };
+        /** @description A view, as a client reports it. */
+        ReportedView: {
+            /**
+             * Format: uint32
+             * @description How long ago it was, in seconds: at most a year, 0 when not given. Older views count less.
+             */
+            age_seconds?: number | null;
+            /**
+             * @description Who published the post.
+             * @example 0000000000000g000000000001
+             */
+            author: string;
+            /**
+             * @description The post.
+             * @example 0000000000000g000000000001
+             */
+            post: string;
+            /**
+             * @description The video of the post, if that was watched.
+             * @example 0000000000000g000000000001
+             */
+            video?: string | null;
+            /**
+             * Format: uint32
+             * @description For how long the video played since the last report, in milliseconds: at most a day.
+             */
+            watched_ms?: number | null;
         };
         /** @description What a file held from some time on. */
         Revision: {
@@ -9737,6 +9708,22 @@ export interface components {
             /** @description All nodes; none if search is off. */
             nodes: components["schemas"]["SearchNode"][];
         };
+        /** @description A post that a user has seen. */
+        SeenPost: {
+            /**
+             * Format: date-time
+             * @description When it was seen first.
+             * @example 2026-01-31T12:00:00.000000Z
+             */
+            at: string;
+            /** @description Whether its video was watched. */
+            is_video: boolean;
+            /**
+             * @description Which one.
+             * @example 0000000000000g000000000001
+             */
+            post: string;
+        };
         ServerHealth: {
             /**
              * Format: uint32
@@ -9746,35 +9733,6 @@ export interface components {
             /** @description `up`, `draining`, `down` by its health check, or `open` or `half_open` by its breaker. */
             state: string;
             url: string;
-        };
-        /**
-         * @description The calls of one service to another. roost is shown by its components: `roost/gateway`, `roost/jobs`,
-         *     `roost/sockets`, and one for each kind of entity.
-         */
-        ServiceEdge: {
-            /** Format: uint64 */
-            calls: number;
-            /**
-             * Format: uint64
-             * @description Their total duration, in microseconds.
-             */
-            duration_us: number;
-            /**
-             * Format: uint64
-             * @description How many of them have failed.
-             */
-            errors: number;
-            from: string;
-            to: string;
-        };
-        /** @description The calls among the newest 10,000 spans. */
-        ServiceMap: {
-            /** @description In the order of their names. */
-            edges: components["schemas"]["ServiceEdge"][];
-            /** @description Whether something may be missing: a node has not answered, or has not read all. Narrow the search. */
-            is_partial: boolean;
-            /** @description The nodes that have not answered. What they have recorded is missing. */
-            missing_nodes: string[];
         };
         /** @description What the owner of a session sees of it. */
         SessionView: {
@@ -10371,26 +10329,6 @@ export interface components {
             /** @description Its title, at most 80 characters. */
             title?: string | null;
         };
-        /** @description An event within a span. */
-        SpanEvent: {
-            /** @description Its attributes. */
-            attributes: {
-                [key: string]: unknown;
-            };
-            /** @description Its name. */
-            name: string;
-            /**
-             * Format: date-time
-             * @description When it happened.
-             * @example 2026-01-31T12:00:00.000000Z
-             */
-            time: string;
-        };
-        /**
-         * @description The role of a span.
-         * @enum {string}
-         */
-        SpanKind: "internal" | "server" | "client" | "producer" | "consumer";
         /** @description How far the last split of a shard has come. */
         SplitProgress: {
             /**
@@ -10706,50 +10644,6 @@ export interface components {
             /** @description Which one. */
             task: components["schemas"]["TaskId"];
         };
-        /** @description A span or a log line. */
-        TelemetryRecord: {
-            /** @description Its own attributes. */
-            attributes: {
-                [key: string]: unknown;
-            };
-            /**
-             * Format: uint64
-             * @description How long a span has lasted, in microseconds.
-             */
-            duration_us?: number | null;
-            /** @description Why a span has failed. */
-            error?: string | null;
-            /** @description What happened during a span, such as exceptions. */
-            events: components["schemas"]["SpanEvent"][];
-            /** @description Whether a span is the first of its trace in its service. */
-            is_root: boolean;
-            /** @description The role of a span. */
-            kind?: components["schemas"]["SpanKind"] | null;
-            /** @description Its severity. That of a span is `error` or `info`. */
-            level: components["schemas"]["LogLevel"];
-            /** @description Its node, or the instance or host of another program. */
-            node: string;
-            /** @description The id of the parent of a span. */
-            parent?: string | null;
-            /** @description The other attributes of the program that has recorded it. */
-            resource: {
-                [key: string]: unknown;
-            };
-            /** @description The program that has recorded it. */
-            service: string;
-            /** @description The id of the span. */
-            span?: string | null;
-            /** @description The name of the span, or the message of the line. */
-            text: string;
-            /**
-             * Format: date-time
-             * @description When the span began, or the line was written.
-             * @example 2026-01-31T12:00:00.000000Z
-             */
-            time: string;
-            /** @description The id of its trace. */
-            trace?: string | null;
-        };
         /** @description A post of a thread. */
         ThreadItem: {
             /**
@@ -11007,17 +10901,6 @@ export interface components {
              * @default []
              */
             rules_off: number[];
-        };
-        /** @description All that is known of a trace. */
-        WholeTrace: {
-            /** @description Whether something may be missing: a node has not answered, or has not read all. Narrow the search. */
-            is_partial: boolean;
-            /** @description The earliest first, at most 10,000. */
-            logs: components["schemas"]["TelemetryRecord"][];
-            /** @description The nodes that have not answered. What they have recorded is missing. */
-            missing_nodes: string[];
-            /** @description The earliest first, at most 10,000. */
-            spans: components["schemas"]["TelemetryRecord"][];
         };
         /** @description Names one life of the worker pool of a node. */
         WorkerId: {
@@ -25838,6 +25721,8 @@ export interface operations {
     DrawLink: {
         parameters: {
             query?: {
+                cursor?: string;
+                limit?: number;
                 origin?: string;
             };
             header?: {
@@ -26069,158 +25954,6 @@ export interface operations {
             };
             /** @description `not_ready` */
             503: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    ExportLogs: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: {
-            content: {
-                "application/json": Record<string, never>;
-                "application/x-protobuf": string;
-            };
-        };
-        responses: {
-            /** @description Stored, but for those that it counts as rejected. */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": Record<string, never>;
-                    "application/x-protobuf": string;
-                };
-            };
-            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_json`, `malformed_protobuf`, `malformed_query`, `session_token_invalid` */
-            400: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `token_expired`, `token_invalid` */
-            401: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `not_found` */
-            404: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_timeout` */
-            408: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `request_expired` */
-            409: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_too_large`, `too_long` */
-            413: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `unsupported_media_type` */
-            415: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
-            422: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `too_many_idempotency_keys`, `too_many_requests` */
-            429: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `header_too_large` */
-            431: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `handler_panicked`, `internal` */
-            500: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
-            503: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `timeout` */
-            504: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `storage_full` */
-            507: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -38742,6 +38475,427 @@ export interface operations {
             };
         };
     };
+    Recommend: {
+        parameters: {
+            query?: {
+                after?: string;
+                cursor?: string;
+                kind?: "posts" | "videos" | "people";
+                limit?: number;
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description The best first, at most as many as wanted. */
+                        items: components["schemas"]["Recommendation"][];
+                        /**
+                         * @description Where to go on (`cursor`), when there are more.
+                         * @example 0000000000000g000000000001
+                         */
+                        next?: string | null;
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid`, `unauthenticated` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `reply_too_large` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `invalid_input`, `recommendation_after`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    Dismiss: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                item: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid`, `unauthenticated` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `dismissals_full`, `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    Undismiss: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path: {
+                item: string;
+            };
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description Done. */
+            204: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content?: never;
+            };
+            /** @description `body_incomplete`, `body_unexpected`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid`, `unauthenticated` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     ReadOwnRole: {
         parameters: {
             query?: never;
@@ -41275,6 +41429,165 @@ export interface operations {
             };
         };
     };
+    RecordViews: {
+        parameters: {
+            query?: never;
+            header?: {
+                /** @description Makes a repeat harmless: it gets the first answer. Kept for 24 hours; an account has at most 10000 keys in that time. Quotes around it are no part of it. */
+                "Idempotency-Key"?: string;
+            };
+            path?: never;
+            cookie?: never;
+        };
+        requestBody: {
+            content: {
+                "application/json": {
+                    /** @description The oldest first, at least 1 and at most 100. */
+                    views: components["schemas"]["ReportedView"][];
+                };
+            };
+        };
+        responses: {
+            /** @description Done. */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": {
+                        /** @description The posts of the views that were not recorded, at most 100: they are gone, not for the caller, or lack the video. */
+                        unknown: string[];
+                    };
+                };
+            };
+            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `json_too_deep`, `malformed`, `malformed_json`, `malformed_query`, `session_token_invalid` */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `token_expired`, `token_invalid`, `unauthenticated` */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `not_found` */
+            404: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_timeout` */
+            408: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `request_expired` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `body_too_large`, `effects_too_large`, `ephemeral_cannot_keep`, `head_too_large`, `message_too_large`, `reply_too_large`, `row_key_too_large`, `row_too_large`, `too_long`, `too_many_messages`, `too_many_rows`, `too_many_wake_ups` */
+            413: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `unsupported_media_type` */
+            415: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field`, `view_age`, `view_authors`, `view_count`, `view_watch_time` */
+            422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `too_many_idempotency_keys`, `too_many_requests` */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `header_too_large` */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `handler_panicked`, `internal` */
+            500: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `timeout` */
+            504: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `storage_full` */
+            507: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
     ListAllAccounts: {
         parameters: {
             query?: {
@@ -42498,7 +42811,10 @@ export interface operations {
     };
     AskToUnsubscribe: {
         parameters: {
-            query?: never;
+            query?: {
+                cursor?: string;
+                limit?: number;
+            };
             header?: never;
             path: {
                 token: string;
@@ -45798,7 +46114,7 @@ export interface operations {
                          * @description Addresses that wait, as of the last turn of each host.
                          */
                         queued: number;
-                        /** @description Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */
+                        /** @description Why it was paused or cancelled, at most 500 characters. */
                         reason?: string | null;
                         /** @description Its first seed, at most 2,000 bytes. */
                         seed: string;
@@ -45825,7 +46141,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `not_found` */
+            /** @description `crawl_unknown`, `not_found` */
             404: {
                 headers: {
                     [name: string]: unknown;
@@ -45843,7 +46159,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawls_full`, `request_expired` */
+            /** @description `crawl_cancelled`, `crawls_full`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -45970,7 +46286,7 @@ export interface operations {
                          * @description Addresses that wait, as of the last turn of each host.
                          */
                         queued: number;
-                        /** @description Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */
+                        /** @description Why it was paused or cancelled, at most 500 characters. */
                         reason?: string | null;
                         /** @description Its first seed, at most 2,000 bytes. */
                         seed: string;
@@ -46015,6 +46331,15 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
+            /** @description `crawl_cancelled`, `crawls_full` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
             /** @description `body_too_large`, `reply_too_large` */
             413: {
                 headers: {
@@ -46024,7 +46349,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `invalid_input`, `unknown_field` */
+            /** @description `crawl_invalid`, `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
@@ -46284,6 +46609,15 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
+            /** @description `crawl_cancelled`, `crawls_full` */
+            409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
             /** @description `body_too_large`, `reply_too_large` */
             413: {
                 headers: {
@@ -46293,7 +46627,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `invalid_input`, `unknown_field` */
+            /** @description `crawl_invalid`, `invalid_input`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
@@ -46529,7 +46863,7 @@ export interface operations {
                          * @description Addresses that wait, as of the last turn of each host.
                          */
                         queued: number;
-                        /** @description Why it was paused or cancelled, or which hosts have failed once it has ended; at most 500 characters. */
+                        /** @description Why it was paused or cancelled, at most 500 characters. */
                         reason?: string | null;
                         /** @description Its first seed, at most 2,000 bytes. */
                         seed: string;
@@ -46574,7 +46908,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `crawl_cancelled`, `request_expired` */
+            /** @description `crawl_cancelled`, `crawls_full`, `request_expired` */
             409: {
                 headers: {
                     [name: string]: unknown;
@@ -48619,127 +48953,6 @@ export interface operations {
             };
         };
     };
-    QueryAsJaeger: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                path: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description The answer, as Jaeger gives it. */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": Record<string, never>;
-                };
-            };
-            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
-            400: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `token_expired`, `token_invalid` */
-            401: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `not_found` */
-            404: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_timeout` */
-            408: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_too_large` */
-            413: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `invalid_input`, `unknown_field` */
-            422: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `too_many_requests` */
-            429: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `header_too_large` */
-            431: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `handler_panicked`, `internal` */
-            500: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
-            503: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `timeout` */
-            504: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
     ListLimits: {
         parameters: {
             query?: {
@@ -49204,137 +49417,6 @@ export interface operations {
             };
             /** @description `storage_full` */
             507: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    SearchLogs: {
-        parameters: {
-            query?: {
-                since?: string;
-                until?: string;
-                text?: string;
-                trace?: string;
-                service?: string;
-                node?: string;
-                level?: string;
-                fields?: string;
-                limit?: string;
-                cursor?: string;
-                after?: string;
-            };
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description Found. */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RecordPage"];
-                };
-            };
-            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
-            400: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `token_expired`, `token_invalid` */
-            401: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `not_found` */
-            404: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_timeout` */
-            408: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_too_large` */
-            413: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `invalid_input`, `unknown_field` */
-            422: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `too_many_requests` */
-            429: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `header_too_large` */
-            431: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `handler_panicked`, `internal` */
-            500: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
-            503: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `timeout` */
-            504: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -55563,128 +55645,6 @@ export interface operations {
             };
         };
     };
-    ReadServiceMap: {
-        parameters: {
-            query?: {
-                since?: string;
-                until?: string;
-            };
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description Found. */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["ServiceMap"];
-                };
-            };
-            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
-            400: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `token_expired`, `token_invalid` */
-            401: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `not_found` */
-            404: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_timeout` */
-            408: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_too_large` */
-            413: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `invalid_input`, `unknown_field` */
-            422: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `too_many_requests` */
-            429: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `header_too_large` */
-            431: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `handler_panicked`, `internal` */
-            500: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
-            503: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `timeout` */
-            504: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
     Shards: {
         parameters: {
             query?: {
@@ -57801,261 +57761,6 @@ export interface operations {
                 };
                 content: {
                     "application/json": components["schemas"]["StorePorts"];
-                };
-            };
-            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
-            400: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `token_expired`, `token_invalid` */
-            401: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `not_found` */
-            404: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_timeout` */
-            408: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_too_large` */
-            413: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `invalid_input`, `unknown_field` */
-            422: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `too_many_requests` */
-            429: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `header_too_large` */
-            431: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `handler_panicked`, `internal` */
-            500: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
-            503: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `timeout` */
-            504: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    SearchSpans: {
-        parameters: {
-            query?: {
-                since?: string;
-                until?: string;
-                text?: string;
-                trace?: string;
-                service?: string;
-                node?: string;
-                level?: string;
-                fields?: string;
-                limit?: string;
-                cursor?: string;
-                after?: string;
-                name?: string;
-                duration_ms_min?: string;
-                is_root?: string;
-            };
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description Found. */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["RecordPage"];
-                };
-            };
-            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
-            400: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `token_expired`, `token_invalid` */
-            401: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `not_found` */
-            404: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_timeout` */
-            408: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_too_large` */
-            413: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `invalid_input`, `unknown_field` */
-            422: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `too_many_requests` */
-            429: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `header_too_large` */
-            431: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `handler_panicked`, `internal` */
-            500: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
-            503: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `timeout` */
-            504: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    ReadTrace: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path: {
-                trace: string;
-            };
-            cookie?: never;
-        };
-        requestBody?: never;
-        responses: {
-            /** @description Found. */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": components["schemas"]["WholeTrace"];
                 };
             };
             /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `malformed`, `malformed_query`, `session_token_invalid` */
@@ -60348,7 +60053,10 @@ export interface operations {
     };
     ShowPreviewPicture: {
         parameters: {
-            query?: never;
+            query?: {
+                cursor?: string;
+                limit?: number;
+            };
             header?: never;
             path: {
                 preview: string;
@@ -60445,7 +60153,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `invalid_input`, `unknown_field` */
+            /** @description `invalid_input`, `preview_url`, `unknown_field` */
             422: {
                 headers: {
                     [name: string]: unknown;
@@ -64627,158 +64335,6 @@ export interface operations {
             };
             /** @description `timeout` */
             504: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-        };
-    };
-    ExportTraces: {
-        parameters: {
-            query?: never;
-            header?: never;
-            path?: never;
-            cookie?: never;
-        };
-        requestBody?: {
-            content: {
-                "application/json": Record<string, never>;
-                "application/x-protobuf": string;
-            };
-        };
-        responses: {
-            /** @description Stored, but for those that it counts as rejected. */
-            200: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/json": Record<string, never>;
-                    "application/x-protobuf": string;
-                };
-            };
-            /** @description `body_incomplete`, `consistency_invalid`, `duplicate_parameter`, `idempotency_key_invalid`, `malformed`, `malformed_json`, `malformed_protobuf`, `malformed_query`, `session_token_invalid` */
-            400: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `token_expired`, `token_invalid` */
-            401: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `not_found` */
-            404: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_timeout` */
-            408: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `request_expired` */
-            409: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `body_too_large`, `too_long` */
-            413: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `unsupported_media_type` */
-            415: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `idempotency_key_reused`, `invalid_input`, `unknown_field` */
-            422: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `too_many_idempotency_keys`, `too_many_requests` */
-            429: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `header_too_large` */
-            431: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `handler_panicked`, `internal` */
-            500: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
-            503: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `timeout` */
-            504: {
-                headers: {
-                    [name: string]: unknown;
-                };
-                content: {
-                    "application/problem+json": components["schemas"]["Problem"];
-                };
-            };
-            /** @description `storage_full` */
-            507: {
                 headers: {
                     [name: string]: unknown;
                 };

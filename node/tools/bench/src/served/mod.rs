@@ -14,6 +14,7 @@
 //! - [`keys`]: how quick its key-value stores are, beside Redis
 //! - [`limits`]: how many requests pass a rate limit that all nodes share
 //! - [`observe`]: what sampling costs, and how quickly traces and logs are stored and found
+//! - [`recommend`]: how well and how quickly it recommends
 //! - [`restart`]: how long a node with much data takes to be back, and what clients notice
 //! - [`rolling`]: whether sockets miss anything while nodes restart, and how soon they resume
 //! - [`search`]: how well and how quickly it finds, and what indexing costs
@@ -27,6 +28,7 @@
 //! - `phases`: writes that go on meanwhile
 //! - `way`: requests over HTTP, over sockets, or to etcd
 //! - `http`, `socket`, `etcd`: each of them
+//! - `load`: clients that send prepared requests
 //! - `tus`: uploads over tus
 //! - `wire`: a socket, with TLS or without
 //! - `publishing`: posts, and how each of them arrives
@@ -51,6 +53,7 @@ pub mod jobs;
 pub mod keys;
 pub mod limits;
 pub mod observe;
+pub mod recommend;
 pub mod restart;
 pub mod rolling;
 pub mod search;
@@ -62,6 +65,7 @@ mod audience;
 mod etcd;
 mod http;
 mod latency;
+mod load;
 mod map;
 mod members;
 mod nodes;
