@@ -36,4 +36,5 @@ mod waiting;
 
 pub use overview::is_ready;
 pub use part::Operator;
+pub use scrape::metrics;
 pub use waiting::waiting;

@@ -15,6 +15,7 @@ use gateway::Gateway;
 use gateway::metrics::{add, as_float};
 use gateway::problem::INTERNAL;
 use pool::survey::{Surveyed, survey};
+use prometheus::proto::MetricFamily;
 use prometheus::{Gauge, GaugeVec, IntCounter, IntCounterVec, Opts, Registry, TextEncoder};
 use runtime::client::Client;
 use runtime::report::{CopyReport, LedReport, NodeReport};
@@ -84,6 +85,12 @@ const OF_LED: [OfLed; 9] = [
 
 /// All metrics of this node, as Prometheus reads them.
 pub(crate) async fn text(gateway: &Gateway) -> Result<Bytes, Problem> {
+    let text = TextEncoder::new().encode_to_string(&metrics(gateway).await);
+    text.map(Bytes::from).map_err(|error| INTERNAL.because(error.to_string()))
+}
+
+/// All metrics of this node. It takes two seconds at most if shards do not answer.
+pub async fn metrics(gateway: &Gateway) -> Vec<MetricFamily> {
     let client = &gateway.client;
     let queues = timeout(QUEUES_MAX, survey(client)).map(Result::unwrap_or_default);
     let consumers = Consumers::led_here(client);
@@ -95,8 +102,7 @@ pub(crate) async fn text(gateway: &Gateway) -> Result<Bytes, Problem> {
     families.extend(of_tasks(client).gather());
     families.extend(of_queues(&queues, client.now()).gather());
     families.extend(of_consumers(&led.consumers, client.now()).gather());
-    let text = TextEncoder::new().encode_to_string(&families);
-    text.map(Bytes::from).map_err(|error| INTERNAL.because(error.to_string()))
+    families
 }
 
 /// How the node is doing now.

@@ -26,6 +26,7 @@ pub const PARTS: &[PartType] = &[
     PartType::of::<search_part::Search>(),
     PartType::of::<backfill::Backfill>(),
     PartType::of::<backup::Backup>(),
+    PartType::of::<monitoring::Monitoring>(),
     // These stay last: the console shows the figures of all others, over a channel of Centrifugo's.
     PartType::of::<operator::Operator>(),
     PartType::of::<centrifugo::Centrifugo>(),

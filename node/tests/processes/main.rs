@@ -8,6 +8,7 @@
 //! - `author`, `load`: test clients that publish posts, with a check
 //! - `balancer`: one address in front of all nodes; `follower`: third-party clients, as processes
 
+mod alerts;
 mod author;
 mod backup;
 mod balancer;

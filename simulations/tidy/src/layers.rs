@@ -12,7 +12,7 @@ const RUNTIME: &str = "cluster config entity probe runtime tasks";
 
 /// Folders of crates, and which of our crates those are built with: names, or folders. `a/*` stands for the crates
 /// directly in `a`. The first row that fits counts. A new edge is a decision; what tests use is free.
-const LAYERS: [(&str, &[&str]); 38] = [
+const LAYERS: [(&str, &[&str]); 39] = [
     ("cluster/entity", &["entity-derive"]),
     ("cluster", &["entity probe"]),
     ("cluster/wal", &["probe"]),
@@ -36,6 +36,7 @@ const LAYERS: [(&str, &[&str]); 38] = [
     ("node/workers/pool", &[RUNTIME, "base"]),
     ("node/gateway", &[RUNTIME, "base boot pool"]),
     ("node/operator", &[RUNTIME, "base boot client fdb files gateway pool social web"]),
+    ("node/workers/monitoring", &[RUNTIME, "gateway operator outbound senders telemetry"]),
     ("node/workers/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool"]),
     // Protocols do not use each other, but for the cache and for responses with the bytes of a file.
     ("node/protocols/drive", &[RUNTIME, "drive files gateway node/libs/* uploads"]),

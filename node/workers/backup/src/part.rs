@@ -104,6 +104,9 @@ impl Part for Backup {
     }
 
     fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let every = Duration::from_secs(self.0.every_seconds.get().into());
+        let (every, started_at) =
+            ((!self.0.target.is_empty()).then_some(every), node.gateway.client.now());
         let (state, ordered, written_bytes) = Default::default();
         let backups = Arc::new(Backups {
             objects: node.need(),
@@ -137,14 +140,19 @@ impl Part for Backup {
         client.supervisor().keep("backup.run", move || Arc::clone(&run).run_apart());
         node.gateway.metrics.add_source(move || {
             let registry = Registry::new();
-            if let Some(newest) = client.router().roster().backups.and_then(|it| it.newest) {
-                let gauge = Gauge::new(
-                    "roost_backup_age_seconds",
-                    "Age of the newest complete backup of the cluster.",
-                );
-                let gauge = gauge.expect("a sound name");
-                gauge.set(client.now().since(newest).as_secs_f64());
+            let set = |name: &str, help: &str, value: Duration| {
+                let gauge = Gauge::new(name, help).expect("a sound name");
+                gauge.set(value.as_secs_f64());
                 register(&registry, gauge);
+            };
+            let newest = client.router().roster().backups.and_then(|it| it.newest);
+            let age = client.now().since(newest.unwrap_or(started_at));
+            if newest.is_some() {
+                set("roost_backup_age_seconds", "Age of the newest complete backup of the cluster.", age);
+            }
+            if let Some(every) = every {
+                let help = "Time since a scheduled backup was due; before the first one, counted from the start of the node.";
+                set("roost_backup_overdue_seconds", help, age.saturating_sub(every));
             }
             registry.gather()
         });

@@ -56,7 +56,7 @@ impl Message {
 const SHORT_NAME_BYTES: usize = 32;
 
 /// A name in URL-safe characters that follows from any text: the same in each attempt.
-pub(crate) fn short_name(text: &str) -> String {
+pub fn short_name(text: &str) -> String {
     let mut name = BASE64_URL_SAFE_NO_PAD.encode(sha256(text.as_bytes()));
     name.truncate(SHORT_NAME_BYTES);
     name

@@ -14,7 +14,7 @@ use crate::settings::{SECTION, refuse};
 use crate::workers::workers;
 use crate::{Ports, Senders, Settings};
 
-/// The notification channels of a node.
+/// The notification channels of a node. It provides the [`Senders`].
 #[derive(Debug)]
 pub struct Notifications {
     settings: Settings,
@@ -51,6 +51,7 @@ impl Part for Notifications {
         let page = Page::json("WebPushKey", "/v1/notifications/web-push-key", summary);
         let body = json!({ "key": senders.web_push_key() }).to_string();
         node.page(&Page { schema, ..page }, move |_| ok(Response::new(body.clone().into())));
+        node.provide(senders);
         Ok(())
     }
 }

@@ -1,0 +1,240 @@
+//! Evaluation of all rules, by the node with the lowest number among those that reach each other.
+//!
+//! A node sets its flag before it asks the others, and goes on only if none has set its own. So evaluations do not overlap
+//! while the role passes to a node that has come back. Each side of a network partition has an evaluator.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use entity::Time;
+use futures::future::join_all;
+use gateway::metrics::as_float;
+use telemetry::LogFilter;
+
+use crate::alert::{Alert, AlertState, Observation};
+use crate::monitor::{Monitor, Peer, Report};
+use crate::rule::{AlertRule, INSTANCE, Labels, LogCount, MetricQuery, Rows, UP};
+use crate::state::State;
+
+/// The metric of the only rules that are evaluated without a majority of the nodes.
+const MAJORITY: &str = "roost_majority_reachable";
+
+/// Most pending and firing alerts of a rule. Further groups wait for room.
+const ALERTS_MAX: usize = 100;
+
+/// The values of the groups of a rule.
+#[derive(Debug, Default)]
+struct Values<'a> {
+    groups: BTreeMap<Labels, f64>,
+    /// Nodes without readings, whose alerts stay as they are.
+    unknown: Vec<&'a String>,
+}
+
+/// Evaluates after each sample, for ever.
+pub(crate) async fn run(monitor: Arc<Monitor>) {
+    loop {
+        monitor.is_evaluating.store(false, Ordering::SeqCst);
+        monitor.sampled.notified().await;
+        if !monitor.is_standby().await {
+            monitor.is_evaluating.store(true, Ordering::SeqCst);
+            evaluate(&monitor).await;
+        }
+    }
+}
+
+async fn evaluate(monitor: &Monitor) {
+    let (me, peers) = (monitor.client().router().peers().me(), monitor.exchange().await);
+    let is_rival = |peer: &Peer<Report>| {
+        let is_busy = peer.node != me && peer.answer.as_ref().is_some_and(|it| it.is_evaluating);
+        is_busy || (peer.node < me && readings(peer).is_some())
+    };
+    if peers.iter().any(is_rival) {
+        return;
+    }
+    let before = monitor.state.with(|it| it.clone());
+    let counts = before.all_rules().into_iter().filter_map(|(name, rule)| {
+        let logs = rule.logs.as_ref().filter(|_| !rule.is_disabled)?;
+        Some(async move { (name.clone(), count_logs(monitor, logs).await) })
+    });
+    let counts = join_all(counts.collect::<Vec<_>>()).await.into_iter().collect();
+    let (mut state, now) = (before.clone(), monitor.client().now());
+    advance(&mut state, &peers, &counts, now);
+    publish(monitor, &before, &state).await;
+
+    let before = state.clone();
+    monitor.notifier.notify(&mut state, now).await;
+    publish(monitor, &before, &state).await;
+}
+
+/// Hands changes to all nodes. Operators may have made others meanwhile.
+async fn publish(monitor: &Monitor, before: &State, state: &State) {
+    if state != before {
+        monitor.state.with(|it| it.merge(state.clone()));
+        monitor.exchange().await;
+    }
+    for (key, alert) in state.alerts.iter() {
+        let was = before.alerts.get(key).map(|it| it.state);
+        match alert.state {
+            AlertState::Firing if was != Some(alert.state) => {
+                tracing::warn!(rule = alert.rule, labels = ?alert.labels, "alert firing");
+            }
+            AlertState::Resolved if was != Some(alert.state) => {
+                tracing::info!(rule = alert.rule, labels = ?alert.labels, "alert resolved");
+            }
+            AlertState::Firing | AlertState::Pending | AlertState::Resolved => {}
+        }
+    }
+}
+
+async fn count_logs(monitor: &Monitor, logs: &LogCount) -> f64 {
+    let LogCount { text, service, level, within_seconds } = logs.clone();
+    let since = monitor.client().now() - Duration::from_secs(within_seconds.into());
+    as_float(monitor.telemetry.count_logs(&LogFilter { text, service, level }, since).await)
+}
+
+/// Steps all alerts by the reports of nodes and the counts of log rules, and deletes silences that have ended.
+fn advance(state: &mut State, peers: &[Peer<Report>], counts: &BTreeMap<String, f64>, now: Time) {
+    let before = state.clone();
+    let mut rules = before.all_rules();
+    rules.retain(|_, it| !it.is_disabled);
+    let has_majority = peers.iter().filter(|it| is_up(it)).count() * 2 > peers.len();
+    for (name, rule) in &rules {
+        let values = match &rule.metric {
+            Some(query) if has_majority || query.name == MAJORITY => values(name, query, peers),
+            None if has_majority => counts
+                .get(*name)
+                .map(|it| Values { groups: [(Labels::new(), *it)].into(), unknown: Vec::new() }),
+            Some(_) | None => None,
+        };
+        if let Some(values) = values {
+            observe(state, (name, rule), &values, now);
+        }
+    }
+    for (key, alert) in before.alerts.iter().filter(|(_, it)| !rules.contains_key(&it.rule)) {
+        state.alerts.set(key, alert.clone().step(Observation::Clear(0), now), now);
+    }
+    for (name, _) in before.silences.iter().filter(|(_, it)| it.ends_at <= now) {
+        state.silences.set(name, None, now);
+    }
+}
+
+fn readings(peer: &Peer<Report>) -> Option<&BTreeMap<String, Rows>> {
+    peer.answer.as_ref()?.readings.as_ref()
+}
+
+fn is_up(peer: &Peer<Report>) -> bool {
+    peer.is_older || readings(peer).is_some()
+}
+
+/// The values of a rule on a metric; none if a node that is up has a part in all of them, and has not given it.
+fn values<'a>(rule: &str, query: &MetricQuery, peers: &'a [Peer<Report>]) -> Option<Values<'a>> {
+    let (mut rows, mut unknown) = (Vec::new(), Vec::new());
+    for peer in peers {
+        if query.name == UP {
+            let up = (&Labels::new(), f64::from(u8::from(is_up(peer))));
+            rows.extend(query.select(&peer.name, [up].into_iter()));
+        } else if let Some(read) = readings(peer).and_then(|it| it.get(rule)) {
+            rows.extend(read.iter().cloned());
+        } else if is_up(peer) && !query.is_by_instance() {
+            return None;
+        } else {
+            unknown.push(&peer.name);
+        }
+    }
+    Some(Values { groups: query.combine(rows.into_iter()), unknown })
+}
+
+/// Steps the alerts of a rule, and begins new ones.
+fn observe(state: &mut State, (name, rule): (&str, &AlertRule), values: &Values<'_>, now: Time) {
+    let known = state.alerts.iter().filter(|(_, it)| it.rule == name);
+    let mut alerts: BTreeMap<_, _> = known.map(|(_, it)| (it.labels.clone(), it.clone())).collect();
+    let active = alerts.values().filter(|it| it.state != AlertState::Resolved).count();
+    let mut room = ALERTS_MAX.saturating_sub(active);
+    for (labels, _) in values.groups.iter().filter(|it| rule.is_breached(*it.1)) {
+        alerts.entry(labels.clone()).or_insert_with(|| Alert::new(name, labels.clone()));
+    }
+    for (labels, alert) in alerts {
+        let is_resolved = alert.state == AlertState::Resolved;
+        let is_unknown = labels.get(INSTANCE).is_some_and(|it| values.unknown.contains(&it));
+        let seen = match values.groups.get(&labels).filter(|it| rule.is_breached(**it)) {
+            Some(value) if !is_resolved || room > 0 => Observation::Breached(rule, *value),
+            None if is_unknown && !is_resolved => continue,
+            Some(_) | None => Observation::Clear(rule.keep_firing_seconds),
+        };
+        room -= usize::from(is_resolved && matches!(seen, Observation::Breached(..)));
+        state.alerts.set(&alert.key(), alert.step(seen, now), now);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cluster::transport::NodeId;
+
+    use super::*;
+    use crate::rule::BUILT_IN;
+
+    /// Nodes by letters: `.` is well, `x` down, `o` of an older release, `f` has a full disk, `m` sees no majority, `l`
+    /// knows of a shard that it does not lead, and `d` has dead letters in very many shards.
+    fn peers(letters: &str) -> Vec<Peer<Report>> {
+        let peers = letters.chars().zip(1..).map(|(letter, number)| {
+            let name = format!("n{number}");
+            let row = |label: &str, of: &str, value| ([(label.into(), of.into())].into(), value);
+            let (rule, rows) = match letter {
+                'f' => ("StorageFull", vec![row(INSTANCE, &name, 1.0)]),
+                'm' => ("QuorumLost", vec![row(INSTANCE, &name, 0.0)]),
+                'l' => ("ShardLeaderless", vec![row("shard", "0", 0.0)]),
+                'd' => {
+                    ("DeadLetters", (0..256).map(|it| row("shard", &it.to_string(), 1.0)).collect())
+                }
+                _ => ("NodeDown", Vec::new()),
+            };
+            let mut all: BTreeMap<_, _> = BUILT_IN.keys().map(|it| (it.clone(), vec![])).collect();
+            all.insert(rule.to_owned(), rows);
+            let mut report = Report::default();
+            report.readings = Some(all);
+            let answer = (!"xo".contains(letter)).then_some(report);
+            Peer { node: NodeId(number), name, is_older: letter == 'o', answer }
+        });
+        peers.collect()
+    }
+
+    /// The alerts that fire after each state of the cluster has lasted two minutes.
+    fn firing(script: &str) -> Vec<String> {
+        let mut state = State::default();
+        for (letters, minute) in script.split(' ').flat_map(|it| [it; 2]).zip(1..) {
+            let now = Time(0) + Duration::from_mins(minute);
+            advance(&mut state, &peers(letters), &BTreeMap::new(), now);
+        }
+        let firing = state.alerts.iter().filter(|(_, it)| it.state == AlertState::Firing);
+        let named = |it: &Alert| it.labels.values().fold(it.rule.clone(), |all, it| all + " " + it);
+        firing.map(|(_, it)| named(it)).collect()
+    }
+
+    #[test]
+    fn nodes_that_do_not_answer_neither_cause_nor_end_other_alerts() {
+        let cases: [(&str, &[&str]); 12] = [
+            ("...", &[]),
+            ("..x", &["NodeDown n3"]),
+            ("..x ...", &[]),
+            ("..x ..", &[]),
+            ("..f ..x", &["NodeDown n3", "StorageFull n3"]),
+            ("..f ..x ...", &[]),
+            ("mxx", &["QuorumLost n1"]),
+            ("lxx", &[]),
+            ("..x mxx", &["NodeDown n3", "QuorumLost n1"]),
+            ("mxx ..x", &["NodeDown n3"]),
+            ("llx", &["NodeDown n3", "ShardLeaderless 0"]),
+            ("flo", &["StorageFull n1"]),
+        ];
+        for (script, expected) in cases {
+            assert_eq!(firing(script), expected, "{script}");
+        }
+    }
+
+    #[test]
+    fn a_rule_has_a_limited_number_of_alerts() {
+        assert_eq!(firing("d d").len(), ALERTS_MAX);
+    }
+}

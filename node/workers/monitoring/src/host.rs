@@ -1,0 +1,77 @@
+//! Metrics of the machine, and of its reach to other nodes.
+
+use std::fs::read_to_string;
+
+use gateway::metrics::add;
+use prometheus::proto::MetricFamily;
+use prometheus::{Counter, Gauge, Registry};
+use runtime::client::Client;
+
+/// Clock ticks per second in `/proc` (`USER_HZ`).
+const TICKS: f64 = 100.0;
+
+/// The metrics as they are now. Those of a file in `/proc` that a sandbox hides are left out.
+pub(crate) fn metrics(client: &Client) -> Vec<MetricFamily> {
+    let registry = Registry::new();
+    let count = |name: &str, help: &str, value: f64| {
+        let counter = Counter::new(name, help).expect("sound names");
+        counter.inc_by(value);
+        add(&registry, counter);
+    };
+    let set = |name: &str, help: &str, value: f64| {
+        let gauge = Gauge::new(name, help).expect("sound names");
+        gauge.set(value);
+        add(&registry, gauge);
+    };
+    if let Some((all, idle)) = read_to_string("/proc/stat").ok().and_then(|it| cpu_seconds(&it)) {
+        count("roost_host_cpu_seconds_total", "Time of all processors of the machine.", all);
+        let help = "Time that processors of the machine were idle, or waited for disks.";
+        count("roost_host_cpu_idle_seconds_total", help, idle);
+    }
+    if let Some((all, used)) = read_to_string("/proc/meminfo").ok().and_then(|it| memory(&it)) {
+        set("roost_host_memory_bytes", "Memory of the machine.", all);
+        set("roost_host_memory_used_bytes", "Memory of the machine that is not available.", used);
+    }
+    let roster = client.router().roster();
+    let down = roster.nodes.keys().filter(|it| client.node().silence(**it).is_some()).count();
+    let has_majority = down == 0 || down * 2 < roster.nodes.len();
+    let help = "1 if the node reaches more than half of all nodes, itself included.";
+    set("roost_majority_reachable", help, u8::from(has_majority).into());
+    registry.gather()
+}
+
+/// All time of the processors, and their idle time.
+fn cpu_seconds(stat: &str) -> Option<(f64, f64)> {
+    // Later fields are guest time, which these eight include.
+    let ticks = *numbers(stat, "cpu ")?.first_chunk::<8>()?;
+    let [_, _, _, idle, waiting, ..] = ticks;
+    Some((ticks.iter().sum::<f64>() / TICKS, (idle + waiting) / TICKS))
+}
+
+/// All memory, and that in use, in bytes.
+fn memory(meminfo: &str) -> Option<(f64, f64)> {
+    let bytes = |name| Some(numbers(meminfo, name)?.first()? * 1_024.0);
+    let all = bytes("MemTotal:")?;
+    Some((all, all - bytes("MemAvailable:")?))
+}
+
+/// The numbers of the line that begins with a name.
+fn numbers(text: &str, name: &str) -> Option<Vec<f64>> {
+    let line = text.lines().find_map(|it| it.strip_prefix(name))?;
+    Some(line.split_ascii_whitespace().map_while(|it| it.parse().ok()).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_of_proc_are_read() {
+        let stat = "cpu  100 0 100 600 100 0 50 50 70 0\ncpu0 1 1 1 1 1 1 1 1 1 1\n";
+        assert_eq!(cpu_seconds(stat), Some((10.0, 7.0)));
+        assert_eq!(cpu_seconds("cpu  1 2\n"), None);
+        let meminfo = "MemTotal:   4 kB\nMemFree:  1 kB\nMemAvailable:  3 kB\n";
+        assert_eq!(memory(meminfo), Some((4_096.0, 1_024.0)));
+        assert_eq!(memory("MemTotal: 4 kB\n"), None);
+    }
+}

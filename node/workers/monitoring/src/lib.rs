@@ -1,0 +1,33 @@
+//! History of metrics, and alerts. Nothing here needs a quorum: each node keeps it in its data folder.
+//!
+//! In reading order:
+//!
+//! | module | is |
+//! |---|---|
+//! | `part` | plugs all of this into a node |
+//! | `host` | metrics of the machine |
+//! | `samples` | latest metrics of this node, and the last hour of its counters |
+//! | `history` | file with 30 days of figures |
+//! | `figures` | the figures, and the route that gathers them from all nodes |
+//! | `rule` | alerting rules, with the built-in ones |
+//! | `alert` | state machine of an alert |
+//! | `state` | rules, silences, receivers and alerts, as nodes merge them |
+//! | `monitor` | sampling, and the exchange between nodes |
+//! | `evaluation` | one evaluation of all rules, by one node |
+//! | `receiver` | notifications by webhook, mail and push |
+//! | `routes` | routes for operators |
+
+mod alert;
+mod evaluation;
+mod figures;
+mod history;
+mod host;
+mod monitor;
+mod part;
+mod receiver;
+mod routes;
+mod rule;
+mod samples;
+mod state;
+
+pub use part::Monitoring;

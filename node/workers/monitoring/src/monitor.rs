@@ -1,0 +1,284 @@
+//! Monitor of a node: samples its metrics, keeps history and state on its disk, and exchanges them with other nodes.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::transport::NodeId;
+use entity::Release;
+use futures::future::{join_all, ready};
+use gateway::Gateway;
+use gateway::part::Mount;
+use runtime::client::Client;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use tasks::Shared;
+use telemetry::Telemetry;
+use tokio::sync::{Mutex, Notify};
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::figures::{Meter, SECOND};
+use crate::history::History;
+use crate::receiver::Notifier;
+use crate::rule::Rows;
+use crate::samples::Samples;
+use crate::state::State;
+
+/// The [service](runtime::rpc) that answers with the columns of some steps.
+pub(crate) const HISTORY: &str = "monitoring.history";
+
+/// The service that takes a [`State`], and answers with a [`Report`].
+const EXCHANGE: &str = "monitoring.exchange";
+
+/// The service that says whether the node has recent samples.
+const PING: &str = "monitoring.ping";
+
+/// How long another node may take to answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// How long the disk may take: alerts go on without it.
+const DISK_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Age at which samples no longer count.
+const STALE_AFTER: Duration = Duration::from_secs(45);
+
+/// The first release whose nodes have this part.
+const RELEASE: Release = Release(3);
+
+/// What the tasks and routes of this part share.
+pub(crate) struct Monitor {
+    gateway: Arc<Gateway>,
+    interval: Duration,
+    samples: Shared<Samples>,
+    history: Arc<Mutex<History>>,
+    file: Arc<Mutex<StateFile>>,
+    pub(crate) state: Shared<State>,
+    pub(crate) notifier: Notifier,
+    pub(crate) telemetry: Telemetry,
+    /// Notified after each sample.
+    pub(crate) sampled: Notify,
+    /// Whether this node is in the middle of an evaluation.
+    pub(crate) is_evaluating: AtomicBool,
+}
+
+/// The file of the state, and what it has.
+struct StateFile {
+    path: PathBuf,
+    stored: State,
+}
+
+/// A node of the cluster, this one included, and its answer.
+#[derive(Debug)]
+pub(crate) struct Peer<T> {
+    pub(crate) node: NodeId,
+    pub(crate) name: String,
+    /// Whether it runs, in a release without this part.
+    pub(crate) is_older: bool,
+    pub(crate) answer: Option<T>,
+}
+
+/// The answer of a node in an exchange.
+#[derive(Debug, Default, Deserialize, Serialize)]
+pub(crate) struct Report {
+    /// Its state, if that has more than the one that it got.
+    state: Option<State>,
+    /// Whether the state is on its disk.
+    pub(crate) is_stored: bool,
+    pub(crate) is_evaluating: bool,
+    /// Its groups by rule; none without recent samples.
+    pub(crate) readings: Option<BTreeMap<String, Rows>>,
+}
+
+impl Monitor {
+    /// Reads the state. Without a readable one, the node gets it from the others.
+    pub(crate) fn open(node: &Mount<'_>, interval: Duration) -> Self {
+        let path = node.config.data.join("alerts.json");
+        let stored = load(&path).unwrap_or_else(|error| {
+            tracing::error!(%error, "alerts.json is unreadable; starting without it");
+            State::default()
+        });
+        Self {
+            gateway: Arc::clone(&node.gateway),
+            interval,
+            samples: Shared::default(),
+            history: Arc::new(Mutex::new(History(node.config.data.join("metrics.history")))),
+            state: Shared::new(stored.clone()),
+            file: Arc::new(Mutex::new(StateFile { path, stored })),
+            notifier: Notifier::open(node),
+            telemetry: node.need(),
+            sampled: Notify::new(),
+            is_evaluating: AtomicBool::new(false),
+        }
+    }
+
+    pub(crate) fn client(&self) -> &Client {
+        &self.gateway.client
+    }
+
+    /// Samples the metrics of this node, for ever.
+    pub(crate) async fn sample(self: Arc<Self>) {
+        let (mut meter, mut was_failing) = (Meter::default(), false);
+        loop {
+            sleep(self.interval).await;
+            let families = operator::metrics(&self.gateway).await;
+            let figures = self.samples.with(|samples| {
+                samples.take(&families, Instant::now());
+                meter.measure(samples, &families)
+            });
+            self.sampled.notify_one();
+            let now = self.client().now().0 / SECOND;
+            let added = on_disk(&self.history, move |it| it.add(now, &figures)).await;
+            if let (Err(error), false) = (&added, was_failing) {
+                tracing::warn!(%error, "writing the history of metrics failed");
+            }
+            was_failing = added.is_err();
+        }
+    }
+
+    /// Answers other nodes, for ever.
+    pub(crate) async fn serve(self: Arc<Self>) {
+        let (rpc, this) = (self.client().node().rpc(), &*self);
+        let history = |body: Bytes| async move {
+            let Ok(steps) = serde_json::from_slice(&body) else { return Vec::new() };
+            let read = on_disk(&this.history, move |it| it.read(steps)).await;
+            let warn = |error: &_| tracing::warn!(%error, "reading the history of metrics failed");
+            encode(&read.inspect_err(warn).ok())
+        };
+        let exchange = |body: Bytes| async move {
+            let Ok(state) = serde_json::from_slice(&body) else { return Vec::new() };
+            encode(&this.report(state).await)
+        };
+        let ping = |_| ready(encode(&this.samples.with(|it| is_recent(it))));
+        tokio::join!(
+            rpc.serve(HISTORY, history),
+            rpc.serve(EXCHANGE, exchange),
+            rpc.serve(PING, ping)
+        );
+    }
+
+    async fn report(&self, theirs: State) -> Report {
+        // Read before the state, which then has all of an evaluation that has ended.
+        let is_evaluating = self.is_evaluating.load(Ordering::SeqCst);
+        let state = self.state.with(|state| {
+            state.merge(theirs.clone());
+            state.clone()
+        });
+        let roster = self.client().router().roster();
+        let me = roster.nodes.get(&self.client().router().peers().me());
+        let readings = self.samples.with(|samples| {
+            let name = &me.filter(|_| is_recent(samples))?.name;
+            let read = state.all_rules().into_iter().filter_map(|(rule, it)| {
+                let query = it.metric.as_ref().filter(|_| !it.is_disabled)?;
+                Some((rule.clone(), query.select(name, samples.read(&query.name, query.window()))))
+            });
+            Some(read.collect())
+        });
+        let newer = (state != theirs).then(|| state.clone());
+        let stored = on_disk(&self.file, |file| file.store(state)).await;
+        if let Err(error) = &stored {
+            tracing::warn!(%error, "writing alerts.json failed");
+        }
+        Report { state: newer, is_stored: stored.is_ok(), is_evaluating, readings }
+    }
+
+    /// Gives the state of this node to all nodes that answer, and takes in theirs.
+    pub(crate) async fn exchange(&self) -> Vec<Peer<Report>> {
+        let state = self.state.with(|it| it.clone());
+        let mut peers = self.ask_all::<Report>(EXCHANGE, &state).await;
+        for newer in peers.iter_mut().filter_map(|it| it.answer.as_mut()?.state.take()) {
+            self.state.with(|it| it.merge(newer));
+        }
+        peers
+    }
+
+    /// Whether a node with a lower number can evaluate the rules.
+    pub(crate) async fn is_standby(&self) -> bool {
+        let (roster, me) = (self.client().router().roster(), self.client().router().peers().me());
+        for (node, _) in roster.nodes.range(..me) {
+            if self.ask(*node, PING, Bytes::new()).await == Some(true) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Asks a service of all nodes at once.
+    pub(crate) async fn ask_all<T: DeserializeOwned>(
+        &self,
+        service: &str,
+        question: &impl Serialize,
+    ) -> Vec<Peer<T>> {
+        let (roster, body) = (self.client().router().roster(), &Bytes::from(encode(question)));
+        let asked = roster.nodes.iter().map(|(&node, record)| async move {
+            let answer = self.ask(node, service, body.clone()).await;
+            let is_running = self.client().node().silence(node).is_none();
+            let is_older = answer.is_none() && is_running && record.release < RELEASE.0;
+            Peer { node, name: record.name.clone(), is_older, answer }
+        });
+        join_all(asked).await
+    }
+
+    async fn ask<T: DeserializeOwned>(
+        &self,
+        node: NodeId,
+        service: &str,
+        body: Bytes,
+    ) -> Option<T> {
+        let answer = self.client().node().rpc().call(node, service, body, ANSWER_TIMEOUT).await;
+        serde_json::from_slice(&answer.ok()?).ok()
+    }
+}
+
+impl StateFile {
+    /// Replaces the file, if a state has news for it. Writes may come in any order.
+    fn store(&mut self, mut state: State) -> io::Result<()> {
+        state.merge(self.stored.clone());
+        if state != self.stored {
+            let new = self.path.with_extension("new");
+            // URLs of webhooks are secrets.
+            let mut options = File::options();
+            let mut file =
+                options.write(true).create(true).truncate(true).mode(0o600).open(&new)?;
+            file.write_all(&encode(&state))?;
+            file.sync_all()?;
+            fs::rename(new, &self.path)?;
+            File::open(self.path.parent().expect("it is in the data folder"))?.sync_all()?;
+            self.stored = state;
+        }
+        Ok(())
+    }
+}
+
+fn load(path: &Path) -> io::Result<State> {
+    match fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(State::default()),
+        read => Ok(serde_json::from_slice(&read?)?),
+    }
+}
+
+fn is_recent(samples: &Samples) -> bool {
+    samples.taken_at.is_some_and(|it| it.elapsed() < STALE_AFTER)
+}
+
+fn encode(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).expect("it is plain data")
+}
+
+/// Does blocking work on a file. A disk that hangs holds one thread for each file, and no task.
+async fn on_disk<F: Send + 'static, T: Send + 'static>(
+    file: &Arc<Mutex<F>>,
+    work: impl FnOnce(&mut F) -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    let working = async {
+        let mut file = Arc::clone(file).lock_owned().await;
+        spawn_blocking(move || work(&mut file)).await?
+    };
+    timeout(DISK_TIMEOUT, working).await?
+}

@@ -1,0 +1,268 @@
+//! Routes for operators: alerts, rules, silences and receivers. Lists are those of the node that answers.
+
+use std::sync::Arc;
+
+use axum::response::Response;
+use entity::route::Access;
+use entity::{Method, Problem, ProblemClass};
+use futures::future::ok;
+use gateway::action::{Action, Nothing};
+use gateway::page::Page;
+use gateway::part::Mount;
+use gateway::problem::{INVALID_INPUT, NOT_FOUND, OUTCOME_UNKNOWN};
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use crate::alert::{Alert, AlertState};
+use crate::monitor::Monitor;
+use crate::receiver::{AlertReceiver, Notification};
+use crate::rule::{AlertRule, BUILT_IN, Labels, is_name};
+use crate::state::{AlertSilence, State, Table};
+
+/// Most rules of operators, most silences, and most receivers. All nodes exchange all of them.
+const ENTRIES_MAX: usize = 50;
+
+const FULL: ProblemClass = ProblemClass { status: 409, code: "alerting_limit" };
+const NOT_SENT: ProblemClass = ProblemClass { status: 502, code: "alert_not_sent" };
+
+/// What operators set under a name.
+trait Entry: DeserializeOwned + JsonSchema + PartialEq + Send + 'static {
+    fn table(state: &mut State) -> &mut Table<Self>;
+
+    /// The entry as it is stored, or a sentence that says what is wrong with it.
+    fn checked(self, monitor: &Monitor) -> Result<Self, String>;
+}
+
+/// An alert, and the silences that it is under.
+#[derive(JsonSchema, Serialize)]
+struct AlertView {
+    alert: Alert,
+    /// The names of the silences.
+    silenced_by: Vec<String>,
+}
+
+/// An alerting rule with its name.
+#[derive(JsonSchema, Serialize)]
+struct AlertRuleView {
+    name: String,
+    /// Whether there is a built-in rule of this name.
+    is_built_in: bool,
+    /// Whether an operator has set it.
+    is_custom: bool,
+    /// Its condition as an expression for Prometheus; none for a rule on logs.
+    expr: Option<String>,
+    rule: AlertRule,
+}
+
+/// A silence with its name.
+#[derive(JsonSchema, Serialize)]
+struct AlertSilenceView {
+    name: String,
+    silence: AlertSilence,
+}
+
+/// A receiver with its name.
+#[derive(JsonSchema, Serialize)]
+struct AlertReceiverView {
+    name: String,
+    receiver: AlertReceiver,
+}
+
+/// The result of a change.
+#[derive(JsonSchema, Serialize)]
+struct AlertingChange {
+    /// The nodes that have it on their disks. The others get it when they are back.
+    stored_on: Vec<String>,
+}
+
+/// The result of a test.
+#[derive(JsonSchema, Serialize)]
+struct AlertSent {}
+
+/// Adds all routes.
+pub(crate) fn add(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
+    let summary = "Lists the firing alerts, the pending ones, and those resolved within a day.";
+    let page = Page::json("ListAlerts", "/v1/operator/alerts", summary);
+    list(node, monitor, ("alerts", page), |monitor, state| {
+        let silences = state.silencer(monitor.client().now());
+        let view =
+            |(_, it): (_, &Alert)| AlertView { silenced_by: silences(it), alert: it.clone() };
+        let mut alerts: Vec<_> = state.alerts.iter().map(view).collect();
+        alerts.sort_by_key(|it| it.alert.state);
+        alerts
+    });
+    let summary = "Lists the alerting rules, the built-in ones included.";
+    let page = Page::json("ListAlertRules", "/v1/operator/alert-rules", summary);
+    list(node, monitor, ("rules", page), |_, state| {
+        let view = |(name, rule): (&String, &AlertRule)| AlertRuleView {
+            name: name.clone(),
+            is_built_in: BUILT_IN.contains_key(name),
+            is_custom: state.rules.get(name).is_some(),
+            expr: rule.expression(),
+            rule: rule.clone(),
+        };
+        state.all_rules().into_iter().map(view).collect()
+    });
+    let page = Page::json("ListSilences", "/v1/operator/silences", "Lists the silences of alerts.");
+    list(node, monitor, ("silences", page), |_, state| {
+        let all = state.silences.iter();
+        all.map(|(name, it)| AlertSilenceView { name: name.clone(), silence: it.clone() }).collect()
+    });
+    let summary = "Lists the receivers of alerts.";
+    let page = Page::json("ListAlertReceivers", "/v1/operator/alert-receivers", summary);
+    list(node, monitor, ("receivers", page), |_, state| {
+        let all = state.receivers.iter();
+        all.map(|(name, it)| AlertReceiverView { name: name.clone(), receiver: it.clone() })
+            .collect()
+    });
+    add_changes(node, monitor);
+}
+
+fn add_changes(node: &mut Mount<'_>, monitor: &Arc<Monitor>) {
+    changes::<AlertRule>(
+        node,
+        monitor,
+        "/v1/operator/alert-rules/{name}",
+        [
+            ("SetAlertRule", "Sets an alerting rule. It replaces a built-in one of its name."),
+            (
+                "DeleteAlertRule",
+                "Deletes a rule of an operator. A built-in one of its name counts again.",
+            ),
+        ],
+    );
+    changes::<AlertSilence>(
+        node,
+        monitor,
+        "/v1/operator/silences/{name}",
+        [
+            ("SetSilence", "Sets a silence: matching alerts send no notification that they fire."),
+            ("DeleteSilence", "Ends a silence."),
+        ],
+    );
+    changes::<AlertReceiver>(
+        node,
+        monitor,
+        "/v1/operator/alert-receivers/{name}",
+        [
+            (
+                "SetAlertReceiver",
+                "Sets a receiver of alerts. A new one is notified of those that fire.",
+            ),
+            ("DeleteAlertReceiver", "Deletes a receiver of alerts."),
+        ],
+    );
+    let test = Action {
+        name: "TestAlertReceiver",
+        method: Method::Post,
+        path: "/v1/operator/alert-receivers/{name}/test",
+        summary: "Sends a receiver a notification of an alert with the name `Test`.",
+        problems: &[NOT_SENT],
+    };
+    node.action(&test, monitor, |monitor, name, Nothing {}| send_test(monitor, name));
+}
+
+fn list<T: JsonSchema + Serialize + 'static>(
+    node: &mut Mount<'_>,
+    monitor: &Arc<Monitor>,
+    (field, page): (&'static str, Page),
+    read: fn(&Monitor, &State) -> Vec<T>,
+) {
+    let items = node.description.schema::<Vec<T>>();
+    let schema = json!({ "type": "object", "required": [field], "properties": { (field): items } });
+    let (access, problems, monitor) = (Access::Operator, &[NOT_FOUND], Arc::clone(monitor));
+    node.page(&Page { access, schema, problems, list: Some(field), ..page }, move |_| {
+        let items = read(&monitor, &monitor.state.with(|it| it.clone()));
+        ok(Response::new(json!({ (field): items }).to_string().into()))
+    });
+}
+
+/// Adds `PUT` and `DELETE`, each with its name and summary.
+fn changes<T: Entry>(
+    node: &mut Mount<'_>,
+    monitor: &Arc<Monitor>,
+    path: &'static str,
+    [put, delete]: [(&'static str, &'static str); 2],
+) {
+    let problems = &[FULL, OUTCOME_UNKNOWN];
+    let action = |method, (name, summary)| Action { name, method, path, summary, problems };
+    node.action(&action(Method::Put, put), monitor, |monitor, name, it: T| {
+        change(monitor, name, Some(it))
+    });
+    node.action(&action(Method::Delete, delete), monitor, |monitor, name, Nothing {}| {
+        change::<T>(monitor, name, None)
+    });
+}
+
+async fn change<T: Entry>(
+    monitor: Arc<Monitor>,
+    name: String,
+    entry: Option<T>,
+) -> Result<AlertingChange, Problem> {
+    if !is_name(&name) {
+        let why = "A name has 1 to 64 ASCII letters, digits and underscores, and no digit first.";
+        return Err(INVALID_INPUT.because(why));
+    }
+    let entry = entry.map(|it| it.checked(&monitor)).transpose();
+    let entry = entry.map_err(|why| INVALID_INPUT.because(why))?;
+    // A node that was away has to know the write that this one replaces.
+    monitor.exchange().await;
+    monitor.state.with(|state| {
+        let table = T::table(state);
+        if entry.is_some() && table.get(&name).is_none() && table.iter().count() >= ENTRIES_MAX {
+            return Err(FULL.because(format!("There are {ENTRIES_MAX} already. Delete one first.")));
+        }
+        table.set(&name, entry, monitor.client().now());
+        Ok(())
+    })?;
+    let peers = monitor.exchange().await.into_iter();
+    let stored = peers.filter(|it| it.answer.as_ref().is_some_and(|it| it.is_stored));
+    let stored_on: Vec<_> = stored.map(|it| it.name).collect();
+    if stored_on.is_empty() {
+        return Err(OUTCOME_UNKNOWN.because("The change is in effect, but on no disk yet."));
+    }
+    Ok(AlertingChange { stored_on })
+}
+
+async fn send_test(monitor: Arc<Monitor>, name: String) -> Result<AlertSent, Problem> {
+    let receiver = monitor.state.with(|it| it.receivers.get(&name).cloned());
+    let receiver = receiver.ok_or_else(|| NOT_FOUND.because("There is no such receiver."))?;
+    let (now, summary) = (monitor.client().now(), "An operator has asked for this test.".into());
+    let (state, blank) = (AlertState::Firing, Alert::new("Test", Labels::new()));
+    let alerts = vec![Alert { summary, state, active_at: now, ..blank }];
+    let notification = Notification { name: &name, receiver: &receiver, alerts };
+    let sent = monitor.notifier.send(&notification, now).await;
+    sent.map(|()| AlertSent {}).map_err(|why| NOT_SENT.because(format!("Not sent: {why}.")))
+}
+
+impl Entry for AlertRule {
+    fn table(state: &mut State) -> &mut Table<Self> {
+        &mut state.rules
+    }
+
+    fn checked(self, _: &Monitor) -> Result<Self, String> {
+        self.check().map(|()| self)
+    }
+}
+
+impl Entry for AlertSilence {
+    fn table(state: &mut State) -> &mut Table<Self> {
+        &mut state.silences
+    }
+
+    fn checked(self, monitor: &Monitor) -> Result<Self, String> {
+        self.check(monitor.client().now()).map(|()| self)
+    }
+}
+
+impl Entry for AlertReceiver {
+    fn table(state: &mut State) -> &mut Table<Self> {
+        &mut state.receivers
+    }
+
+    fn checked(self, monitor: &Monitor) -> Result<Self, String> {
+        monitor.notifier.check(self)
+    }
+}

@@ -1,0 +1,8 @@
+//! History of metrics and alerts of a whole node, and the files for Prometheus and Grafana.
+//!
+//! Covers: `monitoring`.
+
+mod alerts;
+mod history;
+mod operator;
+mod prometheus;
