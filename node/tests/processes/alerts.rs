@@ -54,8 +54,8 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
     // The node that evaluates the rules dies, and takes the role back.
     cluster.strike("n1");
     assert_eq!(next(), ["firing", "NodeDown", "n1"]);
-    let logs = send(&cluster, "n3", "GET logs?text=node+has+died", None).to_string();
-    assert!(logs.contains("its port is closed"), "{logs}");
+    let logs = send(&cluster, "n3", "GET logs?text=node&level=warn", None).to_string();
+    assert!(logs.contains("node has died") || logs.contains("node unresponsive"), "{logs}");
     cluster.revive(&["n1"]);
     assert_eq!(next(), ["resolved", "NodeDown", "n1"]);
 

@@ -214,6 +214,8 @@ async function tourConsole(token, name, selector) {
 const operatorToken = process.env.ROOST_TEST_OPERATOR_TOKEN;
 if (operatorToken) {
   await tourConsole(operatorToken, 'search', '[data-node]');
+  await tourConsole(operatorToken, 'metrics', '.chart');
+  await tourConsole(operatorToken, 'alerts', '#rules small:not(:empty)');
   await tourConsole(operatorToken, 'crawls', '.crawls :is(table, .desk-nothing)');
   await tourConsole(operatorToken, 'gateway', '#findings small:not(:empty)');
 }

@@ -74,7 +74,7 @@ async function update() {
 }
 
 /** The subscription that the browser has, or a new one. */
-async function subscribe() {
+export async function subscribe() {
   await navigator.serviceWorker.register('/sw.js');
   const { pushManager } = await navigator.serviceWorker.ready;
   const key = await readPushKey();
@@ -84,10 +84,14 @@ async function subscribe() {
   return pushManager.subscribe({ userVisibleOnly: true, applicationServerKey: key });
 }
 
+export function addressOf(subscription: PushSubscription) {
+  const [p256dh, auth] = [toText(subscription.getKey('p256dh')), toText(subscription.getKey('auth'))];
+  return { web_push: { endpoint: subscription.endpoint, p256dh, auth } };
+}
+
 async function register(subscription: PushSubscription) {
   const { endpoint } = subscription;
-  const [p256dh, auth] = [toText(subscription.getKey('p256dh')), toText(subscription.getKey('auth'))];
-  const body = { address: { web_push: { endpoint, p256dh, auth } }, label: deviceName() };
+  const body = { address: addressOf(subscription), label: deviceName() };
   const { target } = await call('post', '/v1/me/notifications/targets', { body });
   remember({ user: me.value!.user, target, endpoint });
 }

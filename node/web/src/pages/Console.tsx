@@ -10,6 +10,8 @@ import { Frame, type Tab } from './console/Frame';
 import { lasting } from './console/format';
 import { Gateway } from './console/gateway/Gateway';
 import { Jobs } from './console/Jobs';
+import { Alerts } from './console/monitoring/Alerts';
+import { Metrics } from './console/monitoring/Metrics';
 import { Queue } from './console/Queue';
 import { Search } from './console/Search';
 import { Stores } from './console/Stores';
@@ -21,11 +23,13 @@ import { Video } from './console/Video';
 type Route = { tab: Tab; page: ComponentChildren };
 
 const ROUTES: Routes<Route> = {
+  '/console/alerts': () => ({ tab: 'alertsPage', page: <Alerts /> }),
   '/console/crawls': () => ({ tab: 'crawlsPage', page: <Crawls /> }),
   '/console/crawls/:crawl': ({ crawl }) => ({ tab: 'crawlsPage', page: <CrawlHosts key={crawl} crawl={crawl!} /> }),
   '/console/gateway': () => ({ tab: 'gatewayPage', page: <Gateway /> }),
   '/console/jobs': () => ({ tab: 'jobsPage', page: <Jobs /> }),
   '/console/jobs/:queue': ({ queue }) => ({ tab: 'jobsPage', page: <Queue key={queue} name={queue!} /> }),
+  '/console/metrics': () => ({ tab: 'metricsPage', page: <Metrics /> }),
   '/console/search': () => ({ tab: 'searchPage', page: <Search /> }),
   '/console/stores': () => ({ tab: 'storesPage', page: <Stores /> }),
   '/console/videos/:video': ({ video }) => ({ tab: 'jobsPage', page: <Video key={video} id={video!} /> }),

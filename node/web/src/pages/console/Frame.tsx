@@ -9,6 +9,8 @@ import '../../style/console.css';
 
 const TABS = {
   console: '/console',
+  metricsPage: '/console/metrics',
+  alertsPage: '/console/alerts',
   jobsPage: '/console/jobs',
   storesPage: '/console/stores',
   searchPage: '/console/search',

@@ -5,10 +5,10 @@ import { useEffect, useRef } from 'preact/hooks';
 const PERIOD_MS = 2_000;
 
 /**
- * Reads at once, every two seconds, and when `again` is called. What was read last stays when reading fails; `key`
+ * Reads at once, every two seconds by default, and when `again` is called. What was read last stays when reading fails; `key`
  * tells what is read from all else.
  */
-export function useWatched<Value>(key: string, read: () => Promise<Value>) {
+export function useWatched<Value>(key: string, read: () => Promise<Value>, periodMs = PERIOD_MS) {
   const [value, error, at] = [useSignal<Value | null>(null), useSignal<unknown>(null), useSignal(0)];
   const latest = useRef(read);
   latest.current = read;
@@ -33,7 +33,7 @@ export function useWatched<Value>(key: string, read: () => Promise<Value>) {
     let isOver = false;
     const look = async () => {
       if (!document.hidden) await again();
-      if (!isOver) timer = window.setTimeout(look, PERIOD_MS);
+      if (!isOver) timer = window.setTimeout(look, periodMs);
     };
     void look();
     return () => {

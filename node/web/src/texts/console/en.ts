@@ -12,6 +12,8 @@ const several = (count: number, one: string, many = `${one}s`) => `${count} ${co
 
 export const en = {
   console: 'Console',
+  metricsPage: 'Metrics',
+  alertsPage: 'Alerts',
   jobsPage: 'Jobs',
   storesPage: 'Stores',
   searchPage: 'Search',

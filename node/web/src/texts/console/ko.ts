@@ -2,6 +2,8 @@ import type { Texts } from './en';
 
 export const ko: Texts = {
   console: '콘솔',
+  metricsPage: '지표',
+  alertsPage: '경보',
   jobsPage: '작업',
   storesPage: '스토어',
   searchPage: '검색',

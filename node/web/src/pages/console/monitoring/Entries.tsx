@@ -1,0 +1,201 @@
+// Silences, receivers and alerting rules: each has a name, and is edited as JSON.
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import { call } from '../../../api/client';
+import type { components } from '../../../api/schema';
+import { addressOf, subscribe } from '../../../notifications/push';
+import { useWork } from '../../../parts/work';
+import { Act } from '../Act';
+import { Alert } from '../Alert';
+import { lasting } from '../format';
+import { Editor } from '../gateway/Editor';
+import { asOperator, polling } from '../gateway/parts';
+import { Table, type TableProps } from '../Table';
+import { texts as common } from '../texts';
+import { useWatched } from '../watched';
+import { dateTime, texts } from './texts';
+
+type Silence = components['schemas']['AlertSilence'];
+type Receiver = components['schemas']['AlertReceiver'];
+type Rule = components['schemas']['AlertRule'];
+type Column = keyof typeof texts.value.columns;
+
+const [SILENCE, RECEIVER, RULE] = [
+  '/v1/operator/silences/{name}',
+  '/v1/operator/alert-receivers/{name}',
+  '/v1/operator/alert-rules/{name}',
+] as const;
+const SILENCE_MS = 2 * 3_600_000;
+// The server fills in the other fields.
+const EXAMPLE = {
+  summary: 'Less than 20 GB are free.',
+  metric: { name: 'roost_storage_free_bytes', by: ['instance'] },
+  below: 20e9,
+  for_seconds: 300,
+} as Rule;
+
+const named = (name: string) => ({ ...asOperator(), path: { name } });
+export const saveSilence = (name: string, body: Silence) => call('put', SILENCE, { ...named(name), body });
+export const silenceOf = (matchers: Silence['matchers']): Silence => ({
+  matchers,
+  ends_at: new Date(Date.now() + SILENCE_MS).toISOString(),
+  comment: texts.value.silenced,
+});
+export const labelsOf = (labels: Record<string, string>) =>
+  Object.entries(labels)
+    .map(([name, it]) => `${name}=${it}`)
+    .join(', ') || '–';
+
+type SectionProps<C extends Column> = TableProps<C> & {
+  id: keyof typeof texts.value.sections;
+  error: unknown;
+  children: ComponentChildren;
+};
+
+function Section<C extends Column>({ id, error, children, ...table }: SectionProps<C>) {
+  const said = texts.value;
+  return (
+    <section aria-labelledby={id}>
+      <header>
+        <h2 id={id}>
+          {said.sections[id]} <small>{table.rows?.length}</small>
+        </h2>
+        <div class="acts">{children}</div>
+      </header>
+      <Alert error={error} />
+      {table.rows?.length === 0 && <p class="desk-nothing">{said.none[id]}</p>}
+      <Table {...table} titles={said.columns} numeric={[]} />
+    </section>
+  );
+}
+
+const Delete = ({ name, onDo }: { name: string; onDo: () => Promise<unknown> }) => {
+  const said = common.value.gateway;
+  const text = texts.value.deleteText;
+  return <Act title={said.deleteSure(name)} text={text} label={said.delete} about={name} isDanger onDo={onDo} />;
+};
+
+export const Silences = () => {
+  const { value, error, again } = useWatched('silences', () => call('get', '/v1/operator/silences', polling()));
+  const save = (name: string, body: Silence) => saveSilence(name, body).then(again);
+  const rows = value.value?.silences.map(({ name, silence }) => ({
+    key: name,
+    name,
+    labels: labelsOf(silence.matchers),
+    since: silence.starts_at ? dateTime(silence.starts_at) : '–',
+    until: dateTime(silence.ends_at),
+    comment: silence.comment,
+    actions: (
+      <div class="acts">
+        <Editor name={name} label={common.value.gateway.edit} body={silence} onSave={save} />
+        <Delete name={name} onDo={() => call('delete', SILENCE, named(name)).then(again)} />
+      </div>
+    ),
+  }));
+  const [taken, body] = [rows?.map((it) => it.key) ?? [], silenceOf({ alertname: 'NodeDown' })];
+  return (
+    <Section
+      id="silences"
+      error={error.value}
+      columns={['name', 'labels', 'since', 'until', 'comment', 'actions']}
+      rows={rows}
+    >
+      <Editor taken={taken} label={texts.value.create.silences} body={body} onSave={save} />
+    </Section>
+  );
+};
+
+/** A button that says how its work has ended, in the words of the server or the browser. */
+const Try = ({ label, done, onDo }: { label: string; done?: string; onDo: () => Promise<unknown> }) => {
+  const { isBusy, error, run } = useWork();
+  const [isDone, setDone] = useState(false);
+  const act = async () => {
+    setDone(false);
+    await onDo();
+    setDone(true);
+  };
+  return (
+    <>
+      <span role="status">{error.value instanceof Error ? error.value.message : isDone && done}</span>
+      <button class="button" disabled={isBusy.value} onClick={() => run(act)}>
+        {label}
+      </button>
+    </>
+  );
+};
+
+// The rest of a webhook's URL may be a secret.
+function targetOf({ webhook, address }: Receiver) {
+  if (!address) return webhook?.split(/[/?]/)[2];
+  return 'mail' in address ? address.mail.address : 'phone' in address ? address.phone.number : Object.keys(address)[0];
+}
+
+export const Receivers = () => {
+  const said = texts.value;
+  const { value, error, again } = useWatched('receivers', () => call('get', '/v1/operator/alert-receivers', polling()));
+  const save = (name: string, body: Receiver) => call('put', RECEIVER, { ...named(name), body }).then(again);
+  const addBrowser = async () => {
+    const isAllowed = 'PushManager' in window && (await Notification.requestPermission()) === 'granted';
+    if (!isAllowed) throw new Error(said.pushRefused);
+    const address = addressOf(await subscribe());
+    await save(`browser_${address.web_push.p256dh.replace(/\W/g, '').slice(-8)}`, { address, severity_min: 'warning' });
+  };
+  const test = (name: string) => call('post', `${RECEIVER}/test`, { ...named(name), isPatient: false });
+  const rows = value.value?.receivers.map(({ name, receiver }) => ({
+    key: name,
+    name,
+    target: targetOf(receiver),
+    severity: `≥ ${said.severities[receiver.severity_min]}`,
+    actions: (
+      <div class="acts">
+        <Try label={said.test} done={said.sent} onDo={() => test(name)} />
+        <Editor name={name} label={common.value.gateway.edit} body={receiver} onSave={save} />
+        <Delete name={name} onDo={() => call('delete', RECEIVER, named(name)).then(again)} />
+      </div>
+    ),
+  }));
+  const body: Receiver = { webhook: 'https://', severity_min: 'warning' };
+  return (
+    <Section id="receivers" error={error.value} columns={['name', 'target', 'severity', 'actions']} rows={rows}>
+      <Try label={said.notifyBrowser} onDo={addBrowser} />
+      <Editor taken={rows?.map((it) => it.key) ?? []} label={said.create.receivers} body={body} onSave={save} />
+    </Section>
+  );
+};
+
+export const Rules = () => {
+  const said = texts.value;
+  const { value, error, again } = useWatched('rules', () => call('get', '/v1/operator/alert-rules', polling()));
+  const save = (name: string, body: Rule) => call('put', RULE, { ...named(name), body }).then(again);
+  const rows = value.value?.rules.map(({ name, rule, expr, is_built_in: isBuiltIn, is_custom: isCustom }) => {
+    const remove = () => call('delete', RULE, named(name)).then(again);
+    const bound = rule.above == null ? `< ${rule.below}` : `> ${rule.above}`;
+    return {
+      key: name,
+      name: (
+        <>
+          {name}
+          {isCustom && <span class="paused">{said.custom}</span>}
+          {rule.is_disabled && <span class="paused">{said.disabled}</span>}
+        </>
+      ),
+      condition: <code>{expr ?? `logs ${JSON.stringify(rule.logs)} ${bound}`}</code>,
+      delay: rule.for_seconds ? lasting(rule.for_seconds * 1_000) : '–',
+      severity: said.severities[rule.severity],
+      actions: (
+        <div class="acts">
+          <Editor name={name} label={common.value.gateway.edit} body={rule} onSave={save} />
+          {isCustom && isBuiltIn && (
+            <Act title={name} text={said.restoreText} label={said.restore} about={name} onDo={remove} />
+          )}
+          {!isBuiltIn && <Delete name={name} onDo={remove} />}
+        </div>
+      ),
+    };
+  });
+  return (
+    <Section id="rules" error={error.value} columns={['name', 'condition', 'delay', 'severity', 'actions']} rows={rows}>
+      <Editor taken={rows?.map((it) => it.key) ?? []} label={said.create.rules} body={EXAMPLE} onSave={save} />
+    </Section>
+  );
+};
