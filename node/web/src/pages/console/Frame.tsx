@@ -11,6 +11,8 @@ const TABS = {
   console: '/console',
   metricsPage: '/console/metrics',
   alertsPage: '/console/alerts',
+  tracesPage: '/console/traces',
+  logsPage: '/console/logs',
   jobsPage: '/console/jobs',
   storesPage: '/console/stores',
   searchPage: '/console/search',

@@ -1,4 +1,6 @@
 // Texts of the operators' console, and of the frame that it shares with the API docs.
+import { en as telemetry } from './telemetry';
+
 type Health = {
   there: number;
   nodes: number;
@@ -14,6 +16,9 @@ export const en = {
   console: 'Console',
   metricsPage: 'Metrics',
   alertsPage: 'Alerts',
+  tracesPage: 'Traces',
+  logsPage: 'Logs',
+  telemetry,
   jobsPage: 'Jobs',
   storesPage: 'Stores',
   searchPage: 'Search',

@@ -1,9 +1,13 @@
 import type { Texts } from './en';
+import { ko as telemetry } from './telemetry';
 
 export const ko: Texts = {
   console: '콘솔',
   metricsPage: '지표',
   alertsPage: '경보',
+  tracesPage: '트레이스',
+  logsPage: '로그',
+  telemetry,
   jobsPage: '작업',
   storesPage: '스토어',
   searchPage: '검색',
