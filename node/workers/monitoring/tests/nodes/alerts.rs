@@ -4,7 +4,7 @@ use std::fs;
 use std::process::Stdio;
 use std::sync::atomic::Ordering;
 
-use rig::{Rig, ask, folder, rig};
+use rig::{Rig, ask, browse, folder, rig};
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, tool};
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -164,6 +164,21 @@ async fn alerts_are_sent_by_mail_and_push() {
         "{text}"
     );
     assert!(html.contains("Memory &lt;is&gt; used."), "{html}");
+}
+
+#[tokio::test]
+async fn the_console_makes_a_rule_silences_its_alert_and_shows_charts() {
+    let rig = Rig::start(&eager()).await;
+    let Some(found) = browse("alerts.mjs", &[&rig.url(), &rig.operator]).await else { return };
+    let expected = json!({
+        "errors": [],
+        "tooWide": [0, 0],
+        "state": "firingsilenced",
+        "summary": "<b>In use</b>",
+        "charts": 14,
+        "hasMemory": true,
+    });
+    assert_eq!(found, expected);
 }
 
 #[tokio::test]

@@ -1,0 +1,38 @@
+// Makes a rule in the console, silences its alert, and looks at the charts. Says what it finds: one object of JSON.
+//
+// node alerts.mjs MODULES BROWSER URL TOKEN
+
+import { launch } from './browser.mjs';
+
+const [, , url, token] = process.argv.slice(2);
+
+const browser = await launch();
+const page = await browser.newPage({ locale: 'en-US', viewport: { width: 390, height: 844 } });
+const errors = [];
+page.on('pageerror', (error) => errors.push(error.message));
+const overflow = () => page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
+
+async function create(button, name, body) {
+  await page.getByRole('button', { name: button, exact: true }).click();
+  await page.fill('dialog [name=name]', name);
+  if (body) await page.fill('dialog textarea', JSON.stringify(body));
+  await page.click('dialog [type=submit]');
+}
+
+await page.goto(`${url}/console/alerts`);
+await page.fill('#token', token);
+await page.press('#token', 'Enter');
+const metric = { name: 'roost_resident_bytes', by: ['instance'] };
+await create('New rule', 'Memory', { summary: '<b>In use</b>', metric, above: 0 });
+await create('Silence', 'known');
+const state = await page.textContent('#alerts [data-state]:has(.paused)');
+const summary = await page.textContent('#alerts th small');
+const tooWide = [await overflow()];
+
+await page.click('nav a[href="/console/metrics"]');
+const memory = await page.textContent('[data-figure=process_memory_bytes] li');
+const charts = await page.locator('.chart').count();
+tooWide.push(await overflow());
+
+console.log(JSON.stringify({ errors, tooWide, state, summary, charts, hasMemory: /^n1 \d.*iB$/.test(memory) }));
+await browser.close();
