@@ -13,13 +13,17 @@ use crate::cluster::Cluster;
 
 #[test]
 fn a_dead_node_makes_one_alert_and_one_resolution() {
-    let mut cluster = Cluster::with("alerts", 3, &[("MONITORING", "{interval_seconds = 1}")]);
     let (runtime, (sender, posts)) = (Runtime::new().expect("a runtime"), channel());
     let hook = runtime.block_on(async {
         let context = NodeContext::new(0, Drift::default());
         Sink::start(&context, move |it| sender.send(it.body).ok().map(|()| Reply::status(200)))
             .await
     });
+    let (hook, root) = (hook.unwrap(), rig::folder("alerts-webhook").join("root.pem"));
+    std::fs::write(&root, &hook.certificate).unwrap();
+    let trust = format!("{{root_cert_file = '{}'}}", root.display());
+    let settings = [("MONITORING", "{interval_seconds = 1}"), ("GATEWAY", trust.as_str())];
+    let mut cluster = Cluster::with("alerts", 3, &settings);
     let next = || {
         let post: Value = serde_json::from_slice(&posts.recv_timeout(TIMEOUT).unwrap()).unwrap();
         let labels = &post["commonLabels"];
@@ -48,7 +52,7 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
             send(&cluster, "n2", &format!("PUT alert-rules/{name}"), Some(rule));
         }
     }
-    let receiver = json!({ "webhook": format!("http://{}/", hook.unwrap().address) });
+    let receiver = json!({ "webhook": hook.url() });
     send(&cluster, "n3", "PUT alert-receivers/hook", Some(receiver));
 
     // The node that evaluates the rules dies, and takes the role back.

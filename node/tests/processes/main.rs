@@ -2,10 +2,8 @@
 //!
 //! Each module tests one situation, which its first line names. These serve the others:
 //!
-//! - `cluster`: starts, kills and pauses processes
-//! - `machines`: the same for nodes that share nothing, without `roost dev`
-//! - `client`: sends requests to whichever node answers
-//! - `author`, `load`: test clients that publish posts, with a check
+//! - `cluster`: starts, kills and pauses processes; `machines`: the same for nodes that share nothing, without `roost dev`
+//! - `client`: sends requests to whichever node answers; `author`, `load`: test clients that publish posts, with a check
 //! - `balancer`: one address in front of all nodes; `follower`: third-party clients, as processes
 
 mod alerts;

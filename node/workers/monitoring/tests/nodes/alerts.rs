@@ -1,10 +1,9 @@
 //! Rules, silences and receivers.
 
-use std::fs;
 use std::process::Stdio;
 use std::sync::atomic::Ordering;
 
-use rig::{Rig, ask, browse, folder, rig};
+use rig::{Rig, ask, browse, rig};
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, tool};
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -21,9 +20,10 @@ fn always(severity: &str) -> Value {
 
 #[tokio::test]
 async fn a_counter_fires_and_resolves_and_a_failed_notification_is_repeated() {
-    let (rig, mut hook) = (Rig::start(&eager()).await, Webhook::start().await);
+    let (rig, mut hook) = Webhook::with_node().await;
     hook.status.store(503, Ordering::SeqCst);
-    let stored = done(&rig, "PUT alert-receivers/hook", json!({ "webhook": hook.url() })).await;
+    let stored =
+        done(&rig, "PUT alert-receivers/hook", json!({ "webhook": hook.sink.url() })).await;
     assert_eq!(stored, json!({ "stored_on": ["n1"] }));
     let metric = json!({
         "name": "roost_requests_total",
@@ -92,8 +92,8 @@ async fn log_lines_of_another_program_make_an_alert() {
 
 #[tokio::test]
 async fn silenced_and_minor_alerts_are_not_sent() {
-    let (rig, mut hook) = (Rig::start(&eager()).await, Webhook::start().await);
-    done(&rig, "PUT alert-receivers/hook", json!({ "webhook": hook.url() })).await;
+    let (rig, mut hook) = Webhook::with_node().await;
+    done(&rig, "PUT alert-receivers/hook", json!({ "webhook": hook.sink.url() })).await;
     let silence = |name: &str, starts_at: &str| {
         let matchers = json!({ "alertname": name, "instance": "n[0-9]" });
         json!({ "matchers": matchers, "starts_at": starts_at, "ends_at": "3000-01-01T00:00:00Z", "comment": "Known." })
@@ -132,14 +132,12 @@ async fn alerts_are_sent_by_mail_and_push() {
         relay.kill_on_drop(true).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut mails = BufReader::new(relay.stdout.take().unwrap()).lines();
     let (port, mut push) = (mails.next_line().await.unwrap().unwrap(), Webhook::start().await);
-    let root = folder("alerts-by-push").join("root.pem");
-    fs::write(&root, &push.sink.certificate).unwrap();
     let config = eager()
         .with("notifications", "public_url", "https://roost.example")
         .with("notifications", "mail_from", "no-reply@roost.example")
         .with("notifications", "mail_relay", format!("smtp://127.0.0.1:{port}"))
         .with("notifications", "allowed_networks", "127.0.0.1/32")
-        .with("notifications", "root_cert_file", root.display().to_string());
+        .with("notifications", "root_cert_file", push.root());
     let rig = Rig::start(&config).await;
     // Any point of the curve will do as the key of a browser.
     let key = rig.send(ask("GET /v1/notifications/web-push-key")).await.field("key");
@@ -183,10 +181,10 @@ async fn the_console_makes_a_rule_silences_its_alert_and_shows_charts() {
 
 #[tokio::test]
 async fn a_receiver_can_be_tested() {
-    let (rig, mut hook) = (rig().await, Webhook::start().await);
+    let (rig, mut hook) = Webhook::with_node().await;
     let test = || operate(&rig, "POST alert-receivers/hook/test", Value::Null);
     assert_eq!(test().await.code(), "not_found");
-    done(&rig, "PUT alert-receivers/hook", json!({ "webhook": hook.url() })).await;
+    done(&rig, "PUT alert-receivers/hook", json!({ "webhook": hook.sink.url() })).await;
     assert_eq!(test().await.status, 200);
     assert_eq!(hook.next_json().await["commonLabels"]["alertname"], "Test");
     hook.status.store(404, Ordering::SeqCst);

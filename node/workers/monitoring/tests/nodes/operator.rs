@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 use config::Config;
-use rig::{Answer, Rig, ask, quick};
+use rig::{Answer, Rig, ask, folder, quick};
 use senders::sink::{Received, Reply, Sink};
 use serde_json::Value;
 use tasks::{Drift, NodeContext};
@@ -32,8 +32,17 @@ impl Webhook {
         Self { sink: sink.expect("a port is free"), status, requests }
     }
 
-    pub(super) fn url(&self) -> String {
-        format!("http://{}/hook", self.sink.address)
+    /// Writes its certificate to a file, and yields the path.
+    pub(super) fn root(&self) -> String {
+        let file = folder(&format!("webhook-{}", std::process::id())).join("root.pem");
+        std::fs::write(&file, &self.sink.certificate).expect("the folder is ours");
+        file.display().to_string()
+    }
+
+    /// A webhook, and a node that trusts it.
+    pub(super) async fn with_node() -> (Rig, Self) {
+        let hook = Self::start().await;
+        (Rig::start(&eager().with("gateway", "root_cert_file", hook.root())).await, hook)
     }
 
     /// The next request, and the status that it has got.
