@@ -63,6 +63,9 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
     cluster.revive(&["n1"]);
     assert_eq!(next(), ["resolved", "NodeDown", "n1"]);
 
+    // A leader restarts when it loses its quorum, for which `TaskFailed` warns afterwards.
+    let receiver = json!({ "webhook": hook.url(), "severity_min": "critical" });
+    send(&cluster, "n1", "PUT alert-receivers/hook", Some(receiver));
     send(&cluster, "n1", "DELETE alert-rules/NodeDown", None);
     cluster.strike("n1");
     cluster.strike("n2");
