@@ -9,6 +9,8 @@ import '../../style/console.css';
 
 const TABS = {
   console: '/console',
+  metricsPage: '/console/metrics',
+  alertsPage: '/console/alerts',
   tracesPage: '/console/traces',
   logsPage: '/console/logs',
   jobsPage: '/console/jobs',

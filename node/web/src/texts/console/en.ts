@@ -14,6 +14,8 @@ const several = (count: number, one: string, many = `${one}s`) => `${count} ${co
 
 export const en = {
   console: 'Console',
+  metricsPage: 'Metrics',
+  alertsPage: 'Alerts',
   tracesPage: 'Traces',
   logsPage: 'Logs',
   telemetry,

@@ -3,6 +3,8 @@ import { ko as telemetry } from './telemetry';
 
 export const ko: Texts = {
   console: '콘솔',
+  metricsPage: '지표',
+  alertsPage: '경보',
   tracesPage: '트레이스',
   logsPage: '로그',
   telemetry,
