@@ -4,6 +4,7 @@
 
 readonly nextest_version=0.9.143
 readonly opensearch_version=3.5.0
+readonly spark_version=4.3.0
 readonly tools=$target/tools
 
 as_root() {
@@ -85,11 +86,34 @@ need_opensearch() {
     fi
 }
 
+# PySpark, in the Python environment that has pyarrow.
+need_spark() {
+    [[ -z ${ROOST_TEST_SPARK:-} ]] || return 0
+    if need_debian java default-jre-headless && from_pip '' '' "pyspark==$spark_version"; then
+        export ROOST_TEST_SPARK=$tools/venv/bin/python
+    else
+        say "PySpark could not be installed (see above): its test skips"
+    fi
+}
+
+# Links DuckDB into the folder of the program, where a node looks for it.
+need_duckdb() {
+    local program
+    install_tools DUCKDB
+    # In a shell of its own: roost refuses variables that begin like its settings and are none.
+    program=$(export_tools && echo "${ROOST_TEST_DUCKDB:-}")
+    [[ -n $program ]] && ln -sf "$program" "$1/duckdb"
+}
+
 # The rows of the table of tools.
 tool_rows() { grep -vE '^(#|$)' .ci/tools; }
 
 # from_SOURCE FOLDER PATH PACKAGE...: installs a tool of that source.
 from_debian() { install_debian "${@:3}"; }
+
+from_conda() {
+    rm -rf "$1" && micromamba create --yes --quiet --prefix "$1" --channel conda-forge "${@:3}" >&2
+}
 
 from_web() { need_web_packages; }
 

@@ -14,6 +14,7 @@ use client::operate::moves::Moves;
 use client::operate::search::Search;
 use client::operate::shards::Shards;
 use client::operate::splits::Splits;
+use client::operate::sql::Sql;
 use client::operate::status::Status;
 use client::operate::stores::Stores;
 use client::operate::token::Token;
@@ -67,6 +68,8 @@ enum Command {
     Search(Search),
     /// Shows the status of the shards of a cluster: leader, replicas, lag.
     Shards(Shards),
+    /// Runs SQL on the warehouse; shows reports.
+    Sql(Sql),
     /// Shows the status of the nodes of a cluster and a summary of its shards.
     Status(Status),
     /// Shows key-value stores; creates, changes and deletes them and their access keys.
@@ -105,6 +108,7 @@ impl Cli {
             Command::Search(search) => search.run().await?,
             Command::Shards(shards) => shards.run().await?,
             Command::Splits(splits) => splits.run().await?,
+            Command::Sql(sql) => sql.run().await?,
             Command::Status(status) => status.run().await?,
             Command::Stores(stores) => stores.run().await?,
             Command::Sync(sync) => sync.run().await?,

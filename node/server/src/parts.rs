@@ -23,6 +23,7 @@ pub const PARTS: &[PartType] = &[
     PartType::of::<drive_part::Drives>(),
     PartType::of::<streaming::Streaming>(),
     PartType::of::<search_part::Search>(),
+    PartType::of::<warehouse_part::Warehouse>(),
     PartType::of::<backfill::Backfill>(),
     PartType::of::<backup::Backup>(),
     // These stay last: the console shows the figures of all others, over a channel of Centrifugo's.

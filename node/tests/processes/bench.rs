@@ -277,3 +277,12 @@ fn the_bench_of_the_drive_sends_little_for_one_byte() {
     let value = |metric| figures.iter().find(|it| it.metric == metric).expect(metric).value;
     assert!(value("sent") < 5.0 && value("requests") < 1.5, "{figures:?}");
 }
+
+/// It fails unless the node and `DuckDB` alone count the events that were sent.
+#[test]
+fn the_bench_of_the_warehouse_counts_all_events() {
+    let Some(duckdb) = tool("ROOST_TEST_DUCKDB") else { return };
+    let arguments = ["warehouse", "--spawn", "1", "--events", "3000", "--duckdb", &duckdb];
+    let (status, out, error) = Bench::start("bench-warehouse", &arguments).end();
+    assert!(status.success() && out.contains("query_to_duckdb_alone"), "{status}: {out}{error}");
+}

@@ -57,3 +57,4 @@ mod tour;
 mod two_nodes;
 mod uploads;
 mod videos;
+mod warehouse;

@@ -3,7 +3,7 @@
 use base::accounts::api::UserId;
 use base::page::PageLimit;
 use entity::reply::RedirectStatus;
-use entity::{Id, Time, Upgrade, contract, data};
+use entity::{Id, Time, Upgrade, contract, data, event};
 
 use crate::links::code::LinkCode;
 pub use crate::links::refusals::{
@@ -100,6 +100,19 @@ pub struct Change {
 /// Deletes a link with its statistics. Its code stays taken.
 #[data]
 pub struct DeleteLink {}
+
+event! { LinkVisited "links.visited" }
+
+/// Visits of a link were counted: one, or those of a second on one node.
+#[data]
+pub struct LinkVisited {
+    /// Whose link it is.
+    pub owner: UserId,
+    /// Which one.
+    pub code: LinkCode,
+    /// How many, without those of bots.
+    pub visits: u64,
+}
 
 /// Visits a link whose visits are limited: each counts before it is redirected.
 #[data]

@@ -2,12 +2,12 @@
 
 use base::accounts::api::UserId;
 use entity::registry::Rows;
-use entity::{Answer, Caller, Context, Entity, Handle, Id, Never, Time, data};
+use entity::{Answer, Caller, Context, Entity, Handle, Id, Never, Release, Time, data};
 
 use crate::links::api::{
     Abandon, Change, Claim, ClaimError, CountVisits, DeleteLink, Expire, Forget, LinkError,
-    LinkOwnerId, LinkView, Links, Note, ReadLink, ReadStatistics, Resolve, Resolved, Statistics,
-    StatisticsError, Terms, Visit, VisitError,
+    LinkOwnerId, LinkView, LinkVisited, Links, Note, ReadLink, ReadStatistics, Resolve, Resolved,
+    Statistics, StatisticsError, Terms, Visit, VisitError,
 };
 use crate::links::code::LinkCode;
 use crate::links::redirect::path;
@@ -72,6 +72,10 @@ impl Details {
         self.visits += tally.visits();
         self.bots += tally.bots;
         self.hosts = statistics::count(tally, self.hosts, cx);
+        // Nodes of release 2 do not know the event.
+        if cx.release() >= Release(3) && tally.visits() > 0 {
+            cx.publish(&LinkVisited { owner: self.owner, code: cx.key(), visits: tally.visits() });
+        }
     }
 }
 

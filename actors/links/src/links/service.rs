@@ -4,7 +4,9 @@ use base::accounts::api::AccountClosed;
 use entity::route::Of;
 use entity::{Method, Route, Service};
 
-use crate::links::api::{AbandonAll, DeleteLink, LinkOwnerId, ReadLink, ReadStatistics};
+use crate::links::api::{
+    AbandonAll, DeleteLink, LinkOwnerId, LinkVisited, ReadLink, ReadStatistics,
+};
 use crate::links::draw_link::DrawLink;
 use crate::links::my_links::{ChangeLink, MyLinks};
 use crate::links::redirect::{FollowLink, PATH};
@@ -18,6 +20,7 @@ pub fn service() -> Service {
     Service::new("links")
         .entity::<Link>()
         .entity::<Owner>()
+        .publishes::<LinkVisited>()
         .on(|it: &AccountClosed| vec![(LinkOwnerId(it.user), AbandonAll { is_last: false })])
         .route(follow.header("user-agent", "agent").header("referer", "referrer"))
         .route(Route::operation::<Shorten>(Method::Post, "/v1/me/links").creates())

@@ -1,7 +1,7 @@
 //! Contract of the entities behind suggestions: commands, queries, settings, and limits.
 
 use base::accounts::api::UserId;
-use entity::{Setting, Time, contract, data};
+use entity::{Setting, Time, contract, data, event};
 
 pub use crate::search::refusals::{BlockSuggestionError, SearchError};
 
@@ -117,6 +117,20 @@ pub struct Searched {
     pub q: String,
     /// Whether it may be suggested to others.
     pub is_counted: bool,
+    /// Whether it has found nothing.
+    #[serde(default)]
+    pub is_missed: bool,
+}
+
+event! { UserSearched "search.searched" }
+
+/// An account has searched.
+#[data]
+pub struct UserSearched {
+    /// Which one.
+    pub user: UserId,
+    /// The query if it has found nothing, at most [`REMEMBERED_CHARS_MAX`] characters.
+    pub missed: Option<String>,
 }
 
 /// Removes a search from the caller's history, or all. A repeat changes nothing.

@@ -174,6 +174,8 @@ impl Search {
         if let Some((user, searched)) =
             caller(cx).zip(Searched::of(&self.q, is_counted)).filter(|_| is_new)
         {
+            let searched =
+                Searched { is_missed: page.items.is_empty() && !page.is_partial, ..searched };
             cx.gather(&SearcherId(user), NoteSearches { searches: vec![searched] });
         }
     }

@@ -10,7 +10,7 @@ use unicode_normalization::UnicodeNormalization;
 use crate::search::api::{
     CountSearch, EraseSearches, ForgetSearches, HISTORY_MAX, ListSearches, NoteSearches,
     QueryCounterId, REMEMBERED_CHARS_MAX, RecentSearch, RecentSearches, SampleOneIn, Searched,
-    Searchers,
+    Searchers, UserSearched,
 };
 
 /// A repeat of a search counts after so long.
@@ -48,7 +48,8 @@ impl Handle<NoteSearches> for Searcher {
         if cx.release() < SINCE {
             return Ok(());
         }
-        for Searched { q, is_counted } in note.searches {
+        for Searched { q, is_counted, is_missed } in note.searches {
+            cx.publish(&UserSearched { user: cx.key().0, missed: is_missed.then(|| q.clone()) });
             let before = self.history.extract_if(.., |it| it.search.q == q).next();
             let mut counted_at = before.map(|it| it.counted_at).unwrap_or_default();
             if is_counted && cx.now().since(counted_at) >= COUNTED_AGAIN_AFTER {
@@ -106,8 +107,11 @@ impl Searched {
     /// A search, unless its query is too long to be remembered, or shows nothing.
     pub(super) fn of(query: &str, is_counted: bool) -> Option<Self> {
         let q = normal_form(query);
-        (!is_blank(&q) && q.chars().count() <= REMEMBERED_CHARS_MAX)
-            .then_some(Self { q, is_counted })
+        (!is_blank(&q) && q.chars().count() <= REMEMBERED_CHARS_MAX).then_some(Self {
+            q,
+            is_counted,
+            is_missed: false,
+        })
     }
 }
 

@@ -7,7 +7,7 @@ use entity::{Route, Service};
 
 use crate::search::api::{
     BlockSuggestion, EraseSearches, ForgetSearches, ListBlockedSuggestions, ListSearches,
-    SampleOneIn, SearcherId, SearchersMin, UnblockSuggestion,
+    SampleOneIn, SearcherId, SearchersMin, UnblockSuggestion, UserSearched,
 };
 use crate::search::blocklist::Blocklist;
 use crate::search::popularity::{QueryCounter, suggested};
@@ -26,6 +26,7 @@ pub fn service() -> Service {
         .entity::<Searcher>()
         .entity::<QueryCounter>()
         .entity::<Blocklist>()
+        .publishes::<UserSearched>()
         .searchable(suggested())
         .on(|it: &AccountClosed| vec![(SearcherId(it.user), EraseSearches { is_last: false })])
         .route(Route::operation::<Search>(Get, "/v1/search").anyone())

@@ -58,7 +58,7 @@ impl Workload for Searching {
         let q = format!("text {}", chance.below(4));
         self.searched.entry(q.clone()).or_default().tried.insert(user);
         self.pending.begin(client, Some((q.clone(), user)));
-        let searches = vec![Searched { q, is_counted: true }];
+        let searches = vec![Searched { q, is_counted: true, is_missed: false }];
         Some(Call::command(&SearcherId(user), &NoteSearches { searches }))
     }
 

@@ -11,6 +11,7 @@
 //! - [`stores`]: `roost stores`: key-value stores and their access keys
 //! - [`functions`]: `roost functions`: functions with their versions, secrets and calls
 //! - [`crawl`]: `roost crawl`: crawls of the web
+//! - [`sql`]: `roost sql`: queries and reports of the warehouse
 //! - [`files`]: `roost files`: the files of an account
 //! - [`finalize`]: `roost finalize`: the end of an upgrade
 //! - [`token`]: `roost token`: the operator token
@@ -34,6 +35,7 @@ pub mod proof;
 pub mod search;
 pub mod shards;
 pub mod splits;
+pub mod sql;
 pub mod status;
 pub mod stores;
 mod table;

@@ -35,6 +35,7 @@ use super::served::search::Search;
 use super::served::sockets::Sockets;
 use super::served::split::Split;
 use super::served::video::Video;
+use super::served::warehouse::Warehouse;
 use super::stopping::unless_stopped;
 use super::thumbnails::Thumbnails;
 use super::{cluster, recovery, warnings};
@@ -173,6 +174,11 @@ enum What {
     /// Time until an uploaded video can be watched, compared with one `ffmpeg` process.
     #[command(after_help = OF_VIDEO)]
     Video(Video),
+    /// Events per second into the warehouse, and the time of a query beside that of the engine alone.
+    #[command(
+        after_help = "Examples:\n  roost bench warehouse --spawn 3 --duckdb /usr/local/bin/duckdb"
+    )]
+    Warehouse(Warehouse),
     /// Startup time: writes a log and rows, and opens them again.
     #[command(after_help = OF_RECOVERY)]
     Recovery {
@@ -406,6 +412,7 @@ impl What {
             Self::Sockets(sockets) => sockets.run(progress).boxed_local(),
             Self::Split(split) => split.run(progress).boxed_local(),
             Self::Video(video) => video.run(progress).boxed_local(),
+            Self::Warehouse(warehouse) => warehouse.run(progress).boxed_local(),
             Self::Cluster(cluster) => return Ok(cluster.run()?),
             Self::Executor { commands, entities, in_flight, idle } => {
                 let (commands, entities, in_flight) = (*commands, *entities, *in_flight);

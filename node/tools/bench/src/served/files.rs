@@ -27,7 +27,7 @@ use crate::progress::Progress;
 use crate::scratch::Scratch;
 
 /// The bucket that is used.
-const BUCKET: &str = "bench";
+pub(super) const BUCKET: &str = "bench";
 
 /// Bytes of a small object.
 const SMALL_BYTES: usize = 4 * 1024;
@@ -86,16 +86,21 @@ pub(crate) struct Files {
 }
 
 /// A service that is measured.
-struct Service {
+pub(super) struct Service {
     name: &'static str,
-    store: AmazonS3,
+    pub(super) store: AmazonS3,
 }
 
-fn failed(error: impl std::fmt::Display) -> ServedError {
+pub(super) fn failed(error: impl std::fmt::Display) -> ServedError {
     ServedError::Other(error.to_string())
 }
 
-fn service(name: &'static str, url: &str, key: &str, secret: &str) -> Result<Service, ServedError> {
+pub(super) fn service(
+    name: &'static str,
+    url: &str,
+    key: &str,
+    secret: &str,
+) -> Result<Service, ServedError> {
     let builder = s3_client()
         .with_endpoint(url)
         .with_allow_http(true)

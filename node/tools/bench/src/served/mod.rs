@@ -4,6 +4,7 @@
 //! - [`broadcast`]: how quickly a post reaches very many sockets
 //! - [`chat`]: how quickly a message reaches the members of a conversation
 //! - [`crawl`]: how quickly and how politely it crawls, beside Scrapy
+//! - [`warehouse`]: how many events it takes in, and how long a query takes beside `DuckDB` alone
 //! - [`drain`]: whether requests fail during a drain, and how long shards pause
 //! - [`drive`]: how quickly folders are synchronized, and how little a small change sends
 //! - [`durable`]: how many small commands it commits, and how long each takes
@@ -55,6 +56,7 @@ pub mod search;
 pub mod sockets;
 pub mod split;
 pub mod video;
+pub mod warehouse;
 
 mod audience;
 mod etcd;

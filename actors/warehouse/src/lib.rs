@@ -1,0 +1,3 @@
+//! The data warehouse: its settings, its progress, and its reports.
+
+pub mod warehouse;

@@ -1,0 +1,273 @@
+//! Contract of the warehouse: commands, queries, and limits.
+
+use base::accounts::api::UserId;
+use base::jobs::api::QueueId;
+use base::schedules::api::ScheduleName;
+use entity::{Time, contract, data};
+
+pub use crate::warehouse::layout::{BATCH_BUCKET, Day, LastFile, next_file};
+pub use crate::warehouse::refusals::{ReportError, WarehouseError};
+
+contract! {
+    /// The family of the one warehouse.
+    pub Warehouses(WarehouseId) "warehouse.warehouse" {
+        commands {
+            1: WarehouseSettings -> () | WarehouseError,
+            #[frees_space]
+            2: CloseWarehouse -> (),
+            3: NoteErased -> (),
+            4: NoteLoad -> (),
+            5: RequestUpkeep -> (),
+            6: NoteUpkeep -> (),
+            7: NoteSnapshot -> (),
+            8: SetSqlReport -> () | ReportError,
+            #[frees_space]
+            9: DeleteSqlReport -> () | ReportError,
+            10: RunSqlReport -> () | ReportError,
+            11: NoteRun -> (),
+        }
+        queries {
+            1: ReadWarehouse -> WarehouseView,
+            2: ListErased -> ErasedAccounts,
+            3: ListSqlReports -> SqlReportList,
+            4: ReadSqlReport -> SqlReport | ReportError,
+        }
+    }
+}
+
+/// Names the warehouse.
+#[data]
+#[derive(Copy, Ord, PartialOrd)]
+pub struct WarehouseId(pub u8);
+
+entity::key! { WarehouseId(u8) }
+
+impl WarehouseId {
+    /// The only one.
+    pub const ONLY: Self = Self(0);
+}
+
+/// Most keys with which products send events.
+pub const CAPTURE_KEYS_MAX: usize = 20;
+
+/// Longest such key, in bytes.
+pub const CAPTURE_KEY_BYTES_MAX: usize = 100;
+
+/// Longest retention, and longest window of a report, in days: ten years.
+pub const DAYS_MAX: u32 = 3_660;
+
+/// Longest pause between two loads, in seconds.
+pub const LOAD_SECONDS_MAX: u32 = 3_600;
+
+/// Most reports. All of them fit into one answer.
+pub const REPORTS_MAX: usize = 100;
+
+/// Longest name of a report, in characters. With a prefix it names a schedule.
+pub const NAME_CHARS_MAX: usize = 50;
+
+/// Longest SQL of a report, in bytes.
+pub const SQL_BYTES_MAX: usize = 8_000;
+
+/// Longest reason of a failure that is kept, in bytes.
+pub const ERROR_BYTES_MAX: usize = 1_000;
+
+/// Most accounts in one command or answer.
+pub const ERASED_MAX: usize = 1_000;
+
+/// The queue of reports. The payload of a job is the name of one.
+pub const REPORTS_QUEUE: &str = "reports.run";
+
+/// [`REPORTS_QUEUE`], for workers.
+pub fn reports_queue() -> QueueId {
+    QueueId::system(REPORTS_QUEUE)
+}
+
+/// Turns the warehouse on, or changes it. The first time this adds the built-in reports.
+#[data]
+pub struct WarehouseSettings {
+    /// The account that has the files. They count in its quota, and its access keys read them.
+    pub owner: UserId,
+    /// Its bucket, which is created if it is missing: at most 63 characters.
+    pub bucket: String,
+    /// The project keys and write keys with which products may send events: at most 20, of at most 100 bytes.
+    #[serde(default)]
+    pub capture_keys: Vec<String>,
+    /// For how many days events and results are kept: 1 to 3,660, 400 when not given.
+    #[serde(default = "number::<400>")]
+    pub kept_days: u32,
+    /// For how many days snapshots are kept: 1 to 3,660, 7 when not given.
+    #[serde(default = "number::<7>")]
+    pub snapshot_days: u32,
+    /// Pause between two loads of new events into the files, in seconds: 1 to 3,600, 60 when not given.
+    #[serde(default = "number::<60>")]
+    pub load_seconds: u32,
+}
+
+fn number<const N: u32>() -> u32 {
+    N
+}
+
+/// Turns the warehouse off. Its files and reports stay.
+#[data]
+pub struct CloseWarehouse {}
+
+/// Notes deleted accounts, whose rows have to go. If the owner is among them, the warehouse is turned off.
+#[data]
+pub struct NoteErased {
+    /// At most [`ERASED_MAX`].
+    pub users: Vec<UserId>,
+}
+
+/// Notes how a load has ended.
+#[data]
+pub struct NoteLoad {
+    /// When it began, if it has left no batch.
+    pub until: Option<Time>,
+    /// Why it has failed, at most [`ERROR_BYTES_MAX`].
+    pub error: Option<String>,
+}
+
+/// Has the daily upkeep run now: it removes expired files and the rows of deleted accounts, and takes the snapshots.
+#[data]
+pub struct RequestUpkeep {}
+
+/// Notes that an upkeep has ended, and asks the shards for their snapshots.
+#[data]
+pub struct NoteUpkeep {
+    /// How many had been requested when it began.
+    pub requests: u64,
+    /// How many deleted accounts are in no file any more.
+    pub erased: u64,
+    /// How many shards there are.
+    pub shards: u32,
+}
+
+/// Notes that a shard has written its snapshots.
+#[data]
+pub struct NoteSnapshot {
+    /// The end of the upkeep that has asked for them.
+    pub at: Time,
+    /// Which one.
+    pub shard: u32,
+}
+
+/// Asks for the settings and the progress of the warehouse.
+#[data]
+pub struct ReadWarehouse {}
+
+/// The warehouse.
+#[data]
+#[derive(Default)]
+pub struct WarehouseView {
+    /// None while it is off.
+    pub settings: Option<WarehouseSettings>,
+    /// The files have all events that were acknowledged before this time.
+    pub loaded_until: Option<Time>,
+    /// Why the last load or upkeep has failed, at most 1,000 bytes.
+    pub error: Option<String>,
+    /// Deleted accounts, and how many of them are in no file any more.
+    pub erasures: Backlog,
+    /// Requests for an upkeep, and how many of them were served.
+    pub upkeeps: Backlog,
+    /// The last upkeep.
+    pub upkeep: Option<Upkeep>,
+}
+
+/// Two counts that only grow.
+#[data]
+#[derive(Copy, Default)]
+pub struct Backlog {
+    /// How many were asked for.
+    pub wanted: u64,
+    /// How many are done.
+    pub done: u64,
+}
+
+/// An upkeep that has ended.
+#[data]
+pub struct Upkeep {
+    /// When.
+    pub at: Time,
+    /// The shards whose snapshots are still missing: at most all.
+    pub shards_left: Vec<u32>,
+}
+
+/// Asks for deleted accounts, in the order in which they were noted.
+#[data]
+pub struct ListErased {
+    /// How many are skipped.
+    pub from: u64,
+}
+
+/// Some deleted accounts.
+#[data]
+pub struct ErasedAccounts {
+    /// At most [`ERASED_MAX`]; none at the end.
+    pub users: Vec<UserId>,
+}
+
+/// Creates or replaces a report, and runs it. It has one result for each day with events.
+#[data]
+pub struct SetSqlReport {
+    /// 1 to 50 characters of A-Z, a-z, 0-9, `-` and `_`.
+    pub name: ScheduleName,
+    /// One `SELECT`, at most 8,000 bytes.
+    pub sql: String,
+    /// How many days its tables have, up to the day of the result: 1 to 3,660, 1 when not given.
+    #[serde(default = "number::<1>")]
+    pub days: u32,
+    /// When it runs, as a cron expression or a recurrence rule in UTC: at most 500 bytes. Only on request when not given.
+    pub schedule: Option<String>,
+}
+
+/// Deletes a report with its schedule. The next upkeep removes its results.
+#[data]
+pub struct DeleteSqlReport {
+    /// Which one.
+    pub name: ScheduleName,
+}
+
+/// Enqueues a job that computes the results which are missing, or older than the files of their days.
+#[data]
+pub struct RunSqlReport {
+    /// Which report.
+    pub name: ScheduleName,
+}
+
+/// Notes how a run has ended.
+#[data]
+pub struct NoteRun {
+    /// Of which report.
+    pub name: ScheduleName,
+    /// Why it has failed, at most [`ERROR_BYTES_MAX`].
+    pub error: Option<String>,
+}
+
+/// Asks for all reports, in the order of their names.
+#[data]
+pub struct ListSqlReports {}
+
+/// Reports.
+#[data]
+pub struct SqlReportList {
+    /// At most 100.
+    pub reports: Vec<SqlReport>,
+}
+
+/// Asks for a report.
+#[data]
+pub struct ReadSqlReport {
+    /// Which one.
+    pub name: ScheduleName,
+}
+
+/// A report, and its last run.
+#[data]
+pub struct SqlReport {
+    /// As it was set.
+    pub report: SetSqlReport,
+    /// When its last run has ended.
+    pub ran_at: Option<Time>,
+    /// Why that has failed, at most 1,000 bytes.
+    pub error: Option<String>,
+}

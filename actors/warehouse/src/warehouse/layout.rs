@@ -1,0 +1,91 @@
+//! Layout of the bucket: a folder for each table and day, as in `events/day=2026-01-31/000001.parquet`.
+//!
+//! New events are merged into the last file of their day, which is replaced if it has not changed meanwhile. A full file
+//! takes none ever again. So no event is in two files at any moment, however many loaders run or die.
+
+use std::fmt;
+use std::str::FromStr;
+
+use entity::Time;
+use files::objects::api::Condition;
+
+/// The owner's bucket for batches of events that are acknowledged and not loaded yet. Clients of S3 do not see it.
+pub const BATCH_BUCKET: &str = ".warehouse";
+
+const DAY_MICROS: u64 = 86_400_000_000;
+
+/// A day in UTC, counted from 1970-01-01, and written so.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+pub struct Day(pub u64);
+
+impl Day {
+    /// The day of a time.
+    pub fn of(time: Time) -> Self {
+        Self(time.0 / DAY_MICROS)
+    }
+
+    /// The day in the key of a file.
+    pub fn in_key(key: &str) -> Option<Self> {
+        key.strip_suffix(".parquet")?.rsplit('/').nth(1)?.split_once("day=")?.1.parse().ok()
+    }
+
+    /// The first of so many days that end with this one.
+    #[must_use]
+    pub fn first_of(self, days: u32) -> Self {
+        Self((self.0 + 1).saturating_sub(days.into()))
+    }
+}
+
+impl fmt::Display for Day {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&Time(self.0 * DAY_MICROS).to_string()[..10])
+    }
+}
+
+impl FromStr for Day {
+    type Err = <Time as FromStr>::Err;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        format!("{text}T00:00:00Z").parse().map(Self::of)
+    }
+}
+
+/// The last file with events of a day.
+#[derive(Clone, Debug)]
+pub struct LastFile {
+    /// Its number, from 1.
+    pub number: u32,
+    /// Its `ETag` when it was read.
+    pub etag: String,
+    /// Whether it has ever been full.
+    pub is_full: bool,
+}
+
+/// The number of the file that takes new events, and the condition under which it is written.
+pub fn next_file(last: Option<LastFile>) -> (u32, Condition) {
+    match last {
+        Some(LastFile { number, etag, is_full: false }) => (number, Condition::Matches(etag)),
+        Some(LastFile { number, is_full: true, .. }) => (number + 1, Condition::Absent),
+        None => (1, Condition::Absent),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn days_are_found_in_keys() {
+        let cases = [
+            ("events/day=1970-01-03/000001.parquet", Some(2)),
+            ("reports/a/report_day=2024-02-29/result.parquet", Some(19_782)),
+            ("events/day=2023-02-29/000001.parquet", None),
+            ("events/day=1970-01-03/notes.txt", None),
+            ("events/000001.parquet", None),
+        ];
+        for (key, expected) in cases {
+            assert_eq!(Day::in_key(key), expected.map(Day), "{key}");
+        }
+        assert_eq!(Day(19_782).first_of(2).to_string(), "2024-02-28");
+    }
+}

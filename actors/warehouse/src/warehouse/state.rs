@@ -1,0 +1,165 @@
+//! Warehouse entity: settings, the progress of loads and upkeeps, and the deleted accounts.
+
+use base::accounts::api::UserId;
+use entity::registry::Rows;
+use entity::{Answer, Context, Entity, Handle, Never, Release, Table, data};
+
+use crate::warehouse::api::{
+    CAPTURE_KEY_BYTES_MAX, CAPTURE_KEYS_MAX, CloseWarehouse, DAYS_MAX, ERASED_MAX, ERROR_BYTES_MAX,
+    ErasedAccounts, LOAD_SECONDS_MAX, ListErased, NoteErased, NoteLoad, NoteSnapshot, NoteUpkeep,
+    ReadWarehouse, RequestUpkeep, Upkeep, WarehouseError, WarehouseSettings, WarehouseView,
+    Warehouses,
+};
+use crate::warehouse::reports::{Reports, add_built_in};
+
+/// The release that has this entity.
+const SINCE: Release = Release(3);
+
+/// Most shards of a cluster: one for each slot.
+const SHARDS_MAX: u32 = 16_384;
+
+/// The warehouse.
+#[data]
+#[derive(Default)]
+pub(super) struct Warehouse {
+    view: WarehouseView,
+    /// Whether the built-in reports were added. Those that were deleted do not come back.
+    is_seeded: bool,
+}
+
+pub(super) type Cx<'a> = Context<'a, Warehouse>;
+
+impl Entity for Warehouse {
+    type Kind = Warehouses;
+    type Tables = (Rows<Erased>, Rows<Reports>);
+}
+
+/// Deleted accounts, numbered from 0. They stay, since events that name them may come at any time.
+pub(super) enum Erased {}
+
+impl Table for Erased {
+    const NAME: &'static str = "erased";
+    const TAG: u8 = 1;
+    type Key = u64;
+    type Row = UserId;
+}
+
+impl WarehouseSettings {
+    pub(super) fn check(&self) -> Result<(), WarehouseError> {
+        let is_key = |it: &String| (1..=CAPTURE_KEY_BYTES_MAX).contains(&it.len());
+        if self.capture_keys.len() > CAPTURE_KEYS_MAX || !self.capture_keys.iter().all(is_key) {
+            let expected =
+                format!("at most {CAPTURE_KEYS_MAX} keys of 1 to {CAPTURE_KEY_BYTES_MAX} bytes");
+            return Err(invalid("capture_keys", &expected));
+        }
+        let numbers = [
+            ("kept_days", self.kept_days, DAYS_MAX),
+            ("snapshot_days", self.snapshot_days, DAYS_MAX),
+            ("load_seconds", self.load_seconds, LOAD_SECONDS_MAX),
+        ];
+        let wrong = numbers.into_iter().find(|(_, number, most)| !(1..=*most).contains(number));
+        wrong.map_or(Ok(()), |(field, _, most)| Err(invalid(field, &format!("1 to {most}"))))
+    }
+
+    /// Refuses to follow settings with another bucket, where batches would be left behind.
+    pub(super) fn check_after(&self, before: Option<&Self>) -> Result<(), WarehouseError> {
+        let is_moved = before.is_some_and(|it| it.owner != self.owner || it.bucket != self.bucket);
+        if is_moved { Err(WarehouseError::Moved) } else { Ok(()) }
+    }
+}
+
+pub(super) fn invalid(field: &str, expected: &str) -> WarehouseError {
+    WarehouseError::Invalid { field: field.to_owned(), expected: expected.to_owned() }
+}
+
+pub(super) fn shortened(mut error: String) -> String {
+    error.truncate(error.floor_char_boundary(ERROR_BYTES_MAX));
+    error
+}
+
+impl Handle<WarehouseSettings> for Warehouse {
+    fn handle(&mut self, set: WarehouseSettings, cx: &mut Cx<'_>) -> Result<(), WarehouseError> {
+        if cx.release() < SINCE {
+            return Err(WarehouseError::NotFinalized);
+        }
+        set.check()?;
+        set.check_after(self.view.settings.as_ref())?;
+
+        if self.view.settings.replace(set).is_none() {
+            self.view.upkeeps.wanted += 1;
+        }
+        if !std::mem::replace(&mut self.is_seeded, true) {
+            add_built_in(cx);
+        }
+        Ok(())
+    }
+}
+
+impl Handle<CloseWarehouse> for Warehouse {
+    fn handle(&mut self, _: CloseWarehouse, _: &mut Cx<'_>) -> Result<(), Never> {
+        (self.view.settings, self.view.loaded_until, self.view.error) = Default::default();
+        Ok(())
+    }
+}
+
+impl Handle<NoteErased> for Warehouse {
+    fn handle(&mut self, note: NoteErased, cx: &mut Cx<'_>) -> Result<(), Never> {
+        for user in note.users {
+            cx.put::<Erased>(&self.view.erasures.wanted, &user);
+            self.view.erasures.wanted += 1;
+            if self.view.settings.as_ref().is_some_and(|it| it.owner == user) {
+                self.handle(CloseWarehouse {}, cx)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Handle<NoteLoad> for Warehouse {
+    fn handle(&mut self, note: NoteLoad, _: &mut Cx<'_>) -> Result<(), Never> {
+        self.view.loaded_until = self.view.loaded_until.max(note.until);
+        self.view.error = note.error.map(shortened);
+        Ok(())
+    }
+}
+
+impl Handle<RequestUpkeep> for Warehouse {
+    fn handle(&mut self, _: RequestUpkeep, cx: &mut Cx<'_>) -> Result<(), Never> {
+        // Turning the warehouse on requests one anyway.
+        self.view.upkeeps.wanted += u64::from(cx.release() >= SINCE);
+        Ok(())
+    }
+}
+
+impl Handle<NoteUpkeep> for Warehouse {
+    fn handle(&mut self, note: NoteUpkeep, cx: &mut Cx<'_>) -> Result<(), Never> {
+        let WarehouseView { erasures, upkeeps, upkeep, .. } = &mut self.view;
+        erasures.done = erasures.done.max(note.erased);
+        upkeeps.done = upkeeps.done.max(note.requests);
+        *upkeep =
+            Some(Upkeep { at: cx.now(), shards_left: (0..note.shards.min(SHARDS_MAX)).collect() });
+        Ok(())
+    }
+}
+
+impl Handle<NoteSnapshot> for Warehouse {
+    fn handle(&mut self, note: NoteSnapshot, _: &mut Cx<'_>) -> Result<(), Never> {
+        if let Some(upkeep) = self.view.upkeep.as_mut().filter(|it| it.at == note.at) {
+            upkeep.shards_left.retain(|it| *it != note.shard);
+        }
+        Ok(())
+    }
+}
+
+impl Answer<ReadWarehouse> for Warehouse {
+    fn answer(&self, _: ReadWarehouse, _: &Cx<'_>) -> Result<WarehouseView, Never> {
+        Ok(self.view.clone())
+    }
+}
+
+impl Answer<ListErased> for Warehouse {
+    fn answer(&self, list: ListErased, view: &Cx<'_>) -> Result<ErasedAccounts, Never> {
+        let rows = view.scan::<Erased>(&list.from, ERASED_MAX);
+        Ok(ErasedAccounts { users: rows.into_iter().map(|it| it.1).collect() })
+    }
+}

@@ -1,0 +1,179 @@
+//! Simulation workload: senders store batches, also twice, while two loaders race to merge them into the files of a day and
+//! give up at any step. Each acknowledged event is in exactly one file, or still in a batch; none is in two.
+//!
+//! The loaders take the steps of the real one on the real storage. Their files have a byte for each event, not Parquet.
+
+use std::collections::BTreeSet;
+
+use base::accounts::api::UserId;
+use entity::Id;
+use entity::digest::hex;
+use entity::setting::Settings;
+use files::objects::api::{
+    Condition, DeleteObjects, DeletedKey, FindObject, FoundObject, LISTED_MAX, ListObjects,
+    NewBody, ObjectList, ObjectPlace, PutObject, StorageId,
+};
+use workload::{Call, Chance, Done, Odds, View, Workload, Wrong, holds};
+
+use crate::warehouse::api::{BATCH_BUCKET, LastFile, next_file};
+
+const OWNER: StorageId = StorageId(UserId(Id(63_000_000)));
+
+/// Events from which on a file is full.
+const FILE_EVENTS: usize = 4;
+
+/// Clients that load. One more sends.
+const LOADERS: usize = 2;
+
+/// The workload of the warehouse.
+pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    let (loaders, sending, acknowledged) = Default::default();
+    Box::new(Loading { calls_left: chance.within(10..=400), loaders, sending, acknowledged })
+}
+
+#[derive(Debug)]
+struct Loading {
+    calls_left: u64,
+    loaders: [Loader; LOADERS],
+    sending: Vec<u8>,
+    acknowledged: BTreeSet<u8>,
+}
+
+#[derive(Debug, Default)]
+struct Loader {
+    step: Step,
+    batch: String,
+    /// The events of the batch that no file has, as far as they were read.
+    new: Vec<u8>,
+    /// The files that are still to be read, the last one first.
+    unread: Vec<String>,
+    last: Option<(LastFile, Vec<u8>)>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+enum Step {
+    #[default]
+    ListBatches,
+    ReadBatch,
+    ListFiles,
+    ReadFile,
+    Write,
+    Delete,
+}
+
+fn list(prefix: &str) -> ListObjects {
+    let (bucket, prefix) = (BATCH_BUCKET.to_owned(), prefix.to_owned());
+    ListObjects { bucket, prefix, delimiter: None, after: None, limit: LISTED_MAX }
+}
+
+fn place(key: &str) -> ObjectPlace {
+    ObjectPlace { bucket: BATCH_BUCKET.to_owned(), key: key.to_owned() }
+}
+
+fn find(key: &str) -> FindObject {
+    FindObject { place: place(key), version: None }
+}
+
+fn put(key: &str, events: Vec<u8>, condition: Condition) -> Call {
+    let (headers, metadata, tags, checksum) = Default::default();
+    let (place, etag, body) = (place(key), hex(&events), NewBody::Inline(events));
+    let put = PutObject { place, body, etag, headers, metadata, tags, checksum, condition };
+    Call::command(&OWNER, &put)
+}
+
+impl Loader {
+    fn call(&self) -> Call {
+        match self.step {
+            Step::ListBatches => Call::query(&OWNER, &list("batch/")),
+            Step::ReadBatch => Call::query(&OWNER, &find(&self.batch)),
+            Step::ListFiles => Call::query(&OWNER, &list("file/")),
+            Step::ReadFile => Call::query(&OWNER, &find(self.unread.last().expect("one is left"))),
+            Step::Write => {
+                let (last, before) = self.last.clone().unzip();
+                let (number, condition) = next_file(last);
+                let before = before.filter(|_| condition != Condition::Absent).unwrap_or_default();
+                put(&format!("file/{number:06}"), [before, self.new.clone()].concat(), condition)
+            }
+            Step::Delete => {
+                let objects = vec![DeletedKey { key: self.batch.clone(), version: None }];
+                Call::command(&OWNER, &DeleteObjects { bucket: BATCH_BUCKET.to_owned(), objects })
+            }
+        }
+    }
+
+    /// Takes in an outcome, and yields the next step. Without one the loader begins anew.
+    fn learn(&mut self, done: &Done) -> Option<Step> {
+        match self.step {
+            Step::ListBatches => {
+                self.batch = done.reply::<ObjectList>()?.objects.into_iter().next()?.key;
+                return Some(Step::ReadBatch);
+            }
+            Step::ReadBatch => {
+                self.new = done.reply::<FoundObject>()?.bytes?;
+                return Some(Step::ListFiles);
+            }
+            Step::ListFiles => {
+                let files = done.reply::<ObjectList>()?.objects;
+                self.unread = files.into_iter().rev().map(|it| it.key).collect();
+            }
+            Step::ReadFile => {
+                let FoundObject { object, bytes } = done.reply()?;
+                let (events, number) = (bytes?, self.unread.pop()?["file/".len()..].parse().ok()?);
+                self.new.retain(|it| !events.contains(it));
+                let is_full = events.len() >= FILE_EVENTS;
+                self.last = Some((LastFile { number, etag: object.etag, is_full }, events));
+            }
+            Step::Write => return matches!(done, Done::Reply(_)).then_some(Step::Delete),
+            Step::Delete => return None,
+        }
+        let then = if self.new.is_empty() { Step::Delete } else { Step::Write };
+        Some(if self.unread.is_empty() { then } else { Step::ReadFile })
+    }
+}
+
+impl Workload for Loading {
+    fn clients(&self) -> usize {
+        LOADERS + 1
+    }
+
+    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
+        self.calls_left = self.calls_left.checked_sub(1)?;
+        let Some(loader) = self.loaders.get_mut(client) else {
+            let first = chance.below(40).try_into().expect("small");
+            self.sending = vec![first, first + 1];
+            let key = format!("batch/{}", self.calls_left);
+            return Some(put(&key, self.sending.clone(), Condition::Any));
+        };
+        if chance.hits(Odds(30_000)) {
+            *loader = Loader::default();
+        }
+        Some(loader.call())
+    }
+
+    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
+        if let Some(loader) = self.loaders.get_mut(client) {
+            match loader.learn(done) {
+                Some(step) => loader.step = step,
+                None => *loader = Loader::default(),
+            }
+        } else if matches!(done, Done::Reply(_)) {
+            self.acknowledged.extend(&self.sending);
+        }
+        Ok(())
+    }
+
+    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        let (mut filed, mut waiting) = (Vec::new(), Vec::new());
+        for (prefix, events) in [("file/", &mut filed), ("batch/", &mut waiting)] {
+            let listed = view.ask_or_refusal(&OWNER, &list(prefix))?;
+            for object in listed.into_iter().flat_map(|it| it.objects) {
+                events.extend(view.ask(&OWNER, &find(&object.key))?.bytes.into_iter().flatten());
+            }
+        }
+        let distinct: BTreeSet<u8> = filed.iter().copied().collect();
+        holds(distinct.len() == filed.len(), || format!("an event is twice in {filed:?}"))?;
+        let is_lost = |it: &&u8| !distinct.contains(it) && !waiting.contains(it);
+        let lost = self.acknowledged.iter().find(is_lost);
+        Ok(holds(lost.is_none(), || format!("the event {lost:?} is lost"))?)
+    }
+}

@@ -1,0 +1,199 @@
+//! The files of the warehouse as objects of a bucket, and their copies on this node, which are named by their `ETag`.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use blobs::{ObjectClient, Received};
+use bytes::Bytes;
+use columns::{Cell, Row, Table};
+use entity::Problem;
+use entity::digest::hex;
+use files::objects::api::{
+    Condition, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject, LISTED_MAX,
+    ListObjects, ListedObject, ObjectList, ObjectPlace, PutObject, StorageId, TextPair,
+};
+use futures::{TryStreamExt, stream};
+use md5::{Digest, Md5};
+use runtime::calls;
+use warehouse::warehouse::api::{BATCH_BUCKET, Day, WarehouseSettings, WarehouseView};
+
+use crate::part::{Next, Running, failed, offload};
+
+/// The memory that the rows of a file take when it is full, in bytes: about 150,000 small events.
+pub(crate) const FULL_BYTES: usize = 64 << 20;
+
+/// The folder of the copies, within that of the warehouse.
+const COPIES: &str = "copies";
+
+/// A bucket of the owner.
+pub(crate) struct Bucket<'a> {
+    running: &'a Running,
+    objects: &'a ObjectClient,
+    owner: StorageId,
+    name: &'a str,
+}
+
+/// A file of a day.
+#[derive(Clone)]
+pub(crate) struct File {
+    pub(crate) day: Day,
+    pub(crate) object: ListedObject,
+}
+
+/// A folder that is removed when this is dropped.
+pub(crate) struct Scratch(pub(crate) PathBuf);
+
+impl Running {
+    /// The bucket with the tables.
+    pub(crate) fn bucket<'a>(&'a self, settings: &'a WarehouseSettings) -> Bucket<'a> {
+        let (objects, owner) = (&self.objects, StorageId(settings.owner));
+        Bucket { running: self, objects, owner, name: &settings.bucket }
+    }
+
+    /// The bucket with the batches.
+    pub(crate) fn batches<'a>(&'a self, settings: &'a WarehouseSettings) -> Bucket<'a> {
+        Bucket { name: BATCH_BUCKET, ..self.bucket(settings) }
+    }
+
+    pub(crate) fn scratch(&self) -> Result<Scratch, Problem> {
+        let folder = self.folder.join(self.objects.id().to_string());
+        fs::create_dir_all(&folder).map_err(failed)?;
+        Ok(Scratch(folder))
+    }
+}
+
+impl Drop for Scratch {
+    fn drop(&mut self) {
+        if let Err(error) = fs::remove_dir_all(&self.0) {
+            tracing::warn!(%error, folder = %self.0.display(), "scratch folder not removed");
+        }
+    }
+}
+
+impl Bucket<'_> {
+    /// One page of objects. A bucket that does not exist has none.
+    pub(crate) async fn page(
+        &self,
+        prefix: &str,
+        after: Option<String>,
+    ) -> Result<ObjectList, Problem> {
+        let (bucket, prefix) = (self.name.to_owned(), prefix.to_owned());
+        let list = ListObjects { bucket, prefix, delimiter: None, after, limit: LISTED_MAX };
+        let listed = calls::ask(self.objects.client(), &self.owner, &list).await;
+        let (objects, folders, next) = Default::default();
+        Ok(listed.map_err(|it| it.problem())?.unwrap_or(ObjectList { objects, folders, next }))
+    }
+
+    /// All files whose keys begin so, by key.
+    pub(crate) async fn files(&self, prefix: &str) -> Result<Vec<File>, Problem> {
+        let (mut files, mut after) = (Vec::new(), None);
+        loop {
+            let ObjectList { objects, next, .. } = self.page(prefix, after).await?;
+            let dated =
+                |object: ListedObject| Some(File { day: Day::in_key(&object.key)?, object });
+            // Keys become paths, and the owner can store any.
+            let plain = objects.into_iter().filter(|it| !it.key.contains(".."));
+            files.extend(plain.filter_map(dated));
+            after = next;
+            if after.is_none() {
+                return Ok(files);
+            }
+        }
+    }
+
+    pub(crate) async fn find(&self, key: &str) -> Result<FoundObject, Problem> {
+        self.objects.ask(self.owner, &FindObject { place: self.place(key), version: None }).await
+    }
+
+    async fn download(&self, found: &FoundObject) -> Result<Bytes, Problem> {
+        let pieces = self.objects.read(self.owner, found, 0..found.object.size);
+        Ok(pieces.try_collect::<Vec<_>>().await.map_err(failed)?.concat().into())
+    }
+
+    /// Reads the table in the object of a key.
+    pub(crate) async fn read(&self, key: &str, found: &FoundObject) -> Result<Table, Problem> {
+        let (bytes, key) = (self.download(found).await?, key.to_owned());
+        let unreadable = move |error| failed(format_args!("{key}: {error}"));
+        offload(move || Table::from_parquet(bytes, usize::MAX).map_err(unreadable)).await
+    }
+
+    /// Puts a file at a path of this node, and keeps a copy. It may be newer than it was listed.
+    pub(crate) async fn fetch(&self, file: &File, to: &Path) -> Result<(), Problem> {
+        let copies = self.running.folder.join(COPIES);
+        if fs::hard_link(copies.join(&file.object.etag), to).is_ok() {
+            return Ok(());
+        }
+        let found = self.find(&file.object.key).await?;
+        tokio::fs::write(to, self.download(&found).await?).await.map_err(failed)?;
+        fs::create_dir_all(&copies).map_err(failed)?;
+        match fs::hard_link(to, copies.join(&found.object.etag)) {
+            Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => Err(failed(error)),
+            Ok(()) | Err(_) => Ok(()),
+        }
+    }
+
+    /// Stores a table as an object.
+    pub(crate) async fn write(
+        &self,
+        key: &str,
+        table: Table,
+        metadata: Vec<TextPair>,
+        condition: Condition,
+    ) -> Result<(), Problem> {
+        let encode = move || table.to_parquet().map(|it| (hex(&Md5::digest(&it)), it));
+        let (etag, bytes) = offload(move || encode().map_err(failed)).await?;
+        let mut content = stream::iter([Ok(Bytes::from(bytes))]);
+        let Received { body, .. } =
+            self.objects.receive(self.owner, &mut content, &mut |_| {}).await?;
+        let (place, (headers, tags, checksum)) = (self.place(key), Default::default());
+        let put = PutObject { place, body, etag, headers, metadata, tags, checksum, condition };
+        self.objects.put(self.owner, &put).await.map(drop)
+    }
+
+    pub(crate) async fn delete(&self, keys: Vec<String>) -> Result<(), Problem> {
+        for keys in keys.chunks(DELETED_MAX) {
+            let objects = keys.iter().map(|it| DeletedKey { key: it.clone(), version: None });
+            let delete = DeleteObjects { bucket: self.name.to_owned(), objects: objects.collect() };
+            self.objects.call(self.owner, &delete).await?;
+        }
+        Ok(())
+    }
+
+    fn place(&self, key: &str) -> ObjectPlace {
+        ObjectPlace { bucket: self.name.to_owned(), key: key.to_owned() }
+    }
+}
+
+/// The memory that rows take, in bytes.
+pub(crate) fn bytes_of(rows: &[Row]) -> usize {
+    rows.iter().flatten().map(Cell::bytes).sum()
+}
+
+/// A value in the metadata of an object.
+pub(crate) fn note<'a>(found: &'a FoundObject, name: &str) -> Option<&'a str> {
+    found.object.metadata.iter().find(|it| it.name == name).map(|it| &*it.text)
+}
+
+/// Removes this node's copies of files that were replaced or removed.
+pub(crate) async fn prune(running: Arc<Running>, view: WarehouseView) -> Result<Next, Problem> {
+    let copies = running.folder.join(COPIES);
+    if !copies.exists() {
+        return Ok(Next::Later);
+    }
+    let mut kept = BTreeSet::new();
+    if let Some(settings) = &view.settings {
+        kept.extend(running.bucket(settings).files("").await?.into_iter().map(|it| it.object.etag));
+    }
+    let remove = move || {
+        for copy in fs::read_dir(copies)? {
+            let copy = copy?;
+            if !kept.contains(&*copy.file_name().to_string_lossy()) {
+                fs::remove_file(copy.path())?;
+            }
+        }
+        std::io::Result::Ok(Next::Later)
+    };
+    offload(|| remove().map_err(failed)).await
+}

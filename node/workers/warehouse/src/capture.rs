@@ -1,0 +1,108 @@
+//! Capture: the routes to which the clients of `PostHog` and Segment send events. Pages of any site may use them.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use axum::routing::MethodFilter;
+use entity::route::Access;
+use entity::{Problem, ProblemClass};
+use gateway::adapter::{Adapter, AdapterRequest};
+use gateway::door::Credentials;
+use gateway::outline::Outline;
+use gateway::part::Mount;
+use gateway::problem::respond;
+use serde_json::json;
+use warehouse::warehouse::api::Day;
+
+use crate::part::{FAILED, Running, failed, offload};
+use crate::payload::{BODY_BYTES_MAX, Format, PROBLEMS, Parsed, Payload};
+
+const KEY_INVALID: ProblemClass = ProblemClass { status: 401, code: "capture_key_invalid" };
+
+/// Name, paths and format of each route. Clients put a slash at the end of some.
+const ROUTES: [(&str, &[&str], Format); 5] = [
+    ("CapturePosthogEvents", &["/i/v1/analytics/events"], Format::PosthogV1),
+    ("CapturePosthogBatch", &["/batch", "/batch/"], Format::Posthog),
+    ("CapturePosthogPage", &["/e", "/e/"], Format::Posthog),
+    ("CapturePosthogEvent", &["/i/v0/e", "/i/v0/e/"], Format::Posthog),
+    ("CaptureSegmentBatch", &["/v1/batch"], Format::Segment),
+];
+
+pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
+    for (name, paths, format) in ROUTES {
+        let (method, path) = (MethodFilter::POST.or(MethodFilter::OPTIONS), paths[0]);
+        let route = Arc::new((Arc::clone(running), format));
+        for path in paths {
+            node.adapter(Adapter { name, method, path }, &route, serve);
+        }
+        let text = format!("Takes events of the {} clients into the warehouse.", format.source());
+        Outline::new(name, "warehouse", &text)
+            .body(&["application/json"])
+            .reply(
+                200,
+                "The events are durable, but for those in `results`.",
+                &["application/json"],
+            )
+            .problems(entity::Method::Post, &[PROBLEMS, &[KEY_INVALID, FAILED]].concat())
+            .add(&mut node.description, "post", path);
+        Outline::new(&format!("Allow{name}"), "warehouse", "Lets pages of any site send events.")
+            .reply(204, "They may.", &[])
+            .add(&mut node.description, "options", path);
+    }
+}
+
+async fn serve(
+    route: Arc<(Arc<Running>, Format)>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    let mut response = if request.head.method == Method::OPTIONS {
+        let allowed = [
+            (header::ACCESS_CONTROL_ALLOW_METHODS, "POST"),
+            (header::ACCESS_CONTROL_ALLOW_HEADERS, "*, authorization"),
+            (header::ACCESS_CONTROL_MAX_AGE, "7200"),
+        ];
+        (StatusCode::NO_CONTENT, allowed).into_response()
+    } else {
+        let captured = capture(&route.0, route.1, &request, body).await;
+        captured.unwrap_or_else(|problem| respond(&problem, request.arrival.trace))
+    };
+    response
+        .headers_mut()
+        .insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
+    Ok(response)
+}
+
+async fn capture(
+    running: &Running,
+    format: Format,
+    request: &AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    let unknown =
+        || KEY_INVALID.because("The key is not among the `capture_keys` of the warehouse.");
+    let headers = &request.head.headers;
+    let _pass = request.enter(Access::Anyone, Credentials::Public(headers)).await?;
+    let body = request.read_at_most(body, BODY_BYTES_MAX).await?;
+    let settings = running.view().await?.settings.ok_or_else(unknown)?;
+
+    let request_id = running.objects.id();
+    let first_day = Day::of(request_id.time()).first_of(settings.kept_days);
+    let payload = Payload { format, headers: headers.clone(), body, request_id, first_day };
+    let parser = running.parsers.acquire().await.map_err(failed)?;
+    let Parsed { key, rows, dropped } = offload(move || payload.parse()).await?;
+    drop(parser);
+    if !key.is_some_and(|it| settings.capture_keys.contains(&it)) {
+        return Err(unknown());
+    }
+
+    // Clients try again after 503, also when the storage is full.
+    running.intake.store(rows).await.map_err(|it| FAILED.because(it.detail))?;
+    let result =
+        |(id, why): (String, Problem)| (id, json!({ "result": "drop", "details": why.detail }));
+    let results: serde_json::Map<_, _> = dropped.into_iter().map(result).collect();
+    let answer = json!({ "status": 1, "success": true, "results": results });
+    Ok(([(header::CONTENT_TYPE, "application/json")], answer.to_string()).into_response())
+}

@@ -1,0 +1,102 @@
+//! Consumer of the event logs that this node leads. Every event of every service becomes a row, without its texts.
+
+use std::sync::Arc;
+
+use base::accounts::api::{AccountClosed, UserId};
+use cluster::events::{EventView, ForgetConsumer, ListConsumers, ReadEvents, StorePosition};
+use cluster::slots::ShardId;
+use entity::event::Event as _;
+use entity::{Id, Problem, Time};
+use futures::future::join_all;
+use serde_json::Value;
+use warehouse::warehouse::api::{NoteErased, WarehouseId, WarehouseView};
+
+use crate::event::{Event, OWN_IDS};
+use crate::part::{Next, Running};
+
+/// Its name among the consumers of a shard.
+const CONSUMER: &str = "warehouse";
+
+/// Most pages of a log in one step. Their deleted accounts fit into one command.
+const PAGES_MAX: usize = 10;
+
+/// The first of these fields that an event has names its user: the one who acts, where there are two.
+const USER_FIELDS: [&str; 8] =
+    ["account", "actor", "viewer", "follower", "reader", "author", "owner", "user"];
+
+/// The fields whose texts are kept. Of all others only ids are, so a new event leaks no text.
+const TEXT_FIELDS: [&str; 5] = ["code", "kind", "missed", "standing", "state"];
+
+pub(crate) async fn consume(running: Arc<Running>, view: WarehouseView) -> Result<Next, Problem> {
+    if view.settings.is_none() {
+        for shard in running.led() {
+            running.call(&shard, &ForgetConsumer { consumer: CONSUMER.to_owned() }).await?;
+        }
+        return Ok(Next::Later);
+    }
+    let steps = join_all(running.led().into_iter().map(|shard| step(&running, shard))).await;
+    let steps = steps.into_iter().collect::<Result<Vec<_>, _>>()?;
+    Ok(if steps.contains(&Next::Now) { Next::Now } else { Next::Later })
+}
+
+async fn step(running: &Running, shard: ShardId) -> Result<Next, Problem> {
+    let log = running.ask(&shard, &ListConsumers {}).await?;
+    let own = log.consumers.iter().find(|it| it.name == CONSUMER);
+    if own.is_some_and(|it| it.lag == 0) {
+        return Ok(Next::Later);
+    }
+    if own.is_some_and(|it| it.is_behind) {
+        tracing::error!(shard = shard.0, "events have expired before the warehouse got them");
+    }
+    let (mut after, mut events) = (own.map(|it| it.position), Vec::new());
+    for _ in 0..PAGES_MAX {
+        let page = running.ask(&shard, &ReadEvents { after }).await?;
+        events.extend(page.events);
+        after = page.next;
+        if after.is_none() {
+            break;
+        }
+    }
+
+    let (position, now) = (events.last().map_or(log.last, |it| it.offset), running.client().now());
+    let events: Vec<_> = events.into_iter().map(|it| event(shard, it, now)).collect();
+    let closed = events.iter().filter(|it| it.name == AccountClosed::NAME);
+    let users: Vec<UserId> = closed.filter_map(|it| it.user_id.as_ref()?.parse().ok()).collect();
+    if !users.is_empty() {
+        running.call(&WarehouseId::ONLY, &NoteErased { users }).await?;
+    }
+    running.intake.store(events.into_iter().map(Into::into).collect()).await?;
+    running.call(&shard, &StorePosition { consumer: CONSUMER.to_owned(), position }).await?;
+    Ok(if after.is_some() { Next::Now } else { Next::Later })
+}
+
+fn event(shard: ShardId, view: EventView, received_at: Time) -> Event {
+    // The body of an event that this node does not know is no JSON; it is counted all the same.
+    let mut body = serde_json::from_str(&view.body).unwrap_or(Value::Null);
+    let is_kept = strip(&mut body);
+    let user = USER_FIELDS.iter().find_map(|it| body[it].as_str());
+    Event {
+        id: format!("{OWN_IDS}{}:{}", shard.0, view.offset.0),
+        at: view.at,
+        received_at,
+        source: "service",
+        name: view.name,
+        user_id: user.map(str::to_owned),
+        properties: if is_kept { body.to_string() } else { "{}".to_owned() },
+        ..Event::default()
+    }
+}
+
+/// Removes the texts within a value. False if the value itself has to go.
+fn strip(value: &mut Value) -> bool {
+    match value {
+        Value::Null => return false,
+        Value::String(text) => return text.parse::<Id>().is_ok(),
+        Value::Bool(_) | Value::Number(_) => {}
+        Value::Array(items) => items.retain_mut(strip),
+        Value::Object(fields) => {
+            fields.retain(|name, it| it.is_string() && TEXT_FIELDS.contains(&&**name) || strip(it));
+        }
+    }
+    true
+}

@@ -1,0 +1,67 @@
+//! The row of an event.
+
+use columns::ColumnType::{Integer, Text};
+use columns::{Cell, ColumnType, Row};
+use entity::Time;
+use warehouse::warehouse::api::Day;
+
+/// The columns of `events`. The id comes first, so that it can be read alone.
+pub(crate) const COLUMNS: &[(&str, ColumnType)] = &[
+    ("id", Text),
+    ("at_ms", Integer),
+    ("received_ms", Integer),
+    ("source", Text),
+    ("event", Text),
+    ("user_id", Text),
+    ("anonymous_id", Text),
+    ("properties", Text),
+    ("context", Text),
+];
+
+/// The beginning of the ids that roost gives its own events. Products cannot use it, and so displace none.
+pub(crate) const OWN_IDS: &str = "roost:";
+
+/// An event. Its fields are the [`COLUMNS`].
+#[derive(Debug, Default)]
+pub(crate) struct Event {
+    pub(crate) id: String,
+    pub(crate) at: Time,
+    pub(crate) received_at: Time,
+    pub(crate) source: &'static str,
+    pub(crate) name: String,
+    pub(crate) user_id: Option<String>,
+    pub(crate) anonymous_id: Option<String>,
+    pub(crate) properties: String,
+    pub(crate) context: Option<String>,
+}
+
+impl From<Event> for Row {
+    fn from(it: Event) -> Self {
+        vec![
+            Cell::Text(it.id),
+            milliseconds(it.at),
+            milliseconds(it.received_at),
+            it.source.into(),
+            Cell::Text(it.name),
+            it.user_id.into(),
+            it.anonymous_id.into(),
+            Cell::Text(it.properties),
+            it.context.into(),
+        ]
+    }
+}
+
+pub(crate) fn milliseconds(time: Time) -> Cell {
+    Cell::Integer((time.0 / 1_000).cast_signed())
+}
+
+/// The id in the row of an event.
+pub(crate) fn id_of(row: &[Cell]) -> &str {
+    row.first().and_then(Cell::text).unwrap_or_default()
+}
+
+/// The day in the row of an event.
+pub(crate) fn day_of(row: &[Cell]) -> Day {
+    let at_ms = row.get(1).and_then(Cell::integer).expect("every event has a time");
+    Day::of(Time(at_ms.cast_unsigned() * 1_000))
+}

@@ -1,0 +1,26 @@
+//! Data warehouse: takes events in, loads them into Parquet files, and runs SQL on those.
+//!
+//! - `part`: settings, tasks and routes; `bucket`: the files, and their copies on this node
+//! - `event`: the row of an event. It comes from a product by `capture` and `payload`, from a service by `consumer`, or from
+//!   the gateway's `latency`
+//! - `intake`: stores rows as batches; `loader`: merges batches into the files of their days
+//! - `upkeep`: retention, and the removal of `erased` accounts; `snapshot`: accounts, follows and posts of a shard
+//! - `engine`: `DuckDB` in a confined process; `report`: the job of a report; `query`: the routes that answer with tables
+
+mod bucket;
+mod capture;
+mod consumer;
+mod engine;
+mod erased;
+mod event;
+mod intake;
+mod latency;
+mod loader;
+mod part;
+mod payload;
+mod query;
+mod report;
+mod snapshot;
+mod upkeep;
+
+pub use part::Warehouse;

@@ -1,0 +1,141 @@
+//! Loader: merges batches into the files of their days, leaves out the events that those have, and then deletes the batches.
+//!
+//! The leader of the first shard does it. A second loader, or one that dies at any step, does no harm: see [`next_file`].
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::Arc;
+
+use cluster::slots::ShardId;
+use columns::{Row, Table};
+use entity::Problem;
+use files::objects::api::{ObjectList, TextPair};
+use futures::{StreamExt, TryStreamExt, stream};
+use warehouse::warehouse::api::{
+    Day, LastFile, NoteLoad, WarehouseId, WarehouseSettings, WarehouseView, next_file,
+};
+
+use crate::bucket::{Bucket, FULL_BYTES, File, bytes_of, note};
+use crate::event::{COLUMNS, day_of, id_of};
+use crate::part::{Next, Running, failed, offload};
+use crate::upkeep;
+
+/// Batches that are read at once.
+const READ_AT_ONCE: usize = 4;
+
+/// The note of a file that takes no more events, also after rows were erased from it.
+const FULL: &str = "full";
+
+/// New events of a day, by their ids, each with its place in the order of arrival.
+type New = BTreeMap<String, (usize, Row)>;
+
+pub(crate) async fn load(running: Arc<Running>, view: WarehouseView) -> Result<Next, Problem> {
+    let is_loader = running.led().contains(&ShardId(0));
+    let Some(settings) = view.settings.as_ref().filter(|_| is_loader) else {
+        return Ok(Next::Later);
+    };
+    let began = running.client().now();
+    let loaded = load_batches(&running, settings).await;
+    // Also after a failed load: a full storage needs the room that expired files leave.
+    let kept_up = upkeep::run_if_due(&running, settings).await;
+    let until = (loaded == Ok(Next::Later)).then_some(began);
+    let result = kept_up.and(loaded);
+    let error = result.as_ref().err().map(|it| it.detail.clone());
+    running.call(&WarehouseId::ONLY, &NoteLoad { until, error }).await?;
+    result
+}
+
+/// Loads the oldest batches, up to as many rows as fill a file.
+async fn load_batches(running: &Running, settings: &WarehouseSettings) -> Result<Next, Problem> {
+    let batches = &running.batches(settings);
+    let ObjectList { objects, next, .. } = batches.page("", None).await?;
+    let keys: Vec<String> = objects.into_iter().map(|it| it.key).collect();
+    let read = |key: String| async move { batches.read(&key, &batches.find(&key).await?).await };
+    let mut tables = pin!(stream::iter(keys.clone()).map(read).buffered(READ_AT_ONCE));
+    let (mut rows, mut bytes, mut taken) = (Vec::new(), 0, 0);
+    while bytes < FULL_BYTES
+        && let Some(table) = tables.try_next().await?
+    {
+        (bytes, taken) = (bytes + bytes_of(&table.rows), taken + 1);
+        rows.extend(table.rows);
+    }
+
+    let erased = running.erased().await?;
+    let first_day = Day::of(running.client().now()).first_of(settings.kept_days);
+    let sort = move || {
+        let mut days = BTreeMap::<Day, New>::new();
+        let rows = rows.into_iter().filter(|it| day_of(it) >= first_day && erased.allows(it));
+        for (place, row) in rows.enumerate() {
+            days.entry(day_of(&row))
+                .or_default()
+                .entry(id_of(&row).to_owned())
+                .or_insert((place, row));
+        }
+        Ok(days)
+    };
+    for (day, new) in offload(sort).await? {
+        load_day(running, &running.bucket(settings), day, new).await?;
+    }
+    batches.delete(keys[..taken].to_vec()).await?;
+    Ok(if taken < keys.len() || next.is_some() { Next::Now } else { Next::Later })
+}
+
+async fn load_day(
+    running: &Running,
+    bucket: &Bucket<'_>,
+    day: Day,
+    mut new: New,
+) -> Result<(), Problem> {
+    let folder = format!("events/day={day}/");
+    let number =
+        |it: &File| it.object.key[folder.len()..].strip_suffix(".parquet")?.parse::<u32>().ok();
+    let mut files = bucket.files(&folder).await?;
+    files.retain(|it| number(it).is_some());
+
+    let (mut last, mut rows) = (None, Vec::new());
+    if let Some(file) = files.last().cloned() {
+        let found = bucket.find(&file.object.key).await?;
+        let (is_full, etag) = (note(&found, FULL).is_some(), found.object.etag.clone());
+        files.pop();
+        if is_full {
+            // It may have become full since it was listed.
+            let mut file = file.clone();
+            file.object.etag.clone_from(&etag);
+            files.push(file);
+        } else {
+            rows = bucket.read(&file.object.key, &found).await?.rows;
+        }
+        last = number(&file).map(|number| LastFile { number, etag, is_full });
+    }
+    let (scratch, mut full) = (running.scratch()?, Vec::new());
+    for file in &files {
+        let path = scratch.0.join(&file.object.key[folder.len()..]);
+        bucket.fetch(file, &path).await?;
+        full.push(path);
+    }
+
+    let merge = move || {
+        for path in full {
+            let ids = Table::from_parquet(std::fs::read(path).map_err(failed)?.into(), 1);
+            leave_out(&ids.map_err(failed)?.rows, &mut new);
+        }
+        leave_out(&rows, &mut new);
+        let mut new: Vec<_> = new.into_values().collect();
+        new.sort_unstable_by_key(|it| it.0);
+        let has_new = !new.is_empty();
+        rows.extend(new.into_iter().map(|it| it.1));
+        Ok(has_new.then(|| (bytes_of(&rows), Table::new(COLUMNS, rows))))
+    };
+    let Some((bytes, table)) = offload(merge).await? else { return Ok(()) };
+    let full = (bytes >= FULL_BYTES).then(|| TextPair { name: FULL.into(), text: "true".into() });
+    let (number, condition) = next_file(last);
+    bucket
+        .write(&format!("{folder}{number:06}.parquet"), table, Vec::from_iter(full), condition)
+        .await
+}
+
+fn leave_out(stored: &[Row], new: &mut New) {
+    for row in stored {
+        new.remove(id_of(row));
+    }
+}

@@ -1,0 +1,216 @@
+//! The part: the section `[warehouse]`, the tasks of a node, the worker of reports, and the routes.
+
+use std::fmt::Display;
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use blobs::ObjectClient;
+use cluster::slots::{META, ShardId};
+use config::{Config, Section, SettingError};
+use entity::{Command, Kind, Problem, ProblemClass, Query, Refusal, Release};
+use gateway::part::{Mount, OpenError, Part};
+use pool::Worker;
+use runtime::calls;
+use runtime::client::Client;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep};
+use warehouse::warehouse::api::{
+    ReadWarehouse, WarehouseError, WarehouseId, WarehouseSettings, WarehouseView, reports_queue,
+};
+
+use crate::engine::Engine;
+use crate::erased::ErasedCache;
+use crate::intake::Intake;
+use crate::latency::Latency;
+use crate::{bucket, capture, consumer, loader, query, report, snapshot};
+
+const SECTION: Section = Section::table("warehouse");
+
+/// The folder for copies of files and for queries, within the data folder.
+const FOLDER: &str = "warehouse";
+
+/// Poll interval for the settings.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Longest pause between two reads of the event logs, in seconds.
+const CONSUME_SECONDS_MAX: u32 = 5;
+
+/// Pauses between loads after which a node notes its latency, and removes the copies of files that are gone.
+const SLOW_LOADS: u32 = 5;
+
+/// Requests of a node that are inflated and parsed at once.
+const PARSED_AT_ONCE: usize = 4;
+
+/// Queries of operators that a node runs at once. It runs one report beside them.
+const QUERIES_AT_ONCE: usize = 2;
+
+/// Something fails that is not the caller's fault.
+pub(crate) const FAILED: ProblemClass = ProblemClass { status: 503, code: "warehouse_failed" };
+
+/// Events, files and SQL.
+#[derive(Debug)]
+pub struct Warehouse(Engine);
+
+/// The warehouse on one node.
+pub(crate) struct Running {
+    pub(crate) objects: ObjectClient,
+    pub(crate) folder: PathBuf,
+    pub(crate) engine: Engine,
+    pub(crate) intake: Intake,
+    pub(crate) erased: ErasedCache,
+    pub(crate) latency: Latency,
+    pub(crate) parsers: Semaphore,
+    pub(crate) queries: Semaphore,
+}
+
+impl Part for Warehouse {
+    const SECTIONS: &[Section] = &[SECTION];
+
+    fn read(config: &Config) -> Result<Self, SettingError> {
+        let engine: Engine = SECTION.read(config)?;
+        engine.check().map_err(|why| SECTION.refuse(why))?;
+        Ok(Self(engine))
+    }
+
+    fn open(self, node: &mut Mount<'_>) -> Result<(), OpenError> {
+        let unusable = |error| OpenError::Io("the folder of the warehouse".to_owned(), error);
+        let folder = std::path::absolute(node.config.data.join(FOLDER)).map_err(unusable)?;
+        if folder.exists() {
+            fs::remove_dir_all(&folder).map_err(unusable)?;
+        }
+        let running = Arc::new(Running {
+            objects: node.need(),
+            folder,
+            engine: self.0,
+            intake: Intake::default(),
+            erased: ErasedCache::default(),
+            latency: Latency::of(&node.gateway),
+            parsers: Semaphore::new(PARSED_AT_ONCE),
+            queries: Semaphore::new(QUERIES_AT_ONCE),
+        });
+        capture::mount(node, &running);
+        query::mount(node, &running);
+
+        let own = Arc::clone(&running);
+        running.client().supervisor().keep("warehouse.intake", move || {
+            let running = Arc::clone(&own);
+            async move { running.intake.write_batches(&running).await }
+        });
+        running.repeat("warehouse.consume", |it| it.min(CONSUME_SECONDS_MAX), consumer::consume);
+        running.repeat("warehouse.load", |it| it, loader::load);
+        running.repeat("warehouse.snapshot", |it| it, snapshot::take);
+        running.repeat("warehouse.latency", |it| it * SLOW_LOADS, Latency::note);
+        running.repeat("warehouse.copies", |it| it * SLOW_LOADS, bucket::prune);
+        let mut reports =
+            Worker::new(reports_queue(), move |job, _| report::run(Arc::clone(&running), job));
+        reports.at_once = 1;
+        node.workers.push(reports);
+        Ok(())
+    }
+}
+
+/// Whether a task has more to do at once.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Next {
+    Now,
+    Later,
+}
+
+impl Running {
+    /// Runs a step again and again, with a pause in seconds that follows from `load_seconds`. While the warehouse is off it
+    /// does not run, but for once after it was on.
+    fn repeat<F>(
+        self: &Arc<Self>,
+        name: &'static str,
+        pause: fn(u32) -> u32,
+        step: fn(Arc<Self>, WarehouseView) -> F,
+    ) where
+        F: Future<Output = Result<Next, Problem>> + Send + 'static,
+    {
+        let running = Arc::clone(self);
+        let repeat = move |running: Arc<Self>| async move {
+            let (mut ended, mut next) = (None::<Instant>, Next::Later);
+            loop {
+                if next == Next::Later {
+                    sleep(POLL_INTERVAL).await;
+                }
+                // Nodes of release 2 have no warehouse.
+                let is_known = running.client().router().roster().release() >= Release(3);
+                let view = if is_known { running.view().await.ok() } else { None };
+                let was_urged = std::mem::replace(&mut next, Next::Later) == Next::Now;
+                let Some(view) = view else { continue };
+                let is_on = view.settings.is_some();
+                let is_due = view.settings.as_ref().map_or(ended.is_some(), |it| {
+                    let pause = Duration::from_secs(pause(it.load_seconds).into());
+                    was_urged || ended.is_none_or(|it| it.elapsed() >= pause)
+                });
+                if is_due {
+                    next = step(Arc::clone(&running), view).await.unwrap_or_else(|problem| {
+                        tracing::warn!(
+                            task = name,
+                            error = problem.detail,
+                            "warehouse task failed"
+                        );
+                        Next::Later
+                    });
+                    ended = is_on.then(Instant::now);
+                }
+            }
+        };
+        self.client().supervisor().keep(name, move || repeat(Arc::clone(&running)));
+    }
+
+    pub(crate) fn client(&self) -> &Client {
+        self.objects.client()
+    }
+
+    /// The warehouse, at most a second ago.
+    pub(crate) async fn view(&self) -> Result<WarehouseView, Problem> {
+        let asked = calls::ask_recent(self.client(), [(WarehouseId::ONLY, ReadWarehouse {})]).await;
+        let Ok(view) = asked.map_err(|it| it.problem())?.pop().expect("one was asked");
+        Ok(view)
+    }
+
+    /// Its settings, unless it is off.
+    pub(crate) async fn settings(&self) -> Result<WarehouseSettings, Problem> {
+        let view = self.ask(&WarehouseId::ONLY, &ReadWarehouse {}).await?;
+        view.settings.ok_or_else(|| WarehouseError::Off.problem())
+    }
+
+    /// The shards that this node leads.
+    pub(crate) fn led(&self) -> Vec<ShardId> {
+        let hosted = self.client().router().all_hosted().into_iter();
+        hosted.filter(|(shard, it)| it.inbox.is_some() && *shard != META).map(|it| it.0).collect()
+    }
+
+    pub(crate) async fn call<C: Command>(
+        &self,
+        to: &<C::Kind as Kind>::Key,
+        command: &C,
+    ) -> Result<C::Reply, Problem> {
+        let called = calls::call(self.client(), to, command).await;
+        called.map_err(|it| it.problem())?.map_err(|it| it.problem())
+    }
+
+    pub(crate) async fn ask<Q: Query>(
+        &self,
+        of: &<Q::Kind as Kind>::Key,
+        query: &Q,
+    ) -> Result<Q::Reply, Problem> {
+        let asked = calls::ask(self.client(), of, query).await;
+        asked.map_err(|it| it.problem())?.map_err(|it| it.problem())
+    }
+}
+
+pub(crate) fn failed(error: impl Display) -> Problem {
+    FAILED.because(format!("The warehouse has failed: {error}."))
+}
+
+/// Runs work that would hold up the runtime on a thread of its own.
+pub(crate) async fn offload<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Problem> + Send + 'static,
+) -> Result<T, Problem> {
+    tokio::task::spawn_blocking(work).await.map_err(failed)?
+}

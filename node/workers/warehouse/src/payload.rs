@@ -1,0 +1,288 @@
+//! The body of a capture request: its encodings, its key, and its events as rows.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::io::Read;
+use std::time::Duration;
+
+use axum::http::{HeaderMap, header};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use columns::Row;
+use entity::{Id, Problem, ProblemClass, Time};
+use flate2::read::{MultiGzDecoder, ZlibDecoder};
+use gateway::problem::{BODY_TOO_LARGE, MALFORMED_JSON, UNSUPPORTED_MEDIA_TYPE};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use warehouse::warehouse::api::Day;
+
+use crate::event::{Event, OWN_IDS};
+
+/// Longest body, also after inflating, in bytes. The clients of `PostHog` fill 5 MiB with events.
+pub(crate) const BODY_BYTES_MAX: usize = 6 << 20;
+
+/// Most events of one request.
+const EVENTS_MAX: usize = 10_000;
+
+/// Longest event, in bytes of JSON: twice what Segment takes.
+const EVENT_BYTES_MAX: usize = 64 << 10;
+
+/// Longest name or id, in bytes.
+const NAME_BYTES_MAX: usize = 200;
+
+/// How far the clock of a client may be ahead. An event from later gets the time at which it arrives.
+const AHEAD_MAX: Duration = Duration::from_mins(5);
+
+const EVENT_INVALID: ProblemClass = ProblemClass { status: 400, code: "event_invalid" };
+
+/// Why a body is refused.
+pub(crate) const PROBLEMS: &[ProblemClass] =
+    &[EVENT_INVALID, MALFORMED_JSON, BODY_TOO_LARGE, UNSUPPORTED_MEDIA_TYPE];
+
+/// The protocol of a route.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Format {
+    /// Its answer can refuse single events.
+    PosthogV1,
+    Posthog,
+    Segment,
+}
+
+/// A request.
+pub(crate) struct Payload {
+    pub(crate) format: Format,
+    pub(crate) headers: HeaderMap,
+    pub(crate) body: Bytes,
+    /// Has the time of its arrival, and names the events that have no id.
+    pub(crate) request_id: Id,
+    /// Earlier events have expired.
+    pub(crate) first_day: Day,
+}
+
+/// What a request has.
+pub(crate) struct Parsed {
+    pub(crate) key: Option<String>,
+    pub(crate) rows: Vec<Row>,
+    /// Ids of events that are refused, and why.
+    pub(crate) dropped: Vec<(String, Problem)>,
+}
+
+/// A JSON object whose values are not parsed yet.
+#[derive(Default, Deserialize)]
+struct Fields<'a>(#[serde(borrow)] BTreeMap<Cow<'a, str>, &'a RawValue>);
+
+impl<'a> Fields<'a> {
+    fn take(&mut self, name: &str) -> Option<&'a RawValue> {
+        self.0.remove(name).filter(|it| it.get() != "null")
+    }
+
+    /// Takes a field that is a short text or a number.
+    fn name(&mut self, name: &str) -> Result<Option<String>, String> {
+        let Some(value) = self.take(name).map(RawValue::get) else { return Ok(None) };
+        let is_number = value.starts_with(|it: char| it.is_ascii_digit() || it == '-');
+        let text =
+            if is_number { Some(value.to_owned()) } else { serde_json::from_str(value).ok() };
+        match text {
+            Some(text) if text.len() <= NAME_BYTES_MAX => {
+                Ok(Some(text).filter(|it| !it.is_empty()))
+            }
+            _ => Err(format!("{name} is no text of at most {NAME_BYTES_MAX} bytes")),
+        }
+    }
+}
+
+impl Format {
+    /// The column `source` of its events.
+    pub(crate) fn source(self) -> &'static str {
+        if self == Self::Segment { "segment" } else { "posthog" }
+    }
+}
+
+impl Payload {
+    pub(crate) fn parse(&self) -> Result<Parsed, Problem> {
+        let malformed = |why| MALFORMED_JSON.because(format!("The body is refused: {why}."));
+        let body = self.decoded()?;
+        let whole: &RawValue = serde_json::from_slice(&body).map_err(malformed)?;
+        let is_list = whole.get().starts_with('[');
+        let mut outer: Fields<'_> =
+            serde_json::from_str(if is_list { "{}" } else { whole.get() }).map_err(malformed)?;
+        let events: Vec<&RawValue> = match outer.take("batch").or(is_list.then_some(whole)) {
+            Some(batch) => serde_json::from_str(batch.get()).map_err(malformed)?,
+            None => vec![whole],
+        };
+        if events.len() > EVENTS_MAX {
+            return Err(
+                BODY_TOO_LARGE.because(format!("Send at most {EVENTS_MAX} events at once."))
+            );
+        }
+
+        let key = self.key(&mut outer, events.first().copied());
+        let (mut rows, mut dropped) = (Vec::new(), Vec::new());
+        for (number, event) in events.into_iter().enumerate() {
+            let mut id = None;
+            match self.event(event, number, &mut id) {
+                Ok(event) => rows.push(event.into()),
+                Err(why) => {
+                    let problem =
+                        EVENT_INVALID.because(format!("Event {number} is refused: {why}."));
+                    let id = id.filter(|_| self.format == Format::PosthogV1);
+                    dropped.push((id.ok_or_else(|| problem.clone())?, problem));
+                }
+            }
+        }
+        Ok(Parsed { key, rows, dropped })
+    }
+
+    /// The JSON. Browsers send gzip and base64 without saying so in a header.
+    fn decoded(&self) -> Result<Cow<'_, [u8]>, Problem> {
+        let body = &self.body[..];
+        match self.headers.get(header::CONTENT_ENCODING).map(|it| it.to_str().unwrap_or_default()) {
+            _ if body.starts_with(&[0x1f, 0x8b]) => inflated(MultiGzDecoder::new(body)),
+            Some("deflate") => inflated(ZlibDecoder::new(body)),
+            None | Some("identity") => {
+                let form = body.starts_with(b"data=").then(|| form_urlencoded::parse(body).next());
+                let text = form.flatten().map(|it| it.1.replace(' ', "+"));
+                let decoded = STANDARD.decode(text.as_ref().map_or(body, String::as_bytes));
+                Ok(decoded.map_or(body.into(), Cow::Owned))
+            }
+            Some(_) => {
+                Err(UNSUPPORTED_MEDIA_TYPE.because("Compress with gzip or deflate, or not at all."))
+            }
+        }
+    }
+
+    /// The key: in the body, in a header, or among the properties of the first event.
+    fn key(&self, outer: &mut Fields<'_>, first: Option<&RawValue>) -> Option<String> {
+        let named = ["api_key", "writeKey"].into_iter().find_map(|it| outer.name(it).ok()?);
+        let in_header =
+            || match self.headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')? {
+                ("Basic", pair) => {
+                    let pair = String::from_utf8(STANDARD.decode(pair).ok()?).ok()?;
+                    Some(pair.split_once(':')?.0.to_owned())
+                }
+                (_, token) => Some(token.to_owned()),
+            };
+        named.or_else(in_header).or_else(|| {
+            let properties =
+                serde_json::from_str::<Fields<'_>>(first?.get()).ok()?.take("properties")?;
+            serde_json::from_str::<Fields<'_>>(properties.get()).ok()?.name("token").ok()?
+        })
+    }
+
+    /// Reads an event. `given` becomes its id, if it has one.
+    fn event(
+        &self,
+        json: &RawValue,
+        number: usize,
+        given: &mut Option<String>,
+    ) -> Result<Event, String> {
+        let is_segment = self.format == Format::Segment;
+        let mut fields: Fields<'_> = serde_json::from_str(json.get()).or(Err("it is no object"))?;
+        *given = fields.name(if is_segment { "messageId" } else { "uuid" })?;
+        let id = given.clone().unwrap_or_else(|| format!("{}-{number}", self.request_id));
+        if json.get().len() > EVENT_BYTES_MAX {
+            return Err(format!("it is longer than {EVENT_BYTES_MAX} bytes"));
+        }
+        if id.starts_with(OWN_IDS) {
+            return Err(format!("its id begins with {OWN_IDS}"));
+        }
+        let properties = fields.take("properties").or_else(|| fields.take("traits"));
+        let properties = properties.map_or("{}", RawValue::get);
+        if !properties.starts_with('{') {
+            return Err("its properties are no object".to_owned());
+        }
+
+        let kind = if is_segment { fields.name("type")? } else { None };
+        let name =
+            kind.filter(|it| it != "track").or(fields.name("event")?).ok_or("it has no name")?;
+        let (user_id, anonymous_id) = if is_segment {
+            (fields.name("userId")?, fields.name("anonymousId")?)
+        } else {
+            posthog_ids(&mut fields, properties)?
+        };
+        if user_id.is_none() && anonymous_id.is_none() {
+            return Err("it names no user".to_owned());
+        }
+        let (at, received_at) = (self.time(&mut fields)?, self.request_id.time());
+        let context =
+            (!fields.0.is_empty()).then(|| serde_json::to_string(&fields.0).expect("it was JSON"));
+        let (source, properties) = (self.format.source(), properties.to_owned());
+        Ok(Event { id, at, received_at, source, name, user_id, anonymous_id, properties, context })
+    }
+
+    fn time(&self, fields: &mut Fields<'_>) -> Result<Time, String> {
+        let now = self.request_id.time();
+        let at = match (fields.name("timestamp")?, fields.name("offset")?) {
+            (Some(text), _) => text.parse().map_err(|why| format!("timestamp: {why}"))?,
+            (None, Some(ms)) => {
+                now - Duration::from_millis(ms.parse().or(Err("offset is no count"))?)
+            }
+            (None, None) => now,
+        };
+        if Day::of(at) < self.first_day {
+            return Err(format!("events before {} are not kept", self.first_day));
+        }
+        Ok(if at > now + AHEAD_MAX { now } else { at })
+    }
+}
+
+/// The ids of user and device. Until a browser is identified, its `distinct_id` is that of the device.
+fn posthog_ids(
+    fields: &mut Fields<'_>,
+    properties: &str,
+) -> Result<(Option<String>, Option<String>), String> {
+    let mut inner: Fields<'_> = serde_json::from_str(properties).map_err(|it| it.to_string())?;
+    let distinct = fields.name("distinct_id")?.or(inner.name("distinct_id")?);
+    let device = inner.name("$anon_distinct_id")?.or(inner.name("$device_id")?);
+    Ok((distinct.filter(|it| Some(it) != device.as_ref()), device))
+}
+
+fn inflated(decoder: impl Read) -> Result<Cow<'static, [u8]>, Problem> {
+    let mut json = Vec::new();
+    let read = decoder.take(BODY_BYTES_MAX as u64 + 1).read_to_end(&mut json);
+    read.map_err(|why| MALFORMED_JSON.because(format!("The body does not inflate: {why}.")))?;
+    if json.len() > BODY_BYTES_MAX {
+        return Err(BODY_TOO_LARGE
+            .because(format!("The body inflates to more than {BODY_BYTES_MAX} bytes.")));
+    }
+    Ok(json.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::event::{COLUMNS, day_of, id_of};
+
+    #[test]
+    fn arbitrary_bodies_are_refused_or_become_rows() {
+        let event =
+            r#"{"uuid":"1","event":"a","offset":5,"properties":{"distinct_id":7,"token":"k"}}"#;
+        let segment = r#"{"writeKey":"k","batch":[{"type":"page","userId":"a","timestamp":"1970-01-09T00:00:00+01:00"}]}"#;
+        let seeds =
+            [event, &format!("[{event}]"), &format!("data={}", STANDARD.encode(event)), segment];
+        let (request_id, first_day) = (Id::random(Time(0) + Duration::from_hours(240), 1), Day(3));
+        let parse = move |format, body: &[u8]| {
+            Payload {
+                format,
+                headers: HeaderMap::new(),
+                body: body.to_vec().into(),
+                request_id,
+                first_day,
+            }
+            .parse()
+        };
+        for seed in seeds {
+            let format = if seed == segment { Format::Segment } else { Format::Posthog };
+            let Parsed { key, rows, .. } = parse(format, seed.as_bytes()).unwrap();
+            assert_eq!((key.as_deref(), rows.len()), (Some("k"), 1), "{seed}");
+        }
+        fuzz::target("capture").seeds(seeds).run(|body| {
+            let parsed = [Format::PosthogV1, Format::Segment].map(|it| parse(it, body));
+            for row in parsed.iter().flatten().flat_map(|it| &it.rows) {
+                assert!(row.len() == COLUMNS.len() && !id_of(row).is_empty());
+                assert!((first_day..=Day(10)).contains(&day_of(row)));
+            }
+        });
+    }
+}

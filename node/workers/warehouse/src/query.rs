@@ -1,0 +1,198 @@
+//! The operator's routes that answer with a table, as JSON, CSV or Parquet: a query, and the results of a report.
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::header;
+use axum::response::{IntoResponse, Response};
+use axum::routing::MethodFilter;
+use columns::{Cell, ColumnType, Table};
+use entity::route::Access;
+use entity::{Method, Problem, Refusal};
+use gateway::adapter::{Adapter, AdapterRequest};
+use gateway::door::Credentials;
+use gateway::outline::Outline;
+use gateway::part::Mount;
+use gateway::problem::{INVALID_INPUT, NOT_FOUND, OVERLOADED};
+use serde::Deserialize;
+use serde_json::{Value, json};
+use warehouse::warehouse::api::{Day, ReadSqlReport, ReportError, WarehouseError, WarehouseId};
+
+use crate::bucket::{bytes_of, note};
+use crate::engine::{ANSWER_BYTES_MAX, PROBLEMS, Query, ROWS_MAX, tables, too_large};
+use crate::part::{FAILED, Running, failed, offload};
+use crate::report::{REPORT, fingerprint};
+
+const PARQUET: &str = "application/vnd.apache.parquet";
+
+/// Days of results when the first one is not given.
+const RESULT_DAYS: u32 = 30;
+
+/// The parameters of both routes.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Wanted {
+    from: Option<String>,
+    to: Option<String>,
+    #[serde(default)]
+    format: Format,
+}
+
+#[derive(Clone, Copy, Default, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum Format {
+    #[default]
+    Json,
+    Csv,
+    Parquet,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Statement {
+    sql: String,
+}
+
+pub(crate) fn mount(node: &mut Mount<'_>, running: &Arc<Running>) {
+    let own = [
+        PROBLEMS,
+        WarehouseError::PROBLEMS,
+        ReportError::PROBLEMS,
+        &[FAILED, INVALID_INPUT, NOT_FOUND],
+    ];
+    let outline = |at: Adapter, text: &str, from: &str| {
+        Outline::new(at.name, "warehouse", text)
+            .secured("operator")
+            .optional("query", "from", from)
+            .optional("query", "to", "The last day, such as 2026-01-31; today when not given.")
+            .optional("query", "format", "`json`, `csv` or `parquet`; `json` when not given.")
+            .reply(
+                200,
+                "A table. JSON has `columns` and `rows`.",
+                &["application/json", "text/csv", PARQUET],
+            )
+            .problems(Method::Post, &own.concat())
+    };
+    let at = Adapter { name: "RunSql", method: MethodFilter::POST, path: "/v1/operator/sql" };
+    node.adapter(at, running, sql);
+    outline(
+        at,
+        "Runs the `SELECT` in the field `sql` on the warehouse.",
+        "The first day of its tables.",
+    )
+    .body(&["application/json"])
+    .add(&mut node.description, "post", at.path);
+    let path = "/v1/operator/reports/{name}/results";
+    let at = Adapter { name: "ReadSqlResults", method: MethodFilter::GET, path };
+    node.adapter(at, running, results);
+    outline(
+        at,
+        "Shows the results of a report, each row with its day.",
+        "The first day; 30 days when not given.",
+    )
+    .required("path", "name", "Which report.")
+    .add(&mut node.description, "get", path);
+}
+
+async fn sql(
+    running: Arc<Running>,
+    request: AdapterRequest,
+    body: Body,
+) -> Result<Response, Problem> {
+    let _pass =
+        request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;
+    let (days, format) = wanted(&running, &request, u32::MAX)?;
+    let body = request.read(body).await?;
+    gateway::body::check_type(&request.head.headers)?;
+    let Statement { sql } =
+        serde_json::from_value(gateway::json::object(&body)?.into()).map_err(invalid)?;
+    let settings = running.settings().await?;
+    let busy = |_| OVERLOADED.because("This node runs as many queries as it may. Try again.");
+    let _permit = running.queries.try_acquire().map_err(busy)?;
+
+    let bucket = running.bucket(&settings);
+    let files = tables(&bucket, &sql).await?;
+    respond(running.query(&bucket, &Query { sql: &sql, files: &files, days }).await?, format).await
+}
+
+async fn results(
+    running: Arc<Running>,
+    request: AdapterRequest,
+    _: Body,
+) -> Result<Response, Problem> {
+    let _pass =
+        request.enter(Access::Operator, Credentials::Headers(&request.head.headers)).await?;
+    let (days, format) = wanted(&running, &request, RESULT_DAYS)?;
+    let name = request.head.uri.path().rsplit('/').nth(1).and_then(|it| it.parse().ok());
+    let read = ReadSqlReport { name: name.ok_or_else(|| ReportError::Unknown.problem())? };
+    let own = fingerprint(&running.ask(&WarehouseId::ONLY, &read).await?.report);
+    let settings = running.settings().await?;
+
+    let bucket = running.bucket(&settings);
+    let (mut all, mut bytes) = (Table::new(&[("report_day", ColumnType::Text)], Vec::new()), 0);
+    for file in bucket
+        .files(&format!("reports/{}/", read.name))
+        .await?
+        .into_iter()
+        .filter(|it| days.contains(&it.day))
+    {
+        let found = bucket.find(&file.object.key).await?;
+        // Those of earlier SQL have other columns.
+        if note(&found, REPORT) == Some(&own) {
+            let Table { columns, rows } = bucket.read(&file.object.key, &found).await?;
+            bytes += bytes_of(&rows);
+            all.columns.splice(1.., columns);
+            all.rows.extend(
+                rows.into_iter().map(|it| [vec![Cell::Text(file.day.to_string())], it].concat()),
+            );
+        }
+        if all.rows.len() > ROWS_MAX || bytes > ANSWER_BYTES_MAX {
+            return Err(too_large());
+        }
+    }
+    respond(all, format).await
+}
+
+fn invalid(why: impl std::fmt::Display) -> Problem {
+    INVALID_INPUT.because(format!("The request is refused: {why}."))
+}
+
+/// The days and the format that a request asks for: `days` of them unless it names the first.
+fn wanted(
+    running: &Running,
+    request: &AdapterRequest,
+    days: u32,
+) -> Result<(RangeInclusive<Day>, Format), Problem> {
+    let parameters = gateway::query::parameters(request.head.uri.query().unwrap_or_default())?;
+    let Wanted { from, to, format } = serde_json::from_value(json!(parameters)).map_err(invalid)?;
+    let day = |it: Option<String>| {
+        it.map(|it| it.parse().or(Err(invalid("write days as 2026-01-31")))).transpose()
+    };
+    let to: Day = day(to)?.unwrap_or_else(|| Day::of(running.client().now()));
+    let from = day(from)?.unwrap_or(to.first_of(days));
+    if from > to { Err(invalid("`from` is behind `to`")) } else { Ok((from..=to, format)) }
+}
+
+async fn respond(table: Table, format: Format) -> Result<Response, Problem> {
+    let encode = move || match format {
+        Format::Csv => Ok(("text/csv; charset=utf-8", table.to_csv())),
+        Format::Parquet => Ok((PARQUET, table.to_parquet().map_err(failed)?)),
+        Format::Json => Ok(("application/json", to_json(table).to_string().into_bytes())),
+    };
+    let (of, bytes) = offload(encode).await?;
+    Ok(([(header::CONTENT_TYPE, of)], bytes).into_response())
+}
+
+fn to_json(Table { columns, rows }: Table) -> Value {
+    let column = |(name, of): (String, ColumnType)| json!({ "name": name, "type": format!("{of:?}").to_lowercase() });
+    let value = |cell| match cell {
+        Cell::Null => Value::Null,
+        Cell::Integer(number) => number.into(),
+        Cell::Real(number) => number.into(),
+        Cell::Text(text) => text.into(),
+    };
+    let rows: Value =
+        rows.into_iter().map(|it| it.into_iter().map(value).collect::<Value>()).collect();
+    json!({ "columns": columns.into_iter().map(column).collect::<Value>(), "rows": rows })
+}
