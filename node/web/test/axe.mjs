@@ -214,6 +214,7 @@ async function tourConsole(token, name, selector) {
 const operatorToken = process.env.ROOST_TEST_OPERATOR_TOKEN;
 if (operatorToken) {
   await tourConsole(operatorToken, 'search', '[data-node]');
+  await tourConsole(operatorToken, 'reports', '.reports form');
   await tourConsole(operatorToken, 'crawls', '.crawls :is(table, .desk-nothing)');
   await tourConsole(operatorToken, 'gateway', '#findings small:not(:empty)');
 }

@@ -11,6 +11,7 @@ import { lasting } from './console/format';
 import { Gateway } from './console/gateway/Gateway';
 import { Jobs } from './console/Jobs';
 import { Queue } from './console/Queue';
+import { Report, Reports } from './console/reports/Reports';
 import { Search } from './console/Search';
 import { Stores } from './console/Stores';
 import { leave, link, open, silentMs, status, token } from './console/session';
@@ -26,6 +27,8 @@ const ROUTES: Routes<Route> = {
   '/console/gateway': () => ({ tab: 'gatewayPage', page: <Gateway /> }),
   '/console/jobs': () => ({ tab: 'jobsPage', page: <Jobs /> }),
   '/console/jobs/:queue': ({ queue }) => ({ tab: 'jobsPage', page: <Queue key={queue} name={queue!} /> }),
+  '/console/reports': () => ({ tab: 'reportsPage', page: <Reports /> }),
+  '/console/reports/:name': ({ name }) => ({ tab: 'reportsPage', page: <Report key={name} name={name!} /> }),
   '/console/search': () => ({ tab: 'searchPage', page: <Search /> }),
   '/console/stores': () => ({ tab: 'storesPage', page: <Stores /> }),
   '/console/videos/:video': ({ video }) => ({ tab: 'jobsPage', page: <Video key={video} id={video!} /> }),

@@ -12,6 +12,7 @@ const TABS = {
   jobsPage: '/console/jobs',
   storesPage: '/console/stores',
   searchPage: '/console/search',
+  reportsPage: '/console/reports',
   crawlsPage: '/console/crawls',
   gatewayPage: '/console/gateway',
   docs: '/docs',
