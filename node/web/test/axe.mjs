@@ -217,6 +217,7 @@ if (operatorToken) {
   await tourConsole(operatorToken, 'search', '[data-node]');
   await tourConsole(operatorToken, 'metrics', '.chart');
   await tourConsole(operatorToken, 'alerts', '#rules small:not(:empty)');
+  await tourConsole(operatorToken, 'reports', '.reports form');
   await tourConsole(operatorToken, 'crawls', '.crawls :is(table, .desk-nothing)');
   await tourConsole(operatorToken, 'gateway', '#findings small:not(:empty)');
 }

@@ -12,6 +12,7 @@
 //! - [`functions`]: `roost functions`: functions with their versions, secrets and calls
 //! - [`crawl`]: `roost crawl`: crawls of the web
 //! - [`logs`]: `roost logs`: the logs of all nodes
+//! - [`sql`]: `roost sql`: queries and reports of the warehouse
 //! - [`files`]: `roost files`: the files of an account
 //! - [`finalize`]: `roost finalize`: the end of an upgrade
 //! - [`token`]: `roost token`: the operator token
@@ -36,6 +37,7 @@ pub mod proof;
 pub mod search;
 pub mod shards;
 pub mod splits;
+pub mod sql;
 pub mod status;
 pub mod stores;
 mod table;

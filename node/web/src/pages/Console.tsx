@@ -13,6 +13,7 @@ import { Jobs } from './console/Jobs';
 import { Alerts } from './console/monitoring/Alerts';
 import { Metrics } from './console/monitoring/Metrics';
 import { Queue } from './console/Queue';
+import { Report, Reports } from './console/reports/Reports';
 import { Search } from './console/Search';
 import { Stores } from './console/Stores';
 import { leave, link, open, silentMs, status, token } from './console/session';
@@ -33,6 +34,8 @@ const ROUTES: Routes<Route> = {
   '/console/jobs': () => ({ tab: 'jobsPage', page: <Jobs /> }),
   '/console/jobs/:queue': ({ queue }) => ({ tab: 'jobsPage', page: <Queue key={queue} name={queue!} /> }),
   '/console/metrics': () => ({ tab: 'metricsPage', page: <Metrics /> }),
+  '/console/reports': () => ({ tab: 'reportsPage', page: <Reports /> }),
+  '/console/reports/:name': ({ name }) => ({ tab: 'reportsPage', page: <Report key={name} name={name!} /> }),
   '/console/search': () => ({ tab: 'searchPage', page: <Search /> }),
   '/console/stores': () => ({ tab: 'storesPage', page: <Stores /> }),
   '/console/logs': () => ({ tab: 'logsPage', page: <Records signal="logs" /> }),
