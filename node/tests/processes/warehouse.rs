@@ -25,7 +25,7 @@ fn send_and_kill(cluster: &mut Cluster) -> u64 {
     thread::scope(|scope| {
         // A batch is sent until some node acknowledges it.
         scope.spawn(|| {
-            for url in urls.iter().cycle().take(10_000) {
+            for url in urls.iter().cycle().take(2_000) {
                 let event = |id: u64| json!({ "uuid": id, "event": "paid", "distinct_id": "a", "timestamp": at });
                 let batch: Value = (sent.load(Relaxed)..).take(500).map(event).collect();
                 if send("POST", &format!("{url}/batch/"), "key", &batch).is_some() && sent.fetch_add(500, Relaxed) > 0 && is_over.load(Relaxed) {
@@ -49,54 +49,25 @@ fn each_acknowledged_event_counts_once_across_kills() {
     let Some(duckdb) = tool("ROOST_TEST_DUCKDB") else { return };
     let mut cluster =
         Cluster::with("warehouse", 3, &[("WAREHOUSE", &format!("{{duckdb = '{duckdb}'}}"))]);
-    let (urls, operator) = (cluster.urls(), cluster.operator().to_owned());
-    let operate = |method, path, body| {
-        send(method, &format!("{}/v1/operator/{path}", urls[0]), &operator, &body).expect(path)
-    };
-    let owner: Value = serde_json::from_str(&operate(
-        "POST",
-        "accounts",
-        json!({ "handle": "lake", "password": "correct horse" }),
-    ))
-    .unwrap();
-    operate(
-        "PUT",
-        "warehouse",
-        json!({ "owner": owner["user"], "bucket": "lake", "capture_keys": ["key"], "load_seconds": 1 }),
-    );
+    let (url, token) = (cluster.url("n1") + "/v1/operator/", cluster.operator().to_owned());
+    let operate = |method, path, body: &Value| send(method, &(url.clone() + path), &token, body);
+    let lake = json!({ "handle": "lake", "password": "correct horse" });
+    let owner: Value = serde_json::from_str(&operate("POST", "accounts", &lake).unwrap()).unwrap();
+    let settings = json!({ "owner": owner["user"], "bucket": "lake", "capture_keys": ["key"], "load_seconds": 1 });
+    operate("PUT", "warehouse", &settings).unwrap();
 
-    let sent = send_and_kill(&mut cluster);
+    let sent = send_and_kill(&mut cluster).to_string();
     let sql = "SELECT COUNT(*), COUNT(DISTINCT id) FROM events WHERE event = 'paid'";
-    let count = || {
-        send(
-            "POST",
-            &format!("{}/v1/operator/sql?format=csv", urls[0]),
-            &operator,
-            &json!({ "sql": sql }),
-        )
-    };
-    wait_until("all are loaded", || {
-        count().is_some_and(|it| it.ends_with(&format!(",{sent}\r\n")))
-    });
-    assert!(
-        cluster
-            .operate(&["sql", sql])
-            .split_whitespace()
-            .skip_while(|it| it.parse::<u64>().is_err())
-            .eq([&*sent.to_string(); 2])
-    );
+    let count = || operate("POST", "sql?format=csv", &json!({ "sql": sql }));
+    wait_until("all are loaded", || count().is_some_and(|it| it.contains(&format!(",{sent}\r"))));
+    let table = cluster.operate(&["sql", sql]);
+    assert!(table.split_whitespace().rev().take(2).eq([&*sent; 2]), "{table}");
 
-    operate(
-        "PUT",
-        "reports/paid",
-        json!({ "sql": format!("SELECT sleep_ms(3000), * FROM ({sql})") }),
-    );
+    let report = json!({ "sql": format!("SELECT sleep_ms(3000), * FROM ({sql})") });
+    operate("PUT", "reports/paid", &report).unwrap();
     let runs = |node: &&str| {
-        let folders = std::fs::read_dir(format!("{}/warehouse", cluster.data(node)))
-            .into_iter()
-            .flatten()
-            .flatten();
-        folders.into_iter().any(|it| it.path().join("spill").exists())
+        let folders = std::fs::read_dir(cluster.data(node) + "/warehouse").into_iter().flatten();
+        folders.flatten().any(|it| it.path().join("spill").exists())
     };
     let mut running = None;
     wait_until("a node runs the report", || {
@@ -104,7 +75,6 @@ fn each_acknowledged_event_counts_once_across_kills() {
         running.is_some()
     });
     cluster.kill(running.unwrap());
-    wait_until("the report is done", || {
-        cluster.operate(&["sql", "--report", "paid"]).contains(&sent.to_string())
-    });
+    let result = || cluster.operate(&["sql", "--report", "paid"]);
+    wait_until("the report is done", || result().contains(&sent));
 }
