@@ -85,7 +85,11 @@ impl Alert {
                 if has_lasted(self.active_at, rule.for_seconds) {
                     self.state = AlertState::Firing;
                 }
-                (self.severity, self.summary) = (rule.severity, rule.summary.clone());
+                // Receivers hear of a rise. They get the end with the severity that they know.
+                if rule.severity > self.severity || self.notified.is_empty() {
+                    (self.severity, self.notified) = (rule.severity, BTreeSet::new());
+                }
+                self.summary.clone_from(&rule.summary);
                 (self.value, self.cleared_at) = (value, None);
             }
             (Observation::Clear(_), AlertState::Pending) if self.notified.is_empty() => {

@@ -1,4 +1,4 @@
-//! Evaluation of all rules, by the node with the lowest number among those that reach each other.
+//! Evaluation of all rules, by the node with the lowest number among those that reach each other and whose clock is right.
 //!
 //! A node sets its flag before it asks the others, and goes on only if none has set its own. So evaluations do not overlap
 //! while the role passes to a node that has come back. Each side of a network partition has an evaluator.
@@ -48,7 +48,8 @@ async fn evaluate(monitor: &Monitor) {
     let (me, peers) = (monitor.client().router().peers().me(), monitor.exchange().await);
     let is_rival = |peer: &Peer<Report>| {
         let is_busy = peer.node != me && peer.answer.as_ref().is_some_and(|it| it.is_evaluating);
-        is_busy || (peer.node < me && readings(peer).is_some())
+        let rank = peer.answer.as_ref().map(|it| (it.is_clock_wrong, peer.node));
+        is_busy || (rank < Some((monitor.is_clock_wrong(), me)) && readings(peer).is_some())
     };
     if peers.iter().any(is_rival) {
         return;
@@ -56,9 +57,18 @@ async fn evaluate(monitor: &Monitor) {
     let before = monitor.state.with(|it| it.clone());
     let counts = before.all_rules().into_iter().filter_map(|(name, rule)| {
         let logs = rule.logs.as_ref().filter(|_| !rule.is_disabled)?;
-        Some(async move { (name.clone(), count_logs(monitor, logs).await) })
+        // A node that has gone within the window may have further lines: only a count that they cannot change counts.
+        let window = Duration::from_secs(logs.within_seconds.into());
+        let silence = |it: &Peer<Report>| monitor.client().node().silence(it.node);
+        let mut gone = peers.iter().filter(|it| !is_up(it));
+        let is_whole = gone.all(|it| silence(it).is_some_and(|it| it > window));
+        Some(async move {
+            let count = count_logs(monitor, logs).await;
+            let is_sure = is_whole || rule.is_breached(count) == rule.is_breached(f64::MAX);
+            is_sure.then(|| (name.clone(), count))
+        })
     });
-    let counts = join_all(counts.collect::<Vec<_>>()).await.into_iter().collect();
+    let counts = join_all(counts.collect::<Vec<_>>()).await.into_iter().flatten().collect();
     let (mut state, now) = (before.clone(), monitor.client().now());
     advance(&mut state, &peers, &counts, now);
     publish(monitor, &before, &state).await;
@@ -128,7 +138,7 @@ fn is_up(peer: &Peer<Report>) -> bool {
     peer.is_older || readings(peer).is_some()
 }
 
-/// The values of a rule on a metric; none if a node that is up has a part in all of them, and has not given it.
+/// The values of a rule on a metric; none if a node that is up, or that it names, has a part in all of them and has not given it.
 fn values<'a>(rule: &str, query: &MetricQuery, peers: &'a [Peer<Report>]) -> Option<Values<'a>> {
     let (mut rows, mut unknown) = (Vec::new(), Vec::new());
     for peer in peers {
@@ -137,7 +147,7 @@ fn values<'a>(rule: &str, query: &MetricQuery, peers: &'a [Peer<Report>]) -> Opt
             rows.extend(query.select(&peer.name, [up].into_iter()));
         } else if let Some(read) = readings(peer).and_then(|it| it.get(rule)) {
             rows.extend(read.iter().cloned());
-        } else if is_up(peer) && !query.is_by_instance() {
+        } else if (is_up(peer) || query.names(&peer.name)) && !query.is_by_instance() {
             return None;
         } else {
             unknown.push(&peer.name);

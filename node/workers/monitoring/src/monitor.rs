@@ -37,7 +37,7 @@ pub(crate) const HISTORY: &str = "monitoring.history";
 /// The service that takes a [`State`], and answers with a [`Report`].
 const EXCHANGE: &str = "monitoring.exchange";
 
-/// The service that says whether the node has recent samples.
+/// The service that says whether the clock of the node is wrong, if it has recent samples.
 const PING: &str = "monitoring.ping";
 
 /// How long another node may take to answer.
@@ -92,6 +92,7 @@ pub(crate) struct Report {
     /// Whether the state is on its disk.
     pub(crate) is_stored: bool,
     pub(crate) is_evaluating: bool,
+    pub(crate) is_clock_wrong: bool,
     /// Its groups by rule; none without recent samples.
     pub(crate) readings: Option<BTreeMap<String, Rows>>,
 }
@@ -155,7 +156,9 @@ impl Monitor {
             let Ok(state) = serde_json::from_slice(&body) else { return Vec::new() };
             encode(&this.report(state).await)
         };
-        let ping = |_| ready(encode(&this.samples.with(|it| is_recent(it))));
+        let ping = |_| {
+            ready(encode(&this.samples.with(|it| is_recent(it)).then(|| this.is_clock_wrong())))
+        };
         tokio::join!(
             rpc.serve(HISTORY, history),
             rpc.serve(EXCHANGE, exchange),
@@ -185,7 +188,8 @@ impl Monitor {
         if let Err(error) = &stored {
             tracing::warn!(%error, "writing alerts.json failed");
         }
-        Report { state: newer, is_stored: stored.is_ok(), is_evaluating, readings }
+        let is_clock_wrong = self.is_clock_wrong();
+        Report { state: newer, is_stored: stored.is_ok(), is_evaluating, is_clock_wrong, readings }
     }
 
     /// Gives the state of this node to all nodes that answer, and takes in theirs.
@@ -198,11 +202,18 @@ impl Monitor {
         peers
     }
 
-    /// Whether a node with a lower number can evaluate the rules.
+    /// Whether the clock of this node was wrong at its last sample. It would end silences early.
+    pub(crate) fn is_clock_wrong(&self) -> bool {
+        self.samples.with(|it| it.read("roost_clock_wrong", None).any(|(_, value)| value > 0.0))
+    }
+
+    /// Whether another node comes first to evaluate the rules: by a right clock, then by a lower number.
     pub(crate) async fn is_standby(&self) -> bool {
         let (roster, me) = (self.client().router().roster(), self.client().router().peers().me());
-        for (node, _) in roster.nodes.range(..me) {
-            if self.ask(*node, PING, Bytes::new()).await == Some(true) {
+        let rank = (self.is_clock_wrong(), me);
+        for &node in roster.nodes.keys().filter(|it| **it != me && (false, **it) < rank) {
+            let answer = self.ask::<Option<bool>>(node, PING, Bytes::new()).await;
+            if answer.flatten().is_some_and(|is_wrong| (is_wrong, node) < rank) {
                 return true;
             }
         }

@@ -77,12 +77,18 @@ impl Notifier {
     pub(crate) fn check(&self, mut it: AlertReceiver) -> Result<AlertReceiver, String> {
         let is_web = |url: Uri| {
             let has_host = url.authority().is_some_and(|it| !it.as_str().contains('@'));
-            has_host && matches!(url.scheme_str(), Some("http" | "https"))
+            let is_bare = url.authority().map(http::uri::Authority::as_str) == url.host();
+            has_host
+                && (is_bare || url.port_u16().is_some())
+                && matches!(url.scheme_str(), Some("http" | "https"))
         };
         match (&it.webhook, it.address.take()) {
             (Some(url), None) if url.len() <= URL_BYTES_MAX && url.parse().is_ok_and(is_web) => {}
             (Some(_), None) => {
-                return Err("`webhook` takes an http or https URL without a user.".into());
+                return Err(
+                    "`webhook` takes an http or https URL with a valid port, and without a user."
+                        .into(),
+                );
             }
             (None, Some(address)) if self.senders.is_on(address.channel()) => {
                 it.address = Some(address.normalized().map_err(|it| it.problem().detail)?);

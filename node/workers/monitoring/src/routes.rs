@@ -210,11 +210,15 @@ async fn change<T: Entry>(
     // A node that was away has to know the write that this one replaces.
     monitor.exchange().await;
     monitor.state.with(|state| {
+        let receiver = state.receivers.get(&name).cloned();
         let table = T::table(state);
         if entry.is_some() && table.get(&name).is_none() && table.iter().count() >= ENTRIES_MAX {
             return Err(FULL.because(format!("There are {ENTRIES_MAX} already. Delete one first.")));
         }
         table.set(&name, entry, monitor.client().now());
+        if state.receivers.get(&name) != receiver.as_ref() {
+            state.forget_notified(&name, monitor.client().now());
+        }
         Ok(())
     })?;
     let peers = monitor.exchange().await.into_iter();

@@ -209,6 +209,13 @@ impl MetricQuery {
         self.by.iter().any(|it| it == INSTANCE)
     }
 
+    /// Whether a matcher of `instance` picks a node.
+    pub(crate) fn names(&self, node: &str) -> bool {
+        let only = |value: &str| Labels::from([(INSTANCE.to_owned(), value.to_owned())]);
+        let matchers = self.matchers.get(INSTANCE).and_then(|it| Matchers::new(&only(it)).ok());
+        matchers.is_some_and(|it| it.matches(&only(node)))
+    }
+
     /// The groups of the series of one node.
     pub(crate) fn select<'a>(
         &self,
@@ -256,7 +263,9 @@ impl Matchers {
             let is_sound = pattern.chars().count() <= TEXT_CHARS_MAX && build(pattern).is_some();
             let whole = is_sound.then(|| build(&format!("^(?:{pattern})$"))).flatten();
             whole.map(|it| (name.clone(), it)).ok_or_else(|| {
-                format!("Give {name} a regular expression of at most {TEXT_CHARS_MAX} characters.")
+                format!(
+                    "Give {name} a valid regular expression of at most {TEXT_CHARS_MAX} characters."
+                )
             })
         };
         patterns.iter().map(compile).collect::<Result<_, _>>().map(Self)

@@ -51,6 +51,15 @@ impl State {
         self.alerts.merge(other.alerts);
     }
 
+    /// A receiver that was replaced or deleted has been told nothing.
+    pub(crate) fn forget_notified(&mut self, receiver: &str, now: Time) {
+        for (key, alert) in self.alerts.clone().iter() {
+            let mut alert = alert.clone();
+            alert.notified.remove(receiver);
+            self.alerts.set(key, Some(alert), now);
+        }
+    }
+
     /// The rules of operators, and the built-in ones that they do not replace.
     pub(crate) fn all_rules(&self) -> BTreeMap<&String, &AlertRule> {
         let mut rules: BTreeMap<_, _> = BUILT_IN.iter().collect();
@@ -117,10 +126,16 @@ impl AlertSilence {
         if self.ends_at <= now || Some(self.ends_at) <= self.starts_at {
             return Err("`ends_at` has to be in the future, and after `starts_at`.".to_owned());
         }
-        if self.matchers.is_empty() {
-            return Err("Give at least one of `matchers`.".to_owned());
+        // A missing label is an empty one: with a mistyped name, `.*` would silence everything.
+        if Matchers::new(&self.matchers)?.matches(&Labels::new()) {
+            return Err(
+                "Give at least one of `matchers` that does not match the empty text.".into()
+            );
         }
-        Matchers::new(&self.matchers).map(drop)
+        if self.matchers.contains_key("cluster") {
+            return Err("Leave out `cluster`: only notifications have that label.".to_owned());
+        }
+        Ok(())
     }
 }
 

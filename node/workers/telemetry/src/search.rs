@@ -70,11 +70,12 @@ pub(crate) struct Merged {
 }
 
 impl Telemetry {
-    /// Counts the log lines since a time, on the nodes that answer.
+    /// Counts the log lines from a time until now, on the nodes that answer.
     pub async fn count_logs(&self, filter: &LogFilter, since: Time) -> u64 {
         let LogFilter { text, service, level } = filter.clone();
         let (words, since) = (words(&text.unwrap_or_default()), Some(since));
-        let filter = Filter { words, service, level, since, ..Filter::default() };
+        let until = Some(self.0.client.now());
+        let filter = Filter { words, service, level, since, until, ..Filter::default() };
         let (found, _) = self.gather(Signal::Logs, &filter, |_| Wanted::Count).await;
         found.values().map(|it| it.count).sum()
     }

@@ -121,6 +121,24 @@ async fn silenced_and_minor_alerts_are_not_sent() {
 }
 
 #[tokio::test]
+async fn a_replaced_receiver_and_a_higher_severity_are_told() {
+    let (rig, mut hook) = Webhook::with_node().await;
+    let url = hook.sink.url();
+    done(&rig, "PUT alert-rules/Memory", always("warning")).await;
+    let changes = [
+        ("PUT alert-receivers/hook", json!({ "webhook": url }), "warning"),
+        ("PUT alert-receivers/hook", json!({ "webhook": format!("{url}/moved") }), "warning"),
+        ("PUT alert-rules/Memory", always("critical"), "critical"),
+    ];
+    for (line, body, severity) in changes {
+        done(&rig, line, body).await;
+        let told = hook.next_json().await;
+        assert_eq!([&told["status"], &told["commonLabels"]["severity"]], ["firing", severity]);
+        until(&rig, "alerts", |it| it["alerts"][0]["alert"]["notified"][0] == "hook").await;
+    }
+}
+
+#[tokio::test]
 async fn alerts_are_sent_by_mail_and_push() {
     let Some(python) = tool("ROOST_TEST_SENDERS_PYTHON") else { return };
     let mut relay = Command::new(python);
@@ -241,6 +259,9 @@ async fn bad_input_is_refused_and_changes_nothing() {
         ("silences/a", &silence, json!({ "matchers": {} }), "at least one"),
         ("silences/a", &silence, json!({ "ends_at": "2000-01-01T00:00:00Z" }), "future"),
         ("silences/a", &silence, json!({ "starts_at": "3001-01-01T00:00:00Z" }), "`starts_at`"),
+        ("silences/a", &silence, json!({ "matchers": { "instnace": ".*" } }), "at least one"),
+        ("silences/a", &silence, json!({ "matchers": { "cluster": "roost" } }), "`cluster`"),
+        ("alert-receivers/a", &receiver, json!({ "webhook": "http://127.0.0.1:99999" }), "port"),
         ("alert-receivers/a", &receiver, json!({ "webhook": "127.0.0.1" }), "`webhook`"),
         (
             "alert-receivers/a",
