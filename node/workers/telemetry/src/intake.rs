@@ -198,7 +198,9 @@ impl Intake {
         if self.digest != Some(blake3::hash(text(headers, AUTHORIZATION.as_str()).as_bytes())) {
             // Routes for operators hide behind 404, which the user of an SDK would take for a wrong URL.
             let refused = |it: Problem| match it.class.status {
-                404 => TOKEN_INVALID.because("Send the ingest token, or the operator's."),
+                404 if headers.contains_key(AUTHORIZATION) => {
+                    TOKEN_INVALID.because("Send the ingest token, or the operator's.")
+                }
                 _ => it,
             };
             request
