@@ -26,7 +26,7 @@ const OPTIONS: [&str; 16] = [
     "--workers",
     "1",
     "--exclude-path-regex",
-    "^/(v1/(operator|test)/|metrics$|session$|api(/|$)|connection/|emulation$|files/tus)",
+    "^/(v1/(operator/|test/|logs$|traces$)|metrics$|session$|api(/|$)|connection/|emulation$|files/tus)",
     "--exclude-operation-id",
     "EndSession",
     "--seed",

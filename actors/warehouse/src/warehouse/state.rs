@@ -15,8 +15,8 @@ use crate::warehouse::reports::{Reports, add_built_in};
 /// The release that has this entity.
 const SINCE: Release = Release(3);
 
-/// Most shards of a cluster: one for each slot.
-const SHARDS_MAX: u32 = 16_384;
+/// Most shards of a cluster, as the meta group allows them.
+const SHARDS_MAX: u32 = 1_024;
 
 /// The warehouse.
 #[data]
