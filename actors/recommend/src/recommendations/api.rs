@@ -235,7 +235,7 @@ pub struct CountCovisit {
     pub view: HotPost,
 }
 
-/// Removes the counts of a post that nobody has seen for [`COUNTS_TTL`]. Posts send this to themselves.
+/// Removes the counts of a post without a view for [`COUNTS_TTL`]. Posts send this to themselves.
 #[data]
 pub struct ExpireViews {}
 

@@ -62,9 +62,9 @@ pub struct Recommendation {
 #[derive(Copy)]
 #[serde(tag = "kind")]
 pub enum RecommendationReason {
-    /// Somebody whom the caller follows follows the person.
+    /// A followed user follows the person.
     FollowedBy(Acquaintance),
-    /// Somebody whom the caller follows likes the post.
+    /// A followed user likes the post.
     LikedBy(Acquaintance),
     /// Others have seen it after a post that the caller has seen, or after `after`.
     ViewedTogether,
@@ -76,7 +76,7 @@ pub enum RecommendationReason {
     New,
 }
 
-/// Somebody whom the caller follows.
+/// A user whom the caller follows.
 #[data]
 #[derive(Copy)]
 pub struct Acquaintance {
