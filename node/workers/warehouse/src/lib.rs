@@ -5,11 +5,12 @@
 //!   the gateway's `latency`
 //! - `intake`: stores rows as batches; `loader`: merges batches into the files of their days
 //! - `upkeep`: retention, and the removal of `erased` accounts; `snapshot`: accounts, follows and posts of a shard
-//! - `engine`: `DuckDB` in a confined process; `report`: the job of a report; `query`: the routes that answer with tables
+//! - `engine`: runs SQL on `duckdb` or `spark`; `report`: the job of a report; `query`: the routes that answer with tables
 
 mod bucket;
 mod capture;
 mod consumer;
+mod duckdb;
 mod engine;
 mod erased;
 mod event;
@@ -21,6 +22,7 @@ mod payload;
 mod query;
 mod report;
 mod snapshot;
+mod spark;
 mod upkeep;
 
 pub use part::Warehouse;

@@ -2,11 +2,13 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use columns::ColumnType::{Integer, Text};
 use columns::{Cell, Table};
 use entity::digest::sha256;
 use files::objects::api::{NewBody, ObjectPlace, PutObject, StorageId};
+use rig::quick;
 use serde_json::{Value, json};
 use testkit::tool;
 use warehouse::warehouse::api::{BATCH_BUCKET, Day};
@@ -233,26 +235,24 @@ fn expected(report: &str, facts: &[Fact], day: Day) -> Vec<Value> {
     }
 }
 
-/// A warehouse with the facts, their last day, and the names of its reports. The node's own events are of later days.
-async fn filled() -> Option<(Lake, Vec<Fact>, Day, Vec<String>)> {
-    let lake = Lake::start(&[]).await?;
+/// Stores the facts. Yields them, their last day, and the reports by name. The node's own events are of later days.
+async fn fill(lake: &Lake) -> (Vec<Fact>, Day, BTreeMap<String, Value>) {
     let last = Day(Day::of(lake.rig.client.now()).0 - 2);
     let facts = facts(last);
-    store(&lake, &facts).await;
-    let reports = lake.operate("GET reports", Value::Null).await.json()["reports"].take();
-    let names = reports
-        .as_array()?
-        .iter()
-        .filter_map(|it| it["report"]["name"].as_str().map(str::to_owned));
-    let names: Vec<_> = names.collect();
-    assert_eq!(names.len(), 8);
-    Some((lake, facts, last, names))
+    store(lake, &facts).await;
+    let listed = lake.operate("GET reports", Value::Null).await.json();
+    let reports = listed["reports"].as_array().into_iter().flatten().map(|it| &it["report"]);
+    let reports: BTreeMap<_, _> =
+        reports.filter_map(|it| Some((it["name"].as_str()?.to_owned(), it.clone()))).collect();
+    assert_eq!(reports.len(), 8);
+    (facts, last, reports)
 }
 
 #[tokio::test]
 async fn built_in_reports_equal_a_plain_computation() {
-    let Some((lake, facts, last, names)) = filled().await else { return };
-    for name in names {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let (facts, last, reports) = fill(&lake).await;
+    for name in reports.into_keys() {
         let rows = lake.report(&name).await;
         for day in DAYS_AGO.map(|it| Day(last.0 - it)) {
             let of_day = rows.as_array().unwrap().iter().filter(|it| it[0] == day.to_string());
@@ -266,10 +266,44 @@ async fn built_in_reports_equal_a_plain_computation() {
 #[tokio::test]
 async fn spark_gives_the_same_rows_from_the_same_files_and_sql() {
     let Some(python) = tool("ROOST_TEST_SPARK") else { return };
-    let Some((lake, facts, last, names)) = filled().await else { return };
-    let folder = lake.rig.data.join("spark").display().to_string();
-    let found = lake.script(&python, "spark.py", &[&folder, &last.to_string()]).await;
-    for name in names {
-        assert_eq!(found[&name], json!(expected(&name, &facts, last)), "{name}");
+    let folder = format!("{}/spark-bucket", env!("CARGO_TARGET_TMPDIR"));
+    let spark = [
+        "env",
+        &format!("PYSPARK_PYTHON={python}"),
+        "SPARK_LOCAL_IP=127.0.0.1",
+        "SPARK_LOCAL_HOSTNAME=localhost",
+        &Path::new(&python).with_file_name("spark-sql").display().to_string(),
+        "--master=local[1]",
+        "--conf=spark.ui.enabled=false",
+        "--conf=spark.sql.shuffle.partitions=1",
+    ]
+    .map(str::to_owned);
+    let config = quick().with("warehouse", "spark", spark.to_vec());
+    let config = config.with("warehouse", "spark_bucket", format!("file://{folder}"));
+    let lake = Lake::of(&config.with("warehouse", "timeout_seconds", 600)).await;
+    let (facts, last, reports) = fill(&lake).await;
+    lake.script(&python, "mirror.py", &[&folder]).await;
+
+    for (name, report) in reports {
+        let first = last.first_of(report["days"].as_u64().unwrap().try_into().unwrap());
+        let line = format!("POST sql?from={first}&to={last}");
+        let answer = lake.operate(&line, json!({ "sql": report["sql"] })).await;
+        assert_eq!(
+            answer.json()["rows"],
+            json!(expected(&name, &facts, last)),
+            "{name}: {answer:?}"
+        );
+    }
+    let sql = "-- ; ${a}\nSELECT '글\n' AS `a\tb`, 1.5 AS r, NULL AS n, COUNT(*) AS c FROM follows WHERE day < '2000';";
+    assert_eq!(lake.rows(sql).await, json!([["글\n", 1.5, null, 0]]));
+    let other_file = format!("SELECT * FROM parquet.`{folder}/events`");
+    for (sql, class) in
+        [(&*other_file, "TABLE_OR_VIEW_NOT_FOUND"), ("DROP VIEW events", "PARSE_SYNTAX_ERROR")]
+    {
+        let answer = lake.sql(sql).await;
+        assert!(
+            answer.code() == "sql_failed" && answer.field("detail").contains(class),
+            "{answer:?}"
+        );
     }
 }

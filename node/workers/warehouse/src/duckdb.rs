@@ -1,0 +1,140 @@
+//! `DuckDB`'s command line, as one confined process for each query.
+//!
+//! It sees a folder with links to the files that the query may read, and writes only what it spills. The SQL reaches it as the
+//! hexadecimal argument of `query`, which takes one `SELECT`: so it is never read as a command of the shell.
+
+use std::fmt::Write;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Output, Stdio};
+
+use columns::Table;
+use confine::{Limits, limit_program, start_confined};
+use entity::Problem;
+use entity::digest::hex;
+use futures::future::join;
+use tokio::io::AsyncWriteExt;
+use tokio::process::{Child, Command};
+use tokio::runtime::Handle;
+use warehouse::warehouse::api::Day;
+
+use crate::bucket::Bucket;
+use crate::engine::{DUCKDB_MISSING, Engine, Query, ROWS_MAX, all_tables, sql_failed, table};
+use crate::part::{failed, offload};
+
+/// Address space of the process besides twice its memory: libraries, stacks, and what the allocator reserves.
+const RESERVED_BYTES: u64 = 2 << 30;
+
+/// Where the program is looked for when no setting names it, after the folder of roost.
+const FOLDERS: [&str; 2] = ["/usr/local/bin", "/usr/bin"];
+
+/// Where it reads the limits of its machine and its control group. It does not start without them.
+const SYSTEM: [&str; 3] = ["/proc", "/sys/devices/system/cpu", "/sys/fs/cgroup"];
+
+pub(crate) async fn run(
+    engine: &Engine,
+    bucket: &Bucket<'_>,
+    folder: &Path,
+    query: &Query<'_>,
+) -> Result<Table, Problem> {
+    let program = program(engine)?;
+    let place = |key: &str| {
+        let path = folder.join("tables").join(key);
+        fs::create_dir_all(path.parent().expect("it is in a folder")).map_err(failed)?;
+        Ok::<_, Problem>(path)
+    };
+    // A table without files has its columns all the same.
+    for (name, columns) in all_tables() {
+        let empty = Table::new(columns, Vec::new()).to_parquet().map_err(failed)?;
+        fs::write(place(&format!("{name}/day={}/empty.parquet", Day(0)))?, empty)
+            .map_err(failed)?;
+    }
+    for file in query.files.iter().filter(|it| query.days.contains(&it.day)) {
+        bucket.fetch(file, &place(&file.object.key)?).await?;
+    }
+
+    let (mut child, script) = (start(engine, &program, folder)?, script(engine, query));
+    let mut stdin = child.stdin.take().expect("it is piped");
+    // A program that stops reading has failed, and its status says so.
+    let write = async move { stdin.write_all(script.as_bytes()).await.ok() };
+    let Output { status, stdout, stderr } = join(write, engine.output(child)).await.1?;
+    if !status.success() {
+        // What follows the first paragraph quotes our statement, or advises settings that are locked.
+        let errors = String::from_utf8_lossy(&stderr);
+        let why = errors.split("\n\n").next().filter(|it| !it.trim().is_empty());
+        return Err(sql_failed(why.unwrap_or(&status.to_string())));
+    }
+    offload(move || {
+        let mut lines = stdout.trim_ascii_end().split(|it| *it == b'\n');
+        let columns = serde_json::from_slice(lines.next().unwrap_or_default()).map_err(failed)?;
+        table(columns, lines.map(|it| serde_json::from_slice(it).map_err(failed)))
+    })
+    .await
+}
+
+/// Looks for the program each time, so that installing it needs no restart.
+fn program(engine: &Engine) -> Result<PathBuf, Problem> {
+    let beside = std::env::current_exe().map(|it| it.with_file_name("duckdb"));
+    let usual = beside.into_iter().chain(FOLDERS.map(|it| Path::new(it).join("duckdb")));
+    let places = if engine.duckdb.as_os_str().is_empty() {
+        usual.collect()
+    } else {
+        vec![engine.duckdb.clone()]
+    };
+    places.iter().find_map(|it| fs::canonicalize(it).ok()).ok_or_else(|| {
+            DUCKDB_MISSING.because(
+                "This node has no DuckDB. Install its command line (`duckdb-cli` of conda-forge), and put `duckdb` beside roost or name it in [warehouse].",
+            )
+        })
+}
+
+fn script(engine: &Engine, query: &Query<'_>) -> String {
+    let Engine { memory_mib, spill_mib, threads, .. } = engine;
+    let mut script = format!(
+        "SET TimeZone = 'UTC'; SET threads = {threads}; SET memory_limit = '{memory_mib}MiB';
+        SET temp_directory = 'spill'; SET max_temp_directory_size = '{spill_mib}MiB';
+        SET autoinstall_known_extensions = false; SET autoload_known_extensions = false;
+        SET allowed_directories = ['tables/']; SET enable_external_access = false; SET lock_configuration = true;\n"
+    );
+    for (name, _) in all_tables() {
+        let files =
+            format!("read_parquet('tables/{name}/*/*.parquet', hive_types = {{day: DATE}})");
+        writeln!(script, "CREATE VIEW {name} AS FROM {files};").expect("a string takes any text");
+    }
+    // Spark has the function; with `try` in it, DuckDB 1.5.1 crashes. The answer is a line with the columns, and one for each row.
+    format!(
+        "{script}CREATE VIEW activity AS\n{};
+        CREATE VIEW report AS SELECT DATE '{}' AS day;
+        CREATE MACRO get_json_object(text, path) AS CASE WHEN json_valid(text) THEN json_extract_string(text, path) END;
+        CREATE TEMP TABLE answer AS FROM query(decode(unhex('{}'))) LIMIT {};
+        SELECT to_json(list([column_name, column_type])) FROM (DESCRIBE answer);
+        SELECT to_json([*COLUMNS(*)]) FROM (SELECT COLUMNS(*)::VARCHAR FROM answer);\n",
+        include_str!("activity.sql"),
+        query.days.end(),
+        hex(query.sql.as_bytes()),
+        ROWS_MAX + 1,
+    )
+}
+
+/// Starts the process. If the node dies, its limit of CPU time ends it.
+fn start(engine: &Engine, program: &Path, folder: &Path) -> Result<Child, Problem> {
+    let mut command = Command::new(program);
+    command.args(["-no-init", "-batch", "-bail", "-list", "-noheader"]).env_clear();
+    command.current_dir(folder).kill_on_drop(true);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let (runtime, spill) = (Handle::current(), folder.join("spill"));
+    fs::create_dir(&spill).map_err(failed)?;
+    let own = [program.to_owned(), program.with_file_name("../lib"), folder.join("tables")];
+    let readable = [own, SYSTEM.map(PathBuf::from)].concat();
+    let start = || {
+        let _entered = runtime.enter();
+        command.spawn()
+    };
+    let child = start_confined(&readable, &spill, start).map_err(failed)?;
+    let limits = Limits {
+        address_bytes: (u64::from(engine.memory_mib) << 21) + RESERVED_BYTES,
+        cpu_seconds: Some(u64::from(engine.timeout_seconds) * u64::from(engine.threads) + 1),
+    };
+    limit_program(child.id().expect("it was not waited for"), limits).map_err(failed)?;
+    Ok(child)
+}
