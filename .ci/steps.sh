@@ -66,7 +66,7 @@ choose_workspace() {
 
 # run_tests OPTIONS...: runs nextest, and counts its tests.
 run_tests() {
-    local report=target/nextest/default/junit.xml status=0 all bad
+    local report=target/nextest/${NEXTEST_PROFILE:-default}/junit.xml status=0 all bad
     rm -f "$report"
     cargo nextest run --config "target.'cfg(all())'.runner=['$PWD/.ci/timed', '--test']" "$@" || status=$?
     if [[ -f $report ]]; then
