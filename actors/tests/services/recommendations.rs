@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use actors::accounts::api::{Open, PasswordHash, SetStanding, Standing};
-use actors::media::api::FileId;
+use actors::media::api::{AddFile, DeleteFile, FileId, LibraryId, NoteProcessed, Outcome};
 use actors::posts::api::{
-    AttachedPicture, Attachment, AuthorId, PostId, PublicFeed, PublishPost, Visibility,
+    AttachedPicture, Attachment, AuthorId, PostId, PostRef, PublicFeed, PublishPost, Visibility,
 };
 use actors::recommendations::api::{
-    COUNTS_TTL, COVISITS_MAX, DISMISSED_MAX, Dismiss, DismissError, ListCovisits, ReadViewer,
-    ViewHistory, ViewedPostId, ViewerId,
+    CHART_AUTHOR_MAX, COUNTS_TTL, COVISITS_MAX, ChartId, DISMISSED_MAX, Dismiss, DismissError,
+    ListChart, ListCovisits, ReadViewer, ViewHistory, ViewedPostId, ViewerId,
 };
 use entity::{Caller, Id};
 use serde_json::{Value, json};
@@ -32,7 +32,12 @@ fn put(world: &mut World, caller: u128, path: &str) {
     request(world, caller, &format!("PUT /v1/{path}"), &json!({})).expect(path);
 }
 
-fn publish_as(world: &mut World, author: u128, body: &str, change: fn(&mut PublishPost)) -> Post {
+fn publish_as(
+    world: &mut World,
+    author: u128,
+    body: &str,
+    change: impl Fn(&mut PublishPost),
+) -> Post {
     let (reply_to, warning, mentions, visibility, quote, attachments) = Default::default();
     let body = body.to_owned();
     let mut post =
@@ -45,6 +50,17 @@ fn publish_as(world: &mut World, author: u128, body: &str, change: fn(&mut Publi
 
 fn publish(world: &mut World, author: u128, body: &str) -> Post {
     publish_as(world, author, body, |_| ())
+}
+
+fn publish_video(world: &mut World, author: u128, body: &str) -> Post {
+    let (library, name, content_type) = (LibraryId(user(author)), "a".to_owned(), String::new());
+    world
+        .call(&library, &AddFile { file: VIDEO, name, content_type, bytes: 1 })
+        .expect("it is new");
+    world
+        .call(&library, &NoteProcessed { file: VIDEO, outcome: Outcome::Video })
+        .expect("it waits");
+    publish_as(world, author, body, with_video)
 }
 
 fn with_video(post: &mut PublishPost) {
@@ -174,7 +190,7 @@ fn fresh_views_and_other_authors_rank_higher() {
 fn the_next_video_is_what_other_viewers_have_watched_next() {
     let world = &mut world(0, 1..20);
     let [one, two, hit] =
-        [(2, "one"), (3, "two"), (4, "hit")].map(|it| publish_as(world, it.0, it.1, with_video));
+        [(2, "one"), (3, "two"), (4, "hit")].map(|it| publish_video(world, it.0, it.1));
     let text = publish(world, 5, "text");
     let watched = json!({ "video": VIDEO, "watched_ms": 6_000 });
     for viewer in 10..19 {
@@ -183,18 +199,27 @@ fn the_next_video_is_what_other_viewers_have_watched_next() {
     report(world, 6, &[one], &watched).unwrap();
     see(world, 6, &[text]);
     report(world, 6, &[two], &watched).unwrap();
-    let next = recommended(world, 1, &json!({ "kind": "videos", "after": one.1 }));
-    assert_eq!(next, ["two viewed_together", "hit popular"]);
+    let next = json!({ "kind": "videos", "after": one.1 });
+    // Until five have watched it, that would give the one viewer away.
+    for viewer in [7, 8, 9, 19] {
+        assert_eq!(recommended(world, 1, &next), ["hit popular", "two popular"]);
+        report(world, viewer, &[one], &watched).unwrap();
+    }
+    assert_eq!(recommended(world, 1, &next), ["two viewed_together", "hit popular"]);
 
     // A video that one has only scrolled past is not seen.
     see(world, 1, &[hit]);
     report(world, 1, &[one], &watched).unwrap();
     assert_eq!(posts(world, 1), ["hit popular", "two viewed_together", "text popular"]);
+
+    world.call(&LibraryId(user(4)), &DeleteFile { file: VIDEO }).unwrap();
+    world.call(&LibraryId(user(3)), &DeleteFile { file: VIDEO }).unwrap();
+    assert_eq!(posts(world, 1), ["text popular"]);
 }
 
 #[test]
 fn hidden_posts_are_never_recommended() {
-    let world = &mut world(0, 1..12);
+    let world = &mut world(0, 1..15);
     world.set::<PublicFeed>(1);
     let bodies =
         ["muted", "blocking", "suspended", "deleted", "dismissed", "of dismissed", "shown"];
@@ -210,7 +235,16 @@ fn hidden_posts_are_never_recommended() {
             like(world, other, *post);
         }
     }
-    assert_eq!(posts(world, 1).len(), 7);
+    for other in 12..15 {
+        see(world, other, &all[..7]);
+    }
+    publish_as(world, 12, "warned", |it| it.warning = Some("gore".to_owned()));
+    for (author, post) in [all[0], all[1], all[2], all[3], all[5]] {
+        publish_as(world, 12, "quote", |it| {
+            it.quote = Some(PostRef { author: user(author), post });
+        });
+    }
+    assert_eq!(posts(world, 1).len(), 12);
 
     put(world, 1, &format!("me/mutes/{}", user(2)));
     put(world, 3, &format!("me/blocks/{}", user(1)));
@@ -220,7 +254,27 @@ fn hidden_posts_are_never_recommended() {
     put(world, 1, &format!("me/recommendations/dismissed/{}", user(7)));
     assert_eq!(posts(world, 1), ["shown popular"]);
     assert_eq!(recommended(world, 1, &json!({ "after": all[1].1 })), ["shown viewed_together"]);
-    assert_eq!(people(world, 1), ["user_8 popular", "user_6 popular"]);
+    assert_eq!(people(world, 1), ["user_8 popular", "user_6 popular", "user_12 new"]);
+}
+
+#[test]
+fn an_author_holds_few_places_of_the_chart_and_none_for_hidden_posts() {
+    let world = &mut world(0, 1..5);
+    let many: Vec<_> = (0..=CHART_AUTHOR_MAX).map(|_| publish(world, 2, "many")).collect();
+    let other = publish(world, 3, "other");
+    for post in many.iter().chain([&other]) {
+        see(world, 4, &[*post]);
+    }
+    let chart = |world: &World| {
+        let posts = world.ask(&ChartId::POSTS, &ListChart {}).unwrap().posts;
+        posts.iter().map(|it| (it.of.author.0.0, it.of.post)).collect::<Vec<Post>>()
+    };
+    assert_eq!(chart(world), [&many[1..], &[other]].concat());
+    delete(world, 3, other.1);
+    world.settle();
+    assert_eq!(chart(world), many[1..]);
+    suspend(world, 2);
+    assert_eq!(chart(world), []);
 }
 
 #[test]

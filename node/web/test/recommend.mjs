@@ -32,6 +32,9 @@ await request(wren, 'POST', '/me/feed', { body: 'and the geese' });
 await until('/me/recommendations', 1);
 await lark.click('[href="/for-you"]');
 await lark.click('.post:has-text("geese") [title="Not interested"]');
+await lark.waitForSelector('.recommended [title="Undo"]:focus');
+await lark.click('[href="/for-you/videos"]');
+await lark.goBack();
 await lark.waitForSelector('.recommended [title="Undo"]');
 const left = await lark.locator('.post').count();
 

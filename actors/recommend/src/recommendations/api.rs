@@ -43,6 +43,8 @@ contract! {
     pub Charts(ChartId) "recommendations.chart" {
         commands {
             1: EnterChart -> (),
+            #[frees_space]
+            2: LeaveChart -> (),
         }
         queries {
             1: ListChart -> HotPosts,
@@ -97,6 +99,12 @@ pub const COVISITS_MAX: usize = 32;
 
 /// Most posts on a chart. More than a page shows, because readers have seen some.
 pub const CHART_MAX: usize = 200;
+
+/// Most posts of one author on a chart.
+pub const CHART_AUTHOR_MAX: usize = 20;
+
+/// Fewest viewers of a post whose co-visits are shown. With fewer, they would tell what one person has read next.
+pub const COVISIT_VIEWERS_MIN: u32 = 5;
 
 /// How long a post keeps its counts after the last one. A view has lost all but 1/32,768 of its weight by then.
 pub const COUNTS_TTL: Duration = Duration::from_hours(30 * 24);
@@ -239,15 +247,25 @@ pub struct CountCovisit {
 #[data]
 pub struct ExpireViews {}
 
-/// Asks what the viewers of the post have seen next.
+/// Asks what the viewers of the post have seen next: nothing with fewer than [`COVISIT_VIEWERS_MIN`].
 #[data]
 pub struct ListCovisits {}
 
-/// Tells a chart the heat of a post. A full chart keeps the hottest.
+/// Tells a chart the heat of a post. The chart keeps the hottest, of all and of each author.
 #[data]
 pub struct EnterChart {
     /// The post, with the heat of all its views.
     pub post: HotPost,
+}
+
+/// Frees the places of posts that nobody may see any more. They return with further views.
+#[data]
+#[derive(Copy)]
+pub struct LeaveChart {
+    /// Whose.
+    pub author: UserId,
+    /// Which one; all when not given.
+    pub post: Option<PostId>,
 }
 
 /// Asks for the posts of a chart.

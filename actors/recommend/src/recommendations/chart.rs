@@ -3,7 +3,9 @@
 use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, data};
 
-use crate::recommendations::api::{CHART_MAX, Charts, EnterChart, HotPosts, ListChart};
+use crate::recommendations::api::{
+    CHART_AUTHOR_MAX, CHART_MAX, Charts, EnterChart, HotPosts, LeaveChart, ListChart,
+};
 use crate::recommendations::top::{Hottest, Top, list};
 
 /// A chart.
@@ -20,7 +22,30 @@ impl Entity for Chart {
 
 impl Handle<EnterChart> for Chart {
     fn handle(&mut self, enter: EnterChart, cx: &mut Context<'_, Self>) -> Result<(), Never> {
-        self.top.put(enter.post, CHART_MAX, cx);
+        let EnterChart { post } = enter;
+        if cx.get::<Hottest>(&post.of.post).is_none() && self.top.may_take(post.heat, CHART_MAX) {
+            let mut own = list(cx).posts;
+            own.retain(|it| it.of.author == post.of.author);
+            match own.iter().min_by_key(|it| it.heat).filter(|_| own.len() >= CHART_AUTHOR_MAX) {
+                Some(coldest) if coldest.heat >= post.heat => return Ok(()),
+                Some(coldest) => self.top.remove(coldest.of.post, cx),
+                None => {}
+            }
+        }
+        self.top.put(post, CHART_MAX, cx);
+        Ok(())
+    }
+}
+
+impl Handle<LeaveChart> for Chart {
+    fn handle(&mut self, leave: LeaveChart, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let found = match leave.post {
+            Some(post) => Vec::from_iter(cx.get::<Hottest>(&post)),
+            None => list(cx).posts,
+        };
+        for it in found.into_iter().filter(|it| it.of.author == leave.author) {
+            self.top.remove(it.of.post, cx);
+        }
         Ok(())
     }
 }

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use base::page::PageLimit;
 use entity::{Operating, Stop};
+use files::media::api::{FileView, LibraryId, ReadFile};
 use social::blocks::api::hidden;
 use social::feeds::api::{FeedId, Page};
-use social::posts::api::{PostCard, PostRef, Visibility, cards};
+use social::posts::api::{PostCard, PostRef, Visibility, cards, look_up};
 use social::reactions::api::{ListOwn, Reaction, ReactorId};
 use trends::trends::api::{BoardId, ListLeaders, Subject};
 
@@ -21,7 +22,7 @@ use crate::recommendations::record::videos;
 const TRENDING_SCORE: f64 = 0.5;
 
 /// Score of the best co-visit of a history. More shows more different posts, and fewer that users go on to see.
-const COVISIT_SCORE: f64 = 0.2;
+const COVISIT_SCORE: f64 = 0.15;
 
 /// Score of the best co-visit of `after`: above all that is only popular.
 const NEXT_SCORE: f64 = 4.0;
@@ -66,9 +67,10 @@ pub(super) fn posts(
     let (limit, mut items) = (wanted.limit.items(), Vec::new());
     let (first, others) = ranked.split_at(ranked.len().min(limit + limit / 2));
     for some in [first].into_iter().chain(others.chunks(PageLimit::MAX.items())) {
-        let cards = cards(&some.iter().map(|it| it.item).collect::<Vec<_>>(), cx)?.into_iter();
-        let cards = cards.filter(|it| !only_videos || videos(&it.attachments).next().is_some());
-        items.extend(cards.filter(is_recommendable).filter_map(|card| {
+        let mut cards = cards(&some.iter().map(|it| it.item).collect::<Vec<_>>(), cx)?;
+        cards.retain(|it| !only_videos || videos(&it.attachments).next().is_some());
+        cards.retain(is_recommendable);
+        items.extend(whole(cards, reader, cx)?.into_iter().filter_map(|card| {
             let reason = some.iter().find(|it| it.item.post == card.post)?.reason;
             Some(Recommendation { post: Some(card), person: None, reason })
         }));
@@ -172,9 +174,36 @@ fn varied(mut ranked: Candidates) -> Candidates {
     ranked
 }
 
-/// Whether a post is public and answers none. One that the reader has reacted to counts as seen.
+/// The posts whose videos play, and whose quoted post is there and by nobody whom the reader has hidden or dismissed.
+fn whole(
+    mut cards: Vec<PostCard>,
+    reader: &Reader,
+    cx: &mut Operating<'_>,
+) -> Result<Vec<PostCard>, Stop> {
+    let quoted: Vec<_> = cards.iter().filter_map(|it| it.quote).collect();
+    let hidden = hidden(&quoted.iter().map(|it| it.author).collect(), cx)?;
+    let found = look_up(&quoted, cx)?;
+    let is_shown = |of: PostRef| {
+        let is_wanted = of.author == reader.user || reader.wants(of.author.0);
+        is_wanted && found.contains_key(&of.post) && !hidden.contains(&of.author)
+    };
+    cards.retain(|it| it.quote.is_none_or(is_shown));
+
+    let files = cards.iter().flat_map(|it| {
+        videos(&it.attachments).map(|file| (LibraryId(it.author), ReadFile { file }))
+    });
+    let files = cx.ask_many_recent(files.collect::<Vec<_>>())?.into_iter().flatten();
+    let playing: BTreeSet<_> = files.filter(FileView::is_shown).map(|it| it.file).collect();
+    cards.retain(|it| videos(&it.attachments).all(|it| playing.contains(&it)));
+    Ok(cards)
+}
+
+/// Whether a post is public, answers none, and has no content warning. One that the reader has reacted to counts as seen.
 fn is_recommendable(card: &PostCard) -> bool {
     let own = card.engagement;
     let is_seen = own.is_liked || own.is_shared || own.is_bookmarked;
-    card.visibility == Visibility::Public && card.reply_to.is_none() && !is_seen
+    card.visibility == Visibility::Public
+        && card.reply_to.is_none()
+        && card.warning.is_none()
+        && !is_seen
 }

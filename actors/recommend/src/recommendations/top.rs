@@ -37,6 +37,17 @@ impl Top {
         cx.put::<Hottest>(&post.of.post, &post);
     }
 
+    /// False if a new post of this heat would surely be dropped.
+    pub(super) fn may_take(&self, heat: Heat, most: usize) -> bool {
+        (self.count as usize) < most || heat > self.floor
+    }
+
+    /// Removes a post that it has.
+    pub(super) fn remove<E: Entity>(&mut self, post: PostId, cx: &mut Context<'_, E>) {
+        cx.remove::<Hottest>(&post);
+        (self.count, self.floor) = (self.count - 1, Heat::default());
+    }
+
     fn evict_below<E: Entity>(&mut self, heat: Heat, cx: &mut Context<'_, E>) -> bool {
         if heat <= self.floor {
             return false;

@@ -4,8 +4,8 @@ use entity::registry::Rows;
 use entity::{Answer, Context, Entity, Handle, Never, Time, data};
 
 use crate::recommendations::api::{
-    COUNTS_TTL, COVISITS_MAX, ChartId, CountCovisit, CountViewer, EnterChart, ExpireViews, Heat,
-    HotPost, HotPosts, ListCovisits, ViewedPosts,
+    COUNTS_TTL, COVISIT_VIEWERS_MIN, COVISITS_MAX, ChartId, CountCovisit, CountViewer, EnterChart,
+    ExpireViews, Heat, HotPost, HotPosts, ListCovisits, ViewedPosts,
 };
 use crate::recommendations::top::{Hottest, Top, list};
 
@@ -16,6 +16,7 @@ const REPORTED_GROWTH: f64 = 1.0625;
 #[data]
 #[derive(Default)]
 pub(super) struct ViewedPost {
+    viewers: u32,
     heat: Heat,
     /// The heat that the charts know.
     reported: Heat,
@@ -31,6 +32,7 @@ impl Entity for ViewedPost {
 
 impl Handle<CountViewer> for ViewedPost {
     fn handle(&mut self, count: CountViewer, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        self.viewers = self.viewers.saturating_add(1);
         self.heat = self.heat.plus(count.view.heat);
         self.keep(cx);
 
@@ -70,7 +72,11 @@ impl Handle<ExpireViews> for ViewedPost {
 
 impl Answer<ListCovisits> for ViewedPost {
     fn answer(&self, _: ListCovisits, view: &Context<'_, Self>) -> Result<HotPosts, Never> {
-        Ok(list(view))
+        Ok(if self.viewers < COVISIT_VIEWERS_MIN {
+            HotPosts { posts: Vec::new() }
+        } else {
+            list(view)
+        })
     }
 }
 

@@ -59,7 +59,8 @@ impl Workload for Viewing {
             (UserId(id(chance.below(self.users))), PostId(id(chance.below(self.posts))));
         self.tried.insert((user, post));
         self.pending.begin(client, (user, post));
-        let author = UserId(id(self.users));
+        // So many authors that the chart takes all their posts.
+        let author = UserId(id(self.users + u64::from(post.0.0 % 2 == 0)));
         let view = ReportedView { author, post, video: None, watched_ms: None, age_seconds: None };
         let views = vec![CheckedView { view, is_counted: true }];
         Some(Call::command(&ViewerId(user), &NoteViews { views }))

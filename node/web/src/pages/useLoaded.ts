@@ -5,8 +5,11 @@ import { me } from '../state';
 const SEEN_MAX = 50;
 const seen = new Map<string, unknown>();
 
-/** Reads what a page shows. `name` tells it from all else: a user who returns sees at once what was there last. */
-export function useLoaded<Value>(name: string, read: () => Promise<Value>) {
+/**
+ * Reads what a page shows. `name` tells it from all else: a user who returns sees at once what was there last.
+ * With `isKept`, that is not read again.
+ */
+export function useLoaded<Value>(name: string, read: () => Promise<Value>, isKept = false) {
   const key = `${me.value?.user} ${name}`;
   const value = useSignal<Value | null>((seen.get(key) as Value | undefined) ?? null);
   const error = useSignal<unknown>(null);
@@ -19,7 +22,9 @@ export function useLoaded<Value>(name: string, read: () => Promise<Value>) {
       error.value = reason;
     }
   };
-  useEffect(() => void load(), []);
+  useEffect(() => {
+    if (!isKept || !value.value) void load();
+  }, []);
   return { value, error, load };
 }
 

@@ -1,5 +1,7 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
+import { place } from '../address';
 import { call } from '../api/client';
 import type { components } from '../api/schema';
 import { useLoaded } from '../pages/useLoaded';
@@ -23,16 +25,21 @@ const dismissed = signal<readonly string[]>([]);
 const keyOf = (item: string) => `${me.value?.user} ${item}`;
 export const isDismissed = (item: string) => dismissed.value.includes(keyOf(item));
 
-/** Reads recommendations, after the server has learnt what was seen. */
+async function read(query: Query) {
+  await sendViews();
+  const { items } = await call('get', '/v1/me/recommendations', { query });
+  learnPeople(items.flatMap((it) => it.person ?? []));
+  learn(items.flatMap((it) => it.post ?? []));
+  for (const { post } of items) if (post) learnEngagement(post.post, post.engagement);
+  return items;
+}
+
+/** Reads recommendations, after the server has learnt what was seen. Going back shows the same ones again. */
 export const useRecommended = (query: Query) =>
-  useLoaded(`recommended ${query.kind} ${query.after} ${query.limit}`, async () => {
-    await sendViews();
-    const { items } = await call('get', '/v1/me/recommendations', { query });
-    learnPeople(items.flatMap((it) => it.person ?? []));
-    learn(items.flatMap((it) => it.post ?? []));
-    for (const { post } of items) if (post) learnEngagement(post.post, post.engagement);
-    return items;
-  });
+  useLoaded(`recommended ${query.kind} ${query.after} ${query.limit}`, () => read(query), place.peek().top !== null);
+
+/** The item whose button was pressed last. Its row is made anew, and takes the focus along. */
+let pressed = '';
 
 /** Why a post or a person is recommended, and the button "Not interested". */
 export const Why = ({ item, reason }: { item: string; reason: Reason }) => {
@@ -43,14 +50,28 @@ export const Why = ({ item, reason }: { item: string; reason: Reason }) => {
   const toggle = () =>
     run(async () => {
       await call(isOff ? 'delete' : 'put', '/v1/me/recommendations/dismissed/{item}', { path: { item } });
+      pressed = item;
       const others = dismissed.value.filter((it) => it !== keyOf(item));
       dismissed.value = isOff ? others : [...others, keyOf(item)];
     });
+  const button = useRef<HTMLButtonElement>(null);
+  useEffect(() => {
+    if (pressed !== item) return;
+    pressed = '';
+    button.current?.focus();
+  }, [isOff]);
   const why = via === null ? '' : reasons[reason.kind](isolated(via?.display_name || via?.handle || ''));
   return (
     <div class="why">
       <span>{isOff ? notShownAgain : why}</span>
-      <button type="button" class="plain" disabled={isBusy} title={isOff ? undo : notInterested} onClick={toggle}>
+      <button
+        ref={button}
+        type="button"
+        class="plain"
+        disabled={isBusy}
+        title={isOff ? undo : notInterested}
+        onClick={toggle}
+      >
         <Icon name={isOff ? 'again' : 'close'} />
         <span class="unseen">{isOff ? undo : notInterested}</span>
       </button>
