@@ -129,7 +129,7 @@ event! { UserSearched "search.searched" }
 pub struct UserSearched {
     /// Which one.
     pub user: UserId,
-    /// The query if it has found nothing, at most [`REMEMBERED_CHARS_MAX`] characters.
+    /// The query if it has found nothing and was not for files, messages or the drive alone, at most [`REMEMBERED_CHARS_MAX`] characters.
     pub missed: Option<String>,
 }
 

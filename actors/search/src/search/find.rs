@@ -21,6 +21,9 @@ use crate::search::request::{
 use crate::search::scope::{Scope, caller};
 use crate::search::snippet::snippet;
 
+/// The kinds that only their owner or a member finds.
+const PRIVATE: [SearchKind; 3] = [SearchKind::File, SearchKind::Message, SearchKind::Drive];
+
 /// Most rounds in which hits are loaded for one page.
 const ROUNDS_MAX: usize = 3;
 
@@ -94,16 +97,17 @@ impl Search {
         hit_id(&Self { matching, facets, cursor, limit, ..self.clone() }.encoded(Release::NEWEST))
     }
 
+    fn is_only(&self, of: &[SearchKind]) -> bool {
+        self.kind.as_ref().is_some_and(|kinds| kinds.0.iter().all(|it| of.contains(it)))
+    }
+
     fn scope(&self, cx: &mut Operating<'_>) -> Result<Scope, Stop> {
-        let is_only = |of: &[SearchKind]| {
-            self.kind.as_ref().is_some_and(|kinds| kinds.0.iter().all(|it| of.contains(it)))
-        };
         match self.conversation {
             Some(conversation) => Scope::conversation(conversation, cx),
-            None if is_only(&[SearchKind::Person, SearchKind::Tag, SearchKind::Page]) => {
+            None if self.is_only(&[SearchKind::Person, SearchKind::Tag, SearchKind::Page]) => {
                 Scope::public(cx)
             }
-            None if is_only(&[SearchKind::File, SearchKind::Message, SearchKind::Drive]) => {
+            None if self.is_only(&PRIVATE) => {
                 cx.account()?;
                 Ok(Scope { is_private_only: true, ..Scope::whole(cx)? })
             }
@@ -174,8 +178,9 @@ impl Search {
         if let Some((user, searched)) =
             caller(cx).zip(Searched::of(&self.q, is_counted)).filter(|_| is_new)
         {
-            let searched =
-                Searched { is_missed: page.items.is_empty() && !page.is_partial, ..searched };
+            // The text of a missed search is published.
+            let is_missed = page.items.is_empty() && !page.is_partial && !self.is_only(&PRIVATE);
+            let searched = Searched { is_missed, ..searched };
             cx.gather(&SearcherId(user), NoteSearches { searches: vec![searched] });
         }
     }

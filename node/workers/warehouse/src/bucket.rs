@@ -12,7 +12,8 @@ use entity::Problem;
 use entity::digest::hex;
 use files::objects::api::{
     Condition, DELETED_MAX, DeleteObjects, DeletedKey, FindObject, FoundObject, LISTED_MAX,
-    ListObjects, ListedObject, ObjectList, ObjectPlace, PutObject, StorageId, TextPair,
+    ListObjects, ListedObject, ObjectList, ObjectPlace, PutObject, ReadBucket, StorageId, TextPair,
+    Versioning,
 };
 use futures::{TryStreamExt, stream};
 use md5::{Digest, Md5};
@@ -84,6 +85,15 @@ impl Bucket<'_> {
         let listed = calls::ask(self.objects.client(), &self.owner, &list).await;
         let (objects, folders, next) = Default::default();
         Ok(listed.map_err(|it| it.problem())?.unwrap_or(ObjectList { objects, folders, next }))
+    }
+
+    /// Fails while the bucket keeps earlier versions, from which no row could be erased.
+    pub(crate) async fn refuse_versions(&self) -> Result<(), Problem> {
+        let read = ReadBucket { bucket: self.name.to_owned() };
+        if self.running.ask(&self.owner, &read).await?.rules.versioning == Versioning::On {
+            return Err(failed("its bucket keeps versions. Suspend that, and delete the old ones"));
+        }
+        Ok(())
     }
 
     /// All files whose keys begin so, by key.

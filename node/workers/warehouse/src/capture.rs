@@ -26,7 +26,7 @@ const ROUTES: [(&str, &[&str], Format); 5] = [
     ("CapturePosthogEvents", &["/i/v1/analytics/events"], Format::PosthogV1),
     ("CapturePosthogBatch", &["/batch", "/batch/"], Format::Posthog),
     ("CapturePosthogPage", &["/e", "/e/"], Format::Posthog),
-    ("CapturePosthogEvent", &["/i/v0/e", "/i/v0/e/"], Format::Posthog),
+    ("CapturePosthogEvent", &["/i/v0/e", "/i/v0/e/", "/capture", "/capture/"], Format::Posthog),
     ("CaptureSegmentBatch", &["/v1/batch"], Format::Segment),
 ];
 
@@ -81,12 +81,11 @@ async fn capture(
     request: &AdapterRequest,
     body: Body,
 ) -> Result<Response, Problem> {
-    let unknown =
-        || KEY_INVALID.because("The key is not among the `capture_keys` of the warehouse.");
     let headers = &request.head.headers;
     let _pass = request.enter(Access::Anyone, Credentials::Public(headers)).await?;
     let body = request.read_at_most(body, BODY_BYTES_MAX).await?;
-    let settings = running.view().await?.settings.ok_or_else(unknown)?;
+    let off = || KEY_INVALID.because("The warehouse is off.");
+    let settings = running.view().await?.settings.ok_or_else(off)?;
 
     let request_id = running.objects.id();
     let first_day = Day::of(request_id.time()).first_of(settings.kept_days);
@@ -95,7 +94,9 @@ async fn capture(
     let Parsed { key, rows, dropped } = offload(move || payload.parse()).await?;
     drop(parser);
     if !key.is_some_and(|it| settings.capture_keys.contains(&it)) {
-        return Err(unknown());
+        return Err(
+            KEY_INVALID.because("The key is not among the `capture_keys` of the warehouse.")
+        );
     }
 
     // Clients try again after 503, also when the storage is full.

@@ -105,7 +105,7 @@ fn script(engine: &Engine, query: &Query<'_>) -> String {
     format!(
         "{script}CREATE VIEW activity AS\n{};
         CREATE VIEW report AS SELECT DATE '{}' AS day;
-        CREATE MACRO get_json_object(text, path) AS CASE WHEN json_valid(text) THEN json_extract_string(text, path) END;
+        CREATE MACRO get_json_object(text, path) AS json_extract_string(CASE WHEN json_valid(text) THEN text END, path);
         CREATE TEMP TABLE answer AS FROM query(decode(unhex('{}'))) LIMIT {};
         SELECT to_json(list([column_name, column_type])) FROM (DESCRIBE answer);
         SELECT to_json([*COLUMNS(*)]) FROM (SELECT COLUMNS(*)::VARCHAR FROM answer);\n",

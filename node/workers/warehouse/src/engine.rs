@@ -130,6 +130,9 @@ impl Running {
         bucket: &Bucket<'_>,
         query: &Query<'_>,
     ) -> Result<Table, Problem> {
+        if query.sql.contains('\0') {
+            return Err(sql_failed("The SQL has a NUL"));
+        }
         let scratch = self.scratch()?;
         if self.engine.spark.is_empty() {
             duckdb::run(&self.engine, bucket, &scratch.0, query).await

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use columns::Cell;
+use entity::Problem;
 use entity::id::ID_TEXT_CHARS;
-use entity::{Id, Problem};
 use tasks::Shared;
 use warehouse::warehouse::api::{ListErased, WarehouseId};
 
@@ -15,7 +15,8 @@ use crate::part::Running;
 #[derive(Clone, Default)]
 pub(crate) struct Erased {
     pub(crate) count: u64,
-    users: BTreeSet<Id>,
+    /// Their ids as texts.
+    users: BTreeSet<Vec<u8>>,
 }
 
 pub(crate) type ErasedCache = Shared<Arc<Erased>>;
@@ -25,8 +26,9 @@ impl Erased {
     pub(crate) fn allows(&self, row: &[Cell]) -> bool {
         let texts = row.iter().filter_map(Cell::text);
         let words = texts.flat_map(|it| it.split(|it: char| !it.is_ascii_alphanumeric()));
-        let mut ids = words.filter(|it| it.len() == ID_TEXT_CHARS).filter_map(|it| it.parse().ok());
-        self.users.is_empty() || !ids.any(|it: Id| self.users.contains(&it))
+        // An id may follow an escape, such as `%2F` or `\n`.
+        let mut pieces = words.flat_map(|it| it.as_bytes().windows(ID_TEXT_CHARS));
+        self.users.is_empty() || !pieces.any(|it| self.users.contains(&*it.to_ascii_lowercase()))
     }
 }
 
@@ -42,7 +44,7 @@ impl Running {
             }
             let Erased { count, users } = Arc::make_mut(&mut known);
             *count += new.len() as u64;
-            users.extend(new.into_iter().map(|it| it.0));
+            users.extend(new.into_iter().map(|it| it.to_string().into_bytes()));
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Data warehouse: takes events in, loads them into Parquet files, and runs SQL on those.
 //!
 //! - `part`: settings, tasks and routes; `bucket`: the files, and their copies on this node
-//! - `event`: the row of an event. It comes from a product by `capture` and `payload`, from a service by `consumer`, or from
-//!   the gateway's `latency`
+//! - `event`: the row of an event. It comes from a product by `capture`, `payload` and `repair`, from a service by `consumer`,
+//!   or from the gateway's `latency`
 //! - `intake`: stores rows as batches; `loader`: merges batches into the files of their days
 //! - `upkeep`: retention, and the removal of `erased` accounts; `snapshot`: accounts, follows and posts of a shard
 //! - `engine`: runs SQL on `duckdb` or `spark`; `report`: the job of a report; `query`: the routes that answer with tables
@@ -20,6 +20,7 @@ mod loader;
 mod part;
 mod payload;
 mod query;
+mod repair;
 mod report;
 mod snapshot;
 mod spark;

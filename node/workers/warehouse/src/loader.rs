@@ -35,9 +35,13 @@ pub(crate) async fn load(running: Arc<Running>, view: WarehouseView) -> Result<N
         return Ok(Next::Later);
     };
     let began = running.client().now();
-    let loaded = load_batches(&running, settings).await;
-    // Also after a failed load: a full storage needs the room that expired files leave.
-    let kept_up = upkeep::run_if_due(&running, settings).await;
+    let (loaded, kept_up) = match running.bucket(settings).refuse_versions().await {
+        // Upkeep also after a failed load: a full storage needs the room that expired files leave.
+        Ok(()) => {
+            (load_batches(&running, settings).await, upkeep::run_if_due(&running, settings).await)
+        }
+        Err(problem) => (Err(problem), Ok(())),
+    };
     let until = (loaded == Ok(Next::Later)).then_some(began);
     let result = kept_up.and(loaded);
     let error = result.as_ref().err().map(|it| it.detail.clone());

@@ -18,6 +18,7 @@ use serde_json::value::RawValue;
 use warehouse::warehouse::api::Day;
 
 use crate::event::{Event, OWN_IDS};
+use crate::repair::repaired;
 
 /// Longest body, also after inflating, in bytes. The clients of `PostHog` fill 5 MiB with events.
 pub(crate) const BODY_BYTES_MAX: usize = 6 << 20;
@@ -103,6 +104,7 @@ impl Payload {
     pub(crate) fn parse(&self) -> Result<Parsed, Problem> {
         let malformed = |why| MALFORMED_JSON.because(format!("The body is refused: {why}."));
         let body = self.decoded()?;
+        let body = repaired(&body);
         let whole: &RawValue = serde_json::from_slice(&body).map_err(malformed)?;
         let is_list = whole.get().starts_with('[');
         let mut outer: Fields<'_> =
@@ -214,7 +216,7 @@ impl Payload {
     fn time(&self, fields: &mut Fields<'_>) -> Result<Time, String> {
         let now = self.request_id.time();
         let at = match (fields.name("timestamp")?, fields.name("offset")?) {
-            (Some(text), _) => text.parse().map_err(|why| format!("timestamp: {why}"))?,
+            (Some(text), _) => timestamp(&text)?,
             (None, Some(ms)) => {
                 now - Duration::from_millis(ms.parse().or(Err("offset is no count"))?)
             }
@@ -227,7 +229,16 @@ impl Payload {
     }
 }
 
-/// The ids of user and device. Until a browser is identified, its `distinct_id` is that of the device.
+/// RFC 3339, or what clients write in its place: a zone without a colon, and for UTC no zone or a day alone.
+fn timestamp(text: &str) -> Result<Time, String> {
+    let (head, minutes) = text.split_at_checked(text.len().saturating_sub(2)).unwrap_or_default();
+    let others = || [format!("{head}:{minutes}"), format!("{text}Z"), format!("{text}T00:00:00Z")];
+    let other = |why| others().iter().find_map(|it| it.parse().ok()).ok_or(why);
+    text.parse().or_else(other).map_err(|why| format!("timestamp: {why}"))
+}
+
+/// The ids of user and device. Until a browser is identified, its `distinct_id` is that of the device. That of an event
+/// without a person is made up.
 fn posthog_ids(
     fields: &mut Fields<'_>,
     properties: &str,
@@ -235,6 +246,9 @@ fn posthog_ids(
     let mut inner: Fields<'_> = serde_json::from_str(properties).map_err(|it| it.to_string())?;
     let distinct = fields.name("distinct_id")?.or(inner.name("distinct_id")?);
     let device = inner.name("$anon_distinct_id")?.or(inner.name("$device_id")?);
+    if inner.take("$process_person_profile").is_some_and(|it| it.get() == "false") {
+        return Ok((None, device.or(distinct)));
+    }
     Ok((distinct.filter(|it| Some(it) != device.as_ref()), device))
 }
 

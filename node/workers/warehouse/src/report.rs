@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use columns::Table;
 use entity::digest::{hex, sha256};
 use entity::{Problem, Refusal};
 use files::objects::api::{Condition, TextPair};
@@ -13,7 +14,7 @@ use warehouse::warehouse::api::{
 };
 
 use crate::bucket::note;
-use crate::engine::{PROBLEMS, Query, tables};
+use crate::engine::{PROBLEMS, Query, sql_failed, tables};
 use crate::part::Running;
 
 /// The note of a result with the [`fingerprint`] of its report.
@@ -54,6 +55,7 @@ async fn compute(running: &Running, report: &SetSqlReport) -> Result<(), Problem
     let files = tables(&bucket, &report.sql).await?;
     let results: BTreeMap<_, _> =
         bucket.files(&folder).await?.into_iter().map(|it| (it.day, it.object.key)).collect();
+    let mut outcome = Ok(());
     for day in files.iter().map(|it| it.day).collect::<BTreeSet<Day>>().into_iter().rev() {
         let days = day.first_of(report.days)..=day;
         let seen = files.iter().filter(|it| days.contains(&it.day));
@@ -65,8 +67,22 @@ async fn compute(running: &Running, report: &SetSqlReport) -> Result<(), Problem
                 continue;
             }
         }
-        let mut table =
-            running.query(&bucket, &Query { sql: &report.sql, files: &files, days }).await?;
+        // After a failure, further outdated results only go: SQL that fails or hangs on one day mostly does on all.
+        let query = Query { sql: &report.sql, files: &files, days };
+        let answer = match &outcome {
+            Ok(()) => running.query(&bucket, &query).await.and_then(without_own_day),
+            Err(problem) => Err(Problem::clone(problem)),
+        };
+        let mut table = match answer {
+            Err(problem) if PROBLEMS.contains(&problem.class) => {
+                // An outdated result may have texts of deleted accounts.
+                bucket.delete(Vec::from_iter(results.get(&day).cloned())).await?;
+                outcome =
+                    outcome.and(Err(problem.class.because(format!("{day}: {}", problem.detail))));
+                continue;
+            }
+            answer => answer?,
+        };
         let erased = running.erased().await?;
         table.rows.retain(|it| erased.allows(it));
         let notes = [(REPORT, own.clone()), (INPUTS, inputs.to_string())];
@@ -80,5 +96,14 @@ async fn compute(running: &Running, report: &SetSqlReport) -> Result<(), Problem
             )
             .await?;
     }
-    Ok(())
+    outcome
+}
+
+fn without_own_day(table: Table) -> Result<Table, Problem> {
+    let is_taken = table.columns.iter().any(|it| it.0.eq_ignore_ascii_case("report_day"));
+    if is_taken {
+        Err(sql_failed("Each result gets a column report_day; rename yours"))
+    } else {
+        Ok(table)
+    }
 }

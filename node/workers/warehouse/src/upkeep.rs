@@ -5,7 +5,7 @@ use std::sync::Arc;
 use entity::Problem;
 use files::objects::api::Condition;
 use warehouse::warehouse::api::{
-    Day, ListSqlReports, NoteUpkeep, ReadWarehouse, WarehouseId, WarehouseSettings,
+    Day, ListSqlReports, NoteUpkeep, ReadWarehouse, RunSqlReport, WarehouseId, WarehouseSettings,
 };
 
 use crate::bucket::{Bucket, File};
@@ -52,6 +52,10 @@ pub(crate) async fn run_if_due(
     if view.erasures.done < erased.count {
         for file in &kept {
             erase(&bucket, file, Arc::clone(&erased)).await?;
+        }
+        // Results may have what was computed from those rows, such as a handle.
+        for it in reports {
+            running.call(&WarehouseId::ONLY, &RunSqlReport { name: it.report.name }).await?;
         }
     }
     let (requests, shards) =

@@ -110,6 +110,26 @@ async fn bad_requests_are_refused_and_store_nothing() {
 }
 
 #[tokio::test]
+async fn odd_values_and_times_are_read_as_their_senders_mean_them() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let day = &lake.ago(2)[..10];
+    let properties = r#"{"cut": "hi\ud83d", "sum": NaN, "$process_person_profile": false}"#;
+    for time in ["", "T00:00:01", "T05:30:02+0530"] {
+        let body = format!(
+            r#"{{"api_key": "{KEY}", "event": "odd", "distinct_id": "a", "timestamp": "{day}{time}", "properties": {properties}}}"#
+        );
+        assert_eq!(lake.rig.send(ask("POST /capture/").json(body)).await.status, 200, "{time}");
+    }
+    lake.loaded().await;
+    let sql = "SELECT at_ms % 86400000, user_id, get_json_object(properties, '$.cut'), get_json_object(properties, '$.sum')
+        FROM events WHERE event = 'odd' ORDER BY 1";
+    assert_eq!(
+        lake.rows(sql).await,
+        json!([0, 1_000, 2_000].map(|it| json!([it, null, "hi\u{FFFD}", null])))
+    );
+}
+
+#[tokio::test]
 async fn a_node_without_duckdb_stores_events_and_says_what_to_install() {
     let lake = Lake::of(&quick().with("warehouse", "duckdb", "/missing/duckdb")).await;
     assert_eq!(lake.capture(&[event("1", "a", "a", &lake.ago(0))]).await.status, 200);
@@ -120,10 +140,8 @@ async fn a_node_without_duckdb_stores_events_and_says_what_to_install() {
         "{answer:?}"
     );
     lake.operate("POST reports/latency/runs", Value::Null).await;
-    assert_eq!(
-        lake.until("reports/latency", |it| it["error"].is_string()).await["error"],
-        answer.field("detail")
-    );
+    let report = lake.until("reports/latency", |it| it["error"].is_string()).await;
+    assert!(report["error"].as_str().unwrap().ends_with(&answer.field("detail")), "{report}");
 
     let cases = [
         (json!({ "bucket": "other" }), "warehouse_elsewhere"),

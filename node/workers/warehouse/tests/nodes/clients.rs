@@ -1,4 +1,4 @@
-//! Unchanged clients send events, and `pyarrow` reads the files.
+//! Unchanged clients send events, `pyarrow` reads the files, and a browser uses the console.
 
 use serde_json::json;
 use testkit::tool;
@@ -38,4 +38,20 @@ async fn javascript_clients_send_from_node_and_from_a_page_of_another_site() {
         ["on leaving", "emil", "true"],
     ]);
     assert_eq!(lake.rows(sql).await, expected);
+}
+
+#[tokio::test]
+async fn the_console_runs_saves_and_exports_a_query() {
+    let [Some(_), Some(_)] = ["ROOST_TEST_CENTRIFUGE_JS", "ROOST_TEST_CHROMIUM"].map(tool) else {
+        return;
+    };
+    let Some(lake) = Lake::start(&[]).await else { return };
+    lake.until_rows("SELECT COUNT(*) > 0 FROM events", json!([["true"]])).await;
+    let expected = json!({
+        "cells": ["<b>=a", "0.00004", "9007199254740993"],
+        "taken": "This name is taken.",
+        "csv": "<b>=a,0.00004,9007199254740993",
+        "errors": [],
+    });
+    assert_eq!(lake.script("node", "console.mjs", &[]).await, expected);
 }

@@ -282,6 +282,7 @@ async fn spark_gives_the_same_rows_from_the_same_files_and_sql() {
     let config = config.with("warehouse", "spark_bucket", format!("file://{folder}"));
     let lake = Lake::of(&config.with("warehouse", "timeout_seconds", 600)).await;
     let (facts, last, reports) = fill(&lake).await;
+    lake.upkeep().await;
     lake.script(&python, "mirror.py", &[&folder]).await;
 
     for (name, report) in reports {

@@ -1,6 +1,6 @@
 //! Queries and reports of operators: limits, formats, schedules, and late days.
 
-use rig::ask;
+use rig::{ask, curl_signed};
 use serde_json::{Value, json};
 
 use crate::lake::{Lake, event};
@@ -28,6 +28,7 @@ async fn sql_reaches_no_other_file_and_ends_at_its_limits() {
         ("SELECT len(list(range)) FROM range(1000000000)".to_owned(), "sql_failed", "Memory"),
         ("SELECT length(repeat('x', 4000000000))".to_owned(), "sql_failed", "Memory"),
         ("SELECT 2::HUGEINT << 70 AS n".to_owned(), "sql_failed", "64 bits"),
+        ("SELECT 1\0 WHERE false".to_owned(), "sql_failed", "NUL"),
         ("FROM range(100001)".to_owned(), "result_too_large", "rows"),
         ("SELECT repeat('x', 1000) FROM range(20000)".to_owned(), "result_too_large", "bytes"),
         (
@@ -105,6 +106,9 @@ async fn a_report_is_computed_again_for_the_days_that_see_late_events() {
     assert_eq!(set(json!({ "sql": "SELECT nothing" })).await.status, 204);
     lake.until("reports/paid", |it| it["error"].as_str().is_some_and(|it| it.contains("nothing")))
         .await;
+    let files = format!("{}/lake?list-type=2&prefix=reports%2Fpaid", lake.rig.url());
+    let listed = curl_signed("s3", [&*lake.owner.token; 2], &[&files]).await;
+    assert!(listed.contains("<KeyCount>0<"), "outdated results stay: {listed}");
     lake.until("schedules/report-paid", |it| it["status"] == 404).await;
     assert_eq!(lake.operate("DELETE reports/paid", Value::Null).await.status, 204);
     assert_eq!(

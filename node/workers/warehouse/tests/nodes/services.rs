@@ -1,6 +1,6 @@
 //! Events and snapshots of the real services, and what becomes of them when an account is deleted or their time is over.
 
-use rig::{User, ask};
+use rig::{User, ask, curl_signed};
 use serde_json::{Value, json};
 
 use crate::lake::{Lake, event};
@@ -42,24 +42,21 @@ async fn act(lake: &Lake) -> (User, User, Value) {
         send(lake, &ben, "POST /v1/me/feed", json!({ "body": "whisper" })).await["post"].take();
     send(lake, &ann, "POST /v1/me/feed", json!({ "body": "whisper!", "visibility": "followers" }))
         .await;
-    send(
-        lake,
-        &ann,
-        &format!(
-            "PUT /v1/users/{}/posts/{}/reactions/like",
-            ben.id,
-            post.as_str().expect("it is a text")
-        ),
-        Value::Null,
-    )
-    .await;
+    let reaction =
+        format!("/v1/users/{}/posts/{}/reactions/like", ben.id, post.as_str().expect("a text"));
+    for method in ["PUT", "DELETE", "PUT"] {
+        send(lake, &ann, &format!("{method} {reaction}"), Value::Null).await;
+    }
     send(lake, &ann, "GET /v1/search?q=xylophone", Value::Null).await;
+    send(lake, &ann, "GET /v1/search?kind=message&q=whisperer", Value::Null).await;
+    send(lake, &ben, "GET /v1/search?q=zither", Value::Null).await;
     let link = send(lake, &ann, "POST /v1/me/links", json!({ "url": "https://example.org" })).await;
     send(lake, &ben, &format!("GET {}", link["path"].as_str().expect("it is a text")), Value::Null)
         .await;
     lake.capture(&[
         event("1", "paid", &ben.id, &lake.ago(3)),
         event("2", "paid", &ann.id, &lake.ago(3)),
+        event("4", "opened", &format!("%2F{}x", ben.id.to_uppercase()), &lake.ago(3)),
     ])
     .await;
     (ann, ben, post)
@@ -73,11 +70,11 @@ async fn check_events(lake: &Lake, [ann, ben]: [&User; 2], post: Value) {
             user.id
         )
     };
-    let anns = "[accounts.opened, follows.followed, links.visited, paid, posts.published, reactions.liked, search.searched]";
+    let anns = "[accounts.opened, follows.followed, links.visited, paid, posts.published, reactions.liked, reactions.unliked, search.searched]";
     lake.until_rows(&of(ann), json!([[anns]])).await;
     lake.until_rows(
         &of(ben),
-        json!([["[accounts.opened, follows.followed, paid, posts.published]"]]),
+        json!([["[accounts.opened, follows.followed, paid, posts.published, search.searched]"]]),
     )
     .await;
     lake.until_rows(
@@ -125,7 +122,7 @@ async fn services_fill_the_warehouse_and_deleted_accounts_leave_it() {
     lake.loaded().await;
     for table in ["events", "accounts", "follows", "posts"] {
         assert_eq!(
-            lake.rows(&format!("FROM {table} AS it WHERE it::TEXT LIKE '%{}%'", ben.id)).await,
+            lake.rows(&format!("FROM {table} AS it WHERE it::TEXT ILIKE '%{}%'", ben.id)).await,
             json!([])
         );
     }
@@ -138,6 +135,11 @@ async fn services_fill_the_warehouse_and_deleted_accounts_leave_it() {
         [&json!(ann.id)]
     );
 
+    lake.until("reports/missed-searches/results", |it| {
+        it["rows"].as_array().is_some_and(|it| it.len() == 1 && it[0][1] == "xylophone")
+    })
+    .await;
+
     let paid = "SELECT id FROM events WHERE event = 'paid'";
     assert_eq!(lake.rows(paid).await, json!([["2"]]));
     lake.set(json!({ "kept_days": 3 })).await;
@@ -148,4 +150,19 @@ async fn services_fill_the_warehouse_and_deleted_accounts_leave_it() {
         lake.rows("SELECT COUNT(*) FROM events WHERE event = 'accounts.opened'").await,
         json!([[2]])
     );
+}
+
+#[tokio::test]
+async fn nothing_is_loaded_while_the_bucket_keeps_versions() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let url = format!("{}/lake?versioning=", lake.rig.url());
+    for (status, is_refused) in [("Enabled", true), ("Suspended", false)] {
+        let body =
+            format!("<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>");
+        curl_signed("s3", [&*lake.owner.token; 2], &["-X", "PUT", "-d", &body, &url]).await;
+        lake.until("warehouse", |it| {
+            it["error"].as_str().is_some_and(|it| it.contains("versions")) == is_refused
+        })
+        .await;
+    }
 }

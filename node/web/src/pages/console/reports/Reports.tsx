@@ -46,7 +46,9 @@ const SetUp = ({ onDone }: { onDone: () => Promise<void> }) => {
     const form = new FormData(event.currentTarget as HTMLFormElement);
     void run(async () => {
       const { user } = await call('get', '/v1/handles/{handle}', { path: { handle: String(form.get('handle')) } });
-      const capture_keys = String(form.get('keys')).split(/\s+/).filter(Boolean);
+      const capture_keys = String(form.get('keys'))
+        .split(/[\s,]+/)
+        .filter(Boolean);
       const body = {
         owner: user,
         bucket: String(form.get('bucket')),
@@ -91,9 +93,13 @@ const Editor = ({ of, onRows }: { of?: Definition; onRows: (shown: Shown | null)
     void run(async () => {
       if (event.submitter?.id !== 'save') {
         const from = new Date(Date.now() - (days - 1) * DAY_MS).toISOString().slice(0, 10);
+        onRows(null);
         return onRows(await read({ sql, from }));
       }
       if (!name) throw new Error(said.needsName);
+      const { reports } = await call('get', '/v1/operator/reports', { ...asOperator(), query: { limit: 100 } });
+      if (name !== of?.name && reports.some((it) => it.report.name === name))
+        throw new Error(texts.value.gateway.nameTaken);
       const body = { sql, days, schedule: String(form.get('schedule')) || null };
       await call('put', '/v1/operator/reports/{name}', { ...asOperator(), path: { name }, body });
       onRows(null);

@@ -10,7 +10,8 @@ import { type Cell, download, type Rows, type Source } from './tables';
 
 const [BARS_MAX, ROWS_MAX] = [30, 500];
 
-const shown = (cell: Cell | undefined) => (typeof cell === 'number' ? number(cell) : (cell ?? '–'));
+// Numbers are neither rounded nor grouped: they may be rates, years or ids.
+const shown = (cell: Cell | undefined) => `${cell ?? '–'}`;
 
 /** A report with one row a day has a bar for each day; another has one for each row of its last day. */
 function barsOf({ columns, rows }: Rows) {

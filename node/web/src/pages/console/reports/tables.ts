@@ -21,7 +21,12 @@ async function request(source: Source, format: string) {
   return answer;
 }
 
-export const readRows = async (source: Source) => (await (await request(source, 'json')).json()) as Rows;
+/** Keeps the digits of an integer that a number cannot hold, in browsers that tell them. */
+const exact = (_: string, value: unknown, of?: { source?: string }) =>
+  Number.isInteger(value) && !Number.isSafeInteger(value) ? (of?.source ?? value) : value;
+
+export const readRows = async (source: Source) =>
+  JSON.parse(await (await request(source, 'json')).text(), exact) as Rows;
 
 export async function download(source: Source, format: 'csv' | 'parquet') {
   const link = document.createElement('a');
