@@ -63,6 +63,12 @@ impl Account {
         self.api.send(&call(Method::PUT, path, Some(&self.token), Some(body))).await
     }
 
+    /// Puts a file into the drive.
+    pub(crate) async fn store(&self, name: &str, text: &'static str) -> Result<Value, ApiError> {
+        let path = format!("/v1/drive/content?path=/{}", name.replace(' ', "%20"));
+        self.api.upload(&call(Method::PUT, &path, Some(&self.token), None), text.into()).await
+    }
+
     /// Draws and uploads a picture. Returns its id when it is ready.
     pub(crate) async fn picture(&self, of: Landscape) -> Result<String, DemoError> {
         let bytes = spawn_blocking(move || of.picture()).await?;
@@ -112,7 +118,7 @@ pub(crate) fn text(reply: &Value, field: &str) -> String {
     reply[field].as_str().expect("the route replies this field").to_owned()
 }
 
-fn call(method: Method, path: &str, token: Option<&str>, body: Option<Value>) -> Call {
+pub(crate) fn call(method: Method, path: &str, token: Option<&str>, body: Option<Value>) -> Call {
     let key = format!("demo-{:x}", world::chance());
     Call { method, path: path.to_owned(), token: token.map(str::to_owned), key, body }
 }

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use axum::http::Method;
 use client::api::{Api, ApiError};
 use futures::future::{try_join_all, try_join3};
 use serde_json::{Value, json};
 
-use crate::account::{Account, DemoError, text};
+use crate::account::{Account, DemoError, call, text};
 use crate::script::{Chat, Person, Post, Script};
 
 /// How long polls take votes, in seconds: the most that is allowed.
@@ -29,8 +30,8 @@ pub async fn play(
     operator_token: &str,
     set_lag: impl AsyncFn(Duration),
 ) -> Result<(), DemoError> {
-    let Some(cast) = Cast::register(&Api::new(address)?, operator_token, &script.people).await?
-    else {
+    let api = Api::new(address)?;
+    let Some(cast) = Cast::register(&api, operator_token, &script.people).await? else {
         return Ok(());
     };
     // All uploads are processed before the clocks move, which would end the leases of their jobs.
@@ -50,6 +51,13 @@ pub async fn play(
             cast.talk(chat).await?;
         }
     }
+
+    // The first account gets a file in its drive, and the bucket of the warehouse.
+    let first = cast.account(&script.people[0].handle);
+    first.store("Birds of the river.txt", "Heron\nKingfisher\nFive cranes\n").await?;
+    let warehouse = json!({ "owner": first.user, "bucket": "warehouse", "load_seconds": 10 });
+    api.send(&call(Method::PUT, "/v1/operator/warehouse", Some(operator_token), Some(warehouse)))
+        .await?;
     Ok(())
 }
 
@@ -133,6 +141,10 @@ impl<'a> Cast<'a> {
             try_join_all(handles.iter().map(|it| self.account(it).put(&path, json!({})))).await?;
         }
         let published = json!({ "author": author.user, "post": id });
+        let video = post.video.and(files.last());
+        let views = json!({ "views": [{ "author": author.user, "post": id, "video": video }] });
+        let likers = post.likes.iter().map(|it| self.account(it));
+        try_join_all(likers.map(|it| it.post("/v1/me/views", views.clone()))).await?;
         for answer in &post.answers {
             Box::pin(self.publish(answer, &[], &published)).await?;
         }

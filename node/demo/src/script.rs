@@ -9,6 +9,9 @@ use crate::drawing::Landscape;
 /// Accounts that the greeting names: a few are enough.
 const NAMED_COUNT: usize = 4;
 
+/// The last accounts, whom the named ones do not follow, so that there are people to recommend.
+const NEWCOMER_COUNT: usize = 2;
+
 /// Accounts of the demo, and what they do.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -85,11 +88,15 @@ impl Script {
         named.map(|it| it.handle.as_str()).collect::<Vec<_>>().join(", ")
     }
 
-    /// Handles of followers and followed. The named accounts follow all others, and all others follow them.
+    /// Handles of followers and followed. Each named account and each newcomer is a mutual follower of all the rest, and of its like.
     pub(crate) fn follows(&self) -> impl Iterator<Item = (&str, &str)> {
         let handles = || self.people.iter().map(|it| it.handle.as_str()).enumerate();
         let pairs = handles().flat_map(move |one| handles().map(move |other| (one, other)));
-        let pairs = pairs.filter(|(one, other)| one != other && one.0.min(other.0) < NAMED_COUNT);
+        let first_newcomer = self.people.len() - NEWCOMER_COUNT;
+        let pairs = pairs.filter(move |(one, other)| {
+            one != other
+                && (one.0.min(other.0) < NAMED_COUNT) != (one.0.max(other.0) >= first_newcomer)
+        });
         pairs.map(|(one, other)| (one.1, other.1))
     }
 }

@@ -91,6 +91,9 @@ async fn the_demo_spans_days_and_is_written_once() {
         demo.read("/v1/trends/posts", &["The same lake"]).await;
         demo.read("/v1/me/conversations", &["River walk", "Keep them until Sunday"]).await;
         demo.read("/v1/me/notifications", &["\"like\"", "\"comment\"", "\"mention\""]).await;
+        demo.read("/v1/me/recommendations?kind=people", &["kai", "ivy"]).await;
+        demo.read("/v1/me/recommendations", &["popular"]).await;
+        demo.read("/v1/drive/entries?path=/", &["Birds of the river"]).await;
         let profile = demo.read("/v1/me/profile", &["fictional"]).await;
         assert!(world::now().since(created_at(&profile)) > Duration::from_hours(6 * 24));
 
