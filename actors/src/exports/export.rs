@@ -1,4 +1,4 @@
-//! List operation: everything of the calling user.
+//! List operation: the data of the calling user.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,7 +11,7 @@ use entity::{Id, Operating, Operation, ProblemClass, Stop, data};
 use crate::exports::api::{ExportItem, ITEMS_MAX};
 use crate::exports::section::{Part, Section};
 
-/// Asks for everything of one's own, page by page. What is added meanwhile may be left out; nothing comes twice.
+/// Asks for one's own data, page by page; files are listed without their content. What is added meanwhile may be left out; nothing comes twice.
 #[data]
 pub struct Export {
     /// The `next` of the page before; begins with the first when not given.

@@ -1,4 +1,4 @@
-//! Export: everything of the calling user, page by page.
+//! Export: the data of the calling user, page by page.
 //!
 //! It has no state of its own: an operation walks through the lists of other services, one after the other.
 //!

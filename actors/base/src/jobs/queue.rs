@@ -28,14 +28,14 @@ const FIFO: &str = ".fifo";
 #[data]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
-#[schemars(inline, extend("maxLength" = 107, "examples" = ["notifications.push"]))]
+#[schemars(inline, extend("maxLength" = 107, "examples" = ["notifications.web_push"]))]
 pub struct QueueId(String);
 
 /// Names a partition of a queue: the queue, a colon and a number from 0.
 #[data]
 #[derive(Ord, PartialOrd)]
 #[serde(try_from = "String", into = "String")]
-#[schemars(inline, extend("maxLength" = 111, "examples" = ["notifications.push:0"]))]
+#[schemars(inline, extend("maxLength" = 111, "examples" = ["notifications.web_push:0"]))]
 pub struct PartitionId {
     queue: QueueId,
     number: u8,
@@ -172,7 +172,7 @@ impl fmt::Display for PartitionId {
 
 impl fmt::Display for NoQueue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "expected the name of a queue, such as notifications.push")
+        write!(f, "expected the name of a queue, such as notifications.web_push")
     }
 }
 

@@ -18,7 +18,7 @@ use super::table::{Table, or_dash, yes};
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct Jobs {
-    /// The queue to look into, such as notifications.push.
+    /// The queue to look into, such as media.process.
     queue: Option<String>,
     /// Sends a dead letter again, or `all` of them.
     #[arg(long, value_name = "JOB", requires = "queue", group = "act")]
@@ -39,9 +39,9 @@ pub struct Jobs {
 const EXAMPLES: &str = "\
 Examples:
   roost jobs
-  roost jobs notifications.push
-  roost jobs notifications.push --retry all
-  roost jobs notifications.push --pause
+  roost jobs notifications.web_push
+  roost jobs notifications.web_push --retry all
+  roost jobs notifications.web_push --pause
 
 Blocked jobs wait for others of their group, delayed ones for their time.";
 

@@ -59,7 +59,11 @@ fn component(span: &Record) -> Option<String> {
     let component = match span.kind? {
         Kind::Internal | Kind::Client => return None,
         Kind::Producer => "sockets",
-        _ if span.attributes.contains_key("roost.shard") => span.text.rsplit_once('.')?.0,
+        _ if span.attributes.contains_key("roost.shard") => match span.text.rsplit_once('.')?.0 {
+            // Requests to a shard itself have the kind 0, which has no name.
+            "0" => "shards",
+            kind => kind,
+        },
         Kind::Server => "gateway",
         Kind::Consumer => "jobs",
     };

@@ -13,7 +13,7 @@ export const en = {
   handleChanged: (handle: string) => `You are now @${handle}. Use it to log in.`,
 
   deletionIntro:
-    'Your profile, posts, comments, messages, files and follows are deleted, and cannot be brought back. Download your data first if you want to keep it.',
+    'Your profile, posts, comments, messages, files, drive and follows are deleted, and cannot be brought back. Download your data first if you want to keep it. That download lists your files without their content.',
   deletionSure: (handle: string) => `I want to delete @${handle} for good`,
 
   reset: 'Reset password',
