@@ -87,6 +87,22 @@ export interface paths {
         patch?: never;
         trace?: never;
     };
+    "/capture": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        get?: never;
+        put?: never;
+        post?: never;
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
     "/connection/http_stream": {
         parameters: {
             query?: never;
@@ -1905,8 +1921,8 @@ export interface paths {
             cookie?: never;
         };
         /**
-         * Asks for everything of one's own, page by page. What is added meanwhile may be left out; nothing comes twice.
-         * @description Asks for everything of one's own, page by page. What is added meanwhile may be left out; nothing comes twice.
+         * Asks for one's own data, page by page; files are listed without their content. What is added meanwhile may be left out; nothing comes twice.
+         * @description Asks for one's own data, page by page; files are listed without their content. What is added meanwhile may be left out; nothing comes twice.
          */
         get: operations["Export"];
         put?: never;
@@ -7026,7 +7042,7 @@ export interface components {
             /**
              * @description Names a queue. One of the system is `service.queue`, of a-z, 0-9 and `_`; one of an account is the account's id, a
              *     colon and a name of 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`.
-             * @example notifications.push
+             * @example notifications.web_push
              */
             queue: string;
         } | {
@@ -10116,7 +10132,7 @@ export interface components {
             oldest_ready_at?: string | null;
             /**
              * @description Which one.
-             * @example notifications.push
+             * @example notifications.web_push
              */
             queue: string;
             /**
@@ -11464,7 +11480,7 @@ export interface components {
             /**
              * @description Names a queue. One of the system is `service.queue`, of a-z, 0-9 and `_`; one of an account is the account's id, a
              *     colon and a name of 1 to 80 characters of A-Z, a-z, 0-9, `-` and `_`, which may end in `.fifo`.
-             * @example notifications.push
+             * @example notifications.web_push
              */
             move: string | null;
         } | "retry_dead" | "discard_dead";
@@ -56014,7 +56030,7 @@ export interface operations {
                     "application/json": {
                         /**
                          * @description The cursor of the next page, if there is one.
-                         * @example notifications.push
+                         * @example notifications.web_push
                          */
                         next?: string | null;
                         /** @description At most as many as were wanted. */
@@ -58353,7 +58369,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `duckdb_missing` */
+            /** @description `duckdb_missing`, `spark_missing` */
             501: {
                 headers: {
                     [name: string]: unknown;
@@ -63159,7 +63175,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `duckdb_missing` */
+            /** @description `duckdb_missing`, `spark_missing` */
             501: {
                 headers: {
                     [name: string]: unknown;

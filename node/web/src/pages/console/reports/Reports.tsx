@@ -203,7 +203,6 @@ export const Report = ({ name }: { name: string }) => {
   }, [report?.ran_at]);
   const start = () => call('post', '/v1/operator/reports/{name}/runs', options).then(() => show(null));
   const remove = () => call('delete', '/v1/operator/reports/{name}', options).then(() => go('/console/reports'));
-  const result = shown ?? kept;
   return (
     <div class="board gateway reports">
       <header>
@@ -219,8 +218,9 @@ export const Report = ({ name }: { name: string }) => {
       <p>
         {said.columns.ran}: {time(report?.ran_at)} <bdi class="wrong">{report?.error}</bdi>
       </p>
+      {kept && !shown && <Result {...kept} />}
       {report && <Editor of={report.report} onRows={show} />}
-      {result && <Result {...result} />}
+      {shown && <Result {...shown} />}
     </div>
   );
 };
