@@ -249,8 +249,9 @@ impl World {
     }
 
     fn perform(&mut self, caller: &Caller, step: Step, id: Id) -> Done {
+        let caller = if matches!(step, Step::AskRecent(_)) { &Caller::Anyone } else { caller };
         match step {
-            Step::Ask(requests) | Step::AskRecent(requests) => {
+            Step::Ask(requests) | Step::AskRecent(requests) | Step::AskRecentAsCaller(requests) => {
                 self.asked.0 += 1;
                 self.asked.1 += requests.len();
                 let answers =

@@ -166,7 +166,7 @@ impl<'a> Operating<'a> {
     }
 
     /// Asks many entities through the read cache: an answer may be as old as a second, and mostly costs
-    /// nothing.
+    /// nothing. All callers share it, so the entities are asked by [`Caller::Anyone`].
     ///
     /// # Errors
     ///
@@ -182,7 +182,20 @@ impl<'a> Operating<'a> {
         self.questions(questions, Step::AskRecent)
     }
 
-    /// Asks two kinds of questions in one step. Answers may be as old as a second.
+    /// Asks through the read cache for an answer that depends on the caller. It is kept for each caller apart.
+    ///
+    /// # Errors
+    ///
+    /// As [`Operating::ask`].
+    pub fn ask_recent_as_caller<Q: Query>(
+        &mut self,
+        of: <Q::Kind as Kind>::Key,
+        query: Q,
+    ) -> Result<Result<Q::Reply, Q::Error>, Stop> {
+        Ok(self.questions([(of, query)], Step::AskRecentAsCaller)?.remove(0))
+    }
+
+    /// Asks two kinds of questions in one step, as [`Operating::ask_many_recent`] does.
     ///
     /// # Errors
     ///

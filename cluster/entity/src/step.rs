@@ -23,8 +23,10 @@ pub struct Request {
 pub enum Step {
     /// Answers to queries, in this order.
     Ask(Vec<Request>),
-    /// Answers to queries, each at most a second old.
+    /// Answers to queries of [`Caller::Anyone`](crate::Caller::Anyone), each at most a second old.
     AskRecent(Vec<Request>),
+    /// Answers to queries of the caller, each at most a second old.
+    AskRecentAsCaller(Vec<Request>),
     /// Answers to queries, as far as there are some soon.
     AskReachable(Vec<Request>),
     /// The answer of a view of the node, such as the search index: its name, and the encoded question.
@@ -53,7 +55,7 @@ pub enum Step {
 /// What became of a [`Step`].
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Done {
-    /// Of [`Step::Ask`] and [`Step::AskRecent`].
+    /// Of [`Step::Ask`], [`Step::AskRecent`] and [`Step::AskRecentAsCaller`].
     Answers(Vec<Outcome>),
     /// Of [`Step::AskReachable`].
     Reached(Vec<Option<Outcome>>),

@@ -115,7 +115,10 @@ impl Driver {
                 let client = self.client.traced(drive.trace);
                 answered(client.ask(drive.caller.clone(), requests).await)?
             }
-            Step::AskRecent(requests) => {
+            Step::AskRecent(requests) => answered(
+                self.client.traced(drive.trace).ask_recent(Caller::Anyone, requests).await,
+            )?,
+            Step::AskRecentAsCaller(requests) => {
                 let client = self.client.traced(drive.trace);
                 answered(client.ask_recent(drive.caller.clone(), requests).await)?
             }

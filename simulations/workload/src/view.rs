@@ -98,9 +98,14 @@ impl<'a> View<'a> {
             }
             let step = cx.into_step();
             let is_optional = matches!(step, Some(Step::AskReachable(_)));
+            let caller =
+                if matches!(step, Some(Step::AskRecent(_))) { &Caller::Anyone } else { caller };
             match step {
                 Some(
-                    Step::Ask(requests) | Step::AskRecent(requests) | Step::AskReachable(requests),
+                    Step::Ask(requests)
+                    | Step::AskRecent(requests)
+                    | Step::AskRecentAsCaller(requests)
+                    | Step::AskReachable(requests),
                 ) => {
                     let calls = requests.into_iter().map(|it| Call {
                         to: it.to,

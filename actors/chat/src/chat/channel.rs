@@ -165,7 +165,7 @@ impl Channel for ActivityChannel {
     fn authorizes(conversation: &ConversationId, cx: &mut Operating<'_>) -> Result<bool, Stop> {
         if conversation.is_direct()
             && let Ok(Summary { peer: Some(peer), .. }) =
-                cx.ask_many_recent([(*conversation, Summarize {})])?.remove(0)
+                cx.ask_recent_as_caller(*conversation, Summarize {})?
         {
             let asked = (BlockerId(UserId(cx.account()?)), FindHidden { users: vec![peer] });
             let Ok(hidden) = cx.ask_many_recent([asked])?.remove(0);
