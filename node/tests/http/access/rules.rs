@@ -32,7 +32,7 @@ const RULES: &[(Rule, &[&str])] = &[
     // Flags that are not public need a key, as the tests of the gateway show.
     (Rule::Open, &["/ofrep/*", "/v1/previews*"]),
     // They take events, and need a key of the warehouse.
-    (Rule::Open, &["/batch", "/e", "/i/*", "/v1/batch"]),
+    (Rule::Open, &["/batch", "/capture", "/e", "/i/*", "/v1/batch"]),
     // Each command of a connection passes the rule of its route or channel.
     (Rule::Open, &["/connection/*", "/emulation"]),
     (Rule::Own, &["/files/tus*"]),

@@ -22,11 +22,12 @@ use crate::payload::{BODY_BYTES_MAX, Format, PROBLEMS, Parsed, Payload};
 const KEY_INVALID: ProblemClass = ProblemClass { status: 401, code: "capture_key_invalid" };
 
 /// Name, paths and format of each route. Clients put a slash at the end of some.
-const ROUTES: [(&str, &[&str], Format); 5] = [
+const ROUTES: [(&str, &[&str], Format); 6] = [
     ("CapturePosthogEvents", &["/i/v1/analytics/events"], Format::PosthogV1),
     ("CapturePosthogBatch", &["/batch", "/batch/"], Format::Posthog),
     ("CapturePosthogPage", &["/e", "/e/"], Format::Posthog),
-    ("CapturePosthogEvent", &["/i/v0/e", "/i/v0/e/", "/capture", "/capture/"], Format::Posthog),
+    ("CapturePosthogEvent", &["/i/v0/e", "/i/v0/e/"], Format::Posthog),
+    ("CapturePosthogSingle", &["/capture", "/capture/"], Format::Posthog),
     ("CaptureSegmentBatch", &["/v1/batch"], Format::Segment),
 ];
 
