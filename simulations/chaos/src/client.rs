@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::trace::span_id;
 use entity::{Id, Time};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -186,7 +187,10 @@ impl Client {
             timeout(ATTEMPT_MAX, self.http.request(self.request(url, &Call::get("/livez"))));
         let answer = answer.await.ok()?.ok()?;
         let trace = answer.headers().get(REQUEST_ID)?.to_str().ok()?;
-        Some(Id(u128::from_str_radix(trace, 16).ok()?).time())
+        // The gateway has mixed the random half of an id into the half with the time.
+        let trace = u128::from_str_radix(trace, 16).ok()?;
+        let mixed = span_id(u64::try_from(trace & u128::from(u64::MAX)).ok()?, 0);
+        Some(Id(trace ^ u128::from(mixed) << 64).time())
     }
 
     /// Fetches a plain-text answer from a node, without retries.

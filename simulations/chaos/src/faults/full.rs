@@ -68,7 +68,7 @@ fn gives_up(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
 }
 
 /// Fills the disks of some nodes for a while. What is stored can be read meanwhile, at every node that
-/// runs.
+/// runs, unless most have ended.
 fn fill(scene: &mut Scene<'_>, nodes: &[usize]) -> Result<(), ChaosError> {
     scene.phase(format!("{} full", nodes.len()));
     for node in nodes {
@@ -77,14 +77,17 @@ fn fill(scene: &mut Scene<'_>, nodes: &[usize]) -> Result<(), ChaosError> {
     if let [node] = nodes {
         gives_up(scene, *node)?;
     }
-    let ends = keep_running(scene)?;
-    let read = (1..=NODES).try_for_each(|node| read_at(scene, node));
+    let ended = keep_running(scene)?;
+    let ends = ended.len();
+    // A node that starts on a full disk cannot replay its log.
+    let has_quorum = nodes.iter().filter(|it| ended.contains(it)).count() <= NODES / 2;
+    let read = (1..=NODES).filter(|_| has_quorum).try_for_each(|node| read_at(scene, node));
     for node in nodes {
         scene.disks[node - 1].free()?;
     }
     scene.phase(format!("{} full no more, after {ends} ends", nodes.len()));
     read?;
-    let ends = keep_running(scene)?;
+    let ends = keep_running(scene)?.len();
     if ends > 0 {
         scene.note(format!("{ends} ended later"));
     }
@@ -98,7 +101,7 @@ fn read_at(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
     let what = format!("node {node} reads while disks are full");
     let read = scene.until(&what, RESTART_MAX, |scene| {
         let answer = scene.ask(scene.operator.ask(scene.cluster.url(node), &call));
-        let has_ended = restart_ended(scene)? > 0;
+        let has_ended = !restart_ended(scene)?.is_empty();
         match answer {
             Answer::Done(_) => Ok(Ok(())),
             Answer::Again(code) if has_ended || RESTARTING.contains(&code.as_str()) => {
@@ -112,22 +115,22 @@ fn read_at(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
     read.map(drop)
 }
 
-/// Restarts nodes that exit, for a while, as a service manager would. Returns how many exited.
-fn keep_running(scene: &mut Scene<'_>) -> Result<usize, ChaosError> {
-    let mut ends = 0;
+/// Restarts nodes that exit, for a while, as a service manager would. Returns those that exited.
+fn keep_running(scene: &mut Scene<'_>) -> Result<Vec<usize>, ChaosError> {
+    let mut ends = Vec::new();
     for _ in 0..DURATION.as_millis() / POLL_INTERVAL.as_millis() {
         scene.rest(POLL_INTERVAL)?;
-        ends += restart_ended(scene)?;
+        ends.extend(restart_ended(scene)?);
     }
     Ok(ends)
 }
 
-/// Restarts the nodes that have exited. Returns how many.
-fn restart_ended(scene: &mut Scene<'_>) -> Result<usize, ChaosError> {
-    let mut ends = 0;
+/// Restarts the nodes that have exited. Returns which.
+fn restart_ended(scene: &mut Scene<'_>) -> Result<Vec<usize>, ChaosError> {
+    let mut ends = Vec::new();
     for node in 1..=NODES {
         if scene.cluster.ended(node)?.is_some() {
-            ends += 1;
+            ends.push(node);
             scene.cluster.start(node)?;
         }
     }
