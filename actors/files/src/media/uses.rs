@@ -12,7 +12,7 @@ pub const USES_MAX: usize = 500;
 /// The first release in which all nodes report uses.
 const TRACKED_SINCE: Release = Release(3);
 
-/// The uses of files. A file without a row was uploaded before [`TRACKED_SINCE`], and no use of it was found.
+/// The uses of files. A file without a row was uploaded before `TRACKED_SINCE`, and no use of it was found.
 pub enum Uses {}
 
 impl Table for Uses {

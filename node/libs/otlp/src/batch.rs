@@ -50,7 +50,7 @@ pub(crate) enum Request {
 /// Why bytes are no batch.
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeError {
-    /// It has more than [`FIELDS_MAX`] fields.
+    /// It has more than `FIELDS_MAX` fields.
     #[error("it has more than {FIELDS_MAX} fields")]
     TooLarge,
     /// It is not the expected Protobuf.

@@ -46,7 +46,7 @@ tables! {
     2 "hashes" Hashes -> (),
     /// Time, then the key of the row in [`Keys`].
     3 "deadlines" Deadlines -> (),
-    /// Collection, [`Part`], and what that says.
+    /// Collection, `Part`, and what that says.
     4 "elements" Elements -> Element,
     /// Stream, name.
     5 "groups" Groups -> Group,
