@@ -4,9 +4,14 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::http::header::{CONNECTION, EXPECT};
+use axum::http::{HeaderValue, Request};
 use axum::{Extension, Router};
 use config::Config;
+use futures::TryFutureExt;
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
+use hyper::service::{Service, service_fn};
 use hyper_util::rt::TokioIo;
 use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -113,6 +118,16 @@ impl ConnectionTracker {
         }
         let service = Extension(Arc::clone(&held)).layer(Extension(remote).layer(router));
         let service = TowerToHyperService::new(service);
+        let service = service_fn(move |request: Request<Incoming>| {
+            let expects_continue = request.headers().contains_key(EXPECT);
+            service.call(request).map_ok(move |mut response| {
+                // After a refusal such a client may send its body or its next request, and they cannot be told apart.
+                if expects_continue && response.status().as_u16() >= 300 {
+                    response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                }
+                response
+            })
+        });
         let mut http = self.http;
         self.keep_alive.guard(&mut http, &stream);
         let connection = http.serve_connection(TokioIo::new(stream), service);
