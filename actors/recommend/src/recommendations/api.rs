@@ -258,7 +258,7 @@ pub struct EnterChart {
     pub post: HotPost,
 }
 
-/// Frees the places of posts that nobody may see any more. They return with further views.
+/// Removes hidden and deleted posts from the chart. Further views enter a post again.
 #[data]
 #[derive(Copy)]
 pub struct LeaveChart {

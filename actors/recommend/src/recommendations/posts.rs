@@ -70,7 +70,7 @@ pub(super) fn posts(
         let mut cards = cards(&some.iter().map(|it| it.item).collect::<Vec<_>>(), cx)?;
         cards.retain(|it| !only_videos || videos(&it.attachments).next().is_some());
         cards.retain(is_recommendable);
-        items.extend(whole(cards, reader, cx)?.into_iter().filter_map(|card| {
+        items.extend(without_unavailable(cards, reader, cx)?.into_iter().filter_map(|card| {
             let reason = some.iter().find(|it| it.item.post == card.post)?.reason;
             Some(Recommendation { post: Some(card), person: None, reason })
         }));
@@ -174,8 +174,8 @@ fn varied(mut ranked: Candidates) -> Candidates {
     ranked
 }
 
-/// The posts whose videos play, and whose quoted post is there and by nobody whom the reader has hidden or dismissed.
-fn whole(
+/// Drops posts with a video that does not play, and quotes of posts that are gone or by hidden or dismissed authors.
+fn without_unavailable(
     mut cards: Vec<PostCard>,
     reader: &Reader,
     cx: &mut Operating<'_>,

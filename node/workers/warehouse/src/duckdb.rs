@@ -81,11 +81,13 @@ fn program(engine: &Engine) -> Result<PathBuf, Problem> {
     } else {
         vec![engine.duckdb.clone()]
     };
-    places.iter().find_map(|it| fs::canonicalize(it).ok()).ok_or_else(|| {
-            DUCKDB_MISSING.because(
-                "This node has no DuckDB. Install its command line (`duckdb-cli` of conda-forge), and put `duckdb` beside roost or name it in [warehouse].",
-            )
-        })
+    let found = places.iter().find_map(|it| fs::canonicalize(it).ok());
+    found.ok_or_else(|| {
+        DUCKDB_MISSING.because(
+            "This node has no DuckDB. Install its command line (`duckdb-cli` of conda-forge), \
+             and put `duckdb` beside roost or name it in [warehouse].",
+        )
+    })
 }
 
 fn script(engine: &Engine, query: &Query<'_>) -> String {

@@ -6,6 +6,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use rig::{ask, curl_signed, quick};
 use serde_json::{Value, json};
+use testkit::by_day_or_night;
 
 use crate::lake::{KEY, Lake, event};
 
@@ -20,11 +21,8 @@ async fn each_event_is_in_the_files_of_its_day_once() {
     ];
     // 1,100 of these fill a file.
     let large = |id: usize| json!({ "uuid": format!("l{id}"), "event": "large", "distinct_id": "a", "timestamp": week_ago, "filling": "x".repeat(62_000) });
-    let names: Vec<_> =
-        (0..10_000).map(|it| event(&format!("n{it}"), &format!("name {it}"), "b", &now)).collect();
     for _ in 0..2 {
         assert_eq!(lake.capture(&[&events[..], &events[..2]].concat()).await.status, 200);
-        assert_eq!(lake.capture(&names).await.status, 200);
         lake.loaded().await;
     }
     for round in [0..14, 13..15] {
@@ -39,7 +37,7 @@ async fn each_event_is_in_the_files_of_its_day_once() {
     }
 
     let counts = "SELECT COUNT(*), COUNT(DISTINCT event), COUNT(DISTINCT (day, id)) FROM events WHERE source = 'posthog' AND id <> '3'";
-    assert_eq!(lake.rows(counts).await, json!([[11_202, 10_003, 11_202]]));
+    assert_eq!(lake.rows(counts).await, json!([[1_202, 3, 1_202]]));
     let days = "SELECT DISTINCT day FROM events WHERE id IN ('1', '2') ORDER BY day";
     assert_eq!(lake.rows(days).await, json!([[week_ago[..10]], [now[..10]]]));
     assert_eq!(
@@ -51,6 +49,19 @@ async fn each_event_is_in_the_files_of_its_day_once() {
         let listed = curl_signed("s3", [&lake.owner.token; 2].map(|it| &**it), &[&list]).await;
         assert_eq!(listed.matches(".parquet</Key>").count(), files, "{listed}");
     }
+}
+
+#[tokio::test]
+async fn a_million_different_names_are_stored() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let (now, count) = (lake.ago(0), by_day_or_night(10_000, 1_000_000));
+    for first in (0..count).step_by(10_000) {
+        let named = |it: usize| event(&it.to_string(), &format!("name {it}"), "a", &now);
+        let events: Vec<_> = (first..first + 10_000).map(named).collect();
+        assert_eq!(lake.capture(&events).await.status, 200);
+    }
+    let counts = "SELECT COUNT(*), COUNT(DISTINCT event) FROM events WHERE source = 'posthog'";
+    lake.until_rows(counts, json!([[count, count]])).await;
 }
 
 #[tokio::test]
