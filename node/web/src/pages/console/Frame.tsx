@@ -24,10 +24,15 @@ const TABS = {
 export type Tab = keyof typeof TABS;
 type Props = { here: Tab; aside?: ComponentChildren; children: ComponentChildren };
 
+/** On a phone the tabs are one row that scrolls. */
+function reveal(tab: HTMLElement | null) {
+  tab?.parentElement?.scrollTo(tab.offsetLeft - innerWidth / 3, 0);
+}
+
 const Links = ({ here }: Pick<Props, 'here'>) => (
   <nav aria-label={texts.value.pages}>
     {(Object.keys(TABS) as Tab[]).map((it) => (
-      <a key={it} href={TABS[it]} aria-current={it === here ? 'page' : undefined}>
+      <a key={it} href={TABS[it]} ref={it === here ? reveal : null} aria-current={it === here ? 'page' : undefined}>
         {texts.value[it]}
       </a>
     ))}

@@ -68,6 +68,11 @@ export const Fields = ({ of }: { of: Entry }) => {
   );
 };
 
+const inline = (attributes: Entry['attributes']) =>
+  Object.entries(attributes)
+    .map(([name, value]) => `${name}=${value}`)
+    .join(' ');
+
 /** Log lines, or spans that a search has found. */
 export const Entries = ({ of }: { of: Entry[] }) => (
   <ol class="entries">
@@ -79,7 +84,11 @@ export const Entries = ({ of }: { of: Entry[] }) => (
             <span class="level">{it.level}</span>
             <bdi class="origin">{[it.service, it.node].filter(Boolean).join(' / ')}</bdi>
             <bdi class="text">{it.text}</bdi>
-            {it.duration_us != null && <span class="took">{duration(it.duration_us)}</span>}
+            {it.duration_us == null ? (
+              <bdi class="attributes">{inline(it.attributes)}</bdi>
+            ) : (
+              <span class="took">{duration(it.duration_us)}</span>
+            )}
           </summary>
           <Fields of={it} />
         </details>
