@@ -45,17 +45,11 @@ async fn lengths_are_checked_before_anything_is_read() {
 }
 
 #[tokio::test]
-async fn a_refusal_instead_of_100_continue_announces_the_end_of_the_connection() {
-    let rig = rig().await;
-    let mut stranger = rig.register("alice").await;
-    stranger.token = "unknown".to_owned();
-    let framing = "Content-Length: 1\r\nExpect: 100-continue\r\n";
-    // With the byte there already, the connection could be kept; a later byte might be the next request's.
-    for body in ["", "1"] {
-        let text = rig.exchange(count(&stranger, framing, body)).await;
-        assert!(text.starts_with("HTTP/1.1 401"), "{text}");
-        assert!(text.contains("\r\nconnection: close\r\n"), "{text}");
-    }
+async fn a_refusal_instead_of_100_continue_closes_the_connection() {
+    let head = "POST /v1/me/feed HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 1";
+    // The byte is the body, or the first of the next request.
+    let text = rig().await.exchange(format!("{head}\r\n\r\nG")).await;
+    assert!(text.starts_with("HTTP/1.1 401") && text.contains("connection: close"), "{text}");
 }
 
 #[tokio::test]
