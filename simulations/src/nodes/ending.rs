@@ -11,6 +11,7 @@ use cluster::request::Answer;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use engine::State;
+use entity::Time;
 use entity::registry::Outcome;
 use raft::group::Group;
 use runtime::client::Client;
@@ -215,5 +216,10 @@ impl Asked for Gate<'_> {
 
     fn is_at_rest(&self) -> bool {
         false
+    }
+
+    fn now(&self) -> Time {
+        let _entered = self.runtime.enter();
+        self.client.now()
     }
 }

@@ -1,6 +1,7 @@
 //! Answers the questions of checks.
 
 use cluster::request::{Answer, Failure, Request, Trace, Verb};
+use entity::Time;
 use entity::registry::Outcome;
 use workload::{Asked, Call};
 
@@ -25,6 +26,10 @@ impl Asked for World {
 
     fn is_at_rest(&self) -> bool {
         true
+    }
+
+    fn now(&self) -> Time {
+        self.now
     }
 }
 

@@ -1,10 +1,15 @@
 //! What a check may ask in the end.
 
+use std::time::Duration;
+
 use entity::operation::{Done, STEPS_MAX, Step};
 use entity::registry::Outcome;
-use entity::{Caller, Data, Kind, Operating, Operation, Query, Stop};
+use entity::{Caller, Data, Kind, Operating, Operation, Query, Stop, Time};
 
 use crate::Call;
+
+/// More than any simulated clock is ahead.
+const CLOCK_SKEW_MAX: Duration = Duration::from_mins(1);
 
 /// Something that answers questions of a check.
 pub trait Asked {
@@ -17,6 +22,9 @@ pub trait Asked {
 
     /// Whether every wake-up has fired: simulations of whole nodes do not wait for that.
     fn is_at_rest(&self) -> bool;
+
+    /// The time of the world.
+    fn now(&self) -> Time;
 }
 
 /// A world in which everything has settled.
@@ -33,6 +41,11 @@ impl<'a> View<'a> {
     /// Whether every wake-up has fired: simulations of whole nodes do not wait for that.
     pub fn is_at_rest(&self) -> bool {
         self.world.is_at_rest()
+    }
+
+    /// A time that no shard's clock has passed. Other workloads may have let a month go by.
+    pub fn latest_time(&self) -> Time {
+        self.world.now() + CLOCK_SKEW_MAX
     }
 
     /// Asks an entity.

@@ -179,7 +179,7 @@ impl Workload for Openings {
             let verify = VerifySession { session: *session, digest: *digest };
             let is_in_force = view.ask_or_refusal(user, &verify)?.is_ok();
             let is_allowed = match ended {
-                None => is_in_force,
+                None => is_in_force || session.expires_at() <= view.latest_time(),
                 Some(Fate::Done) => !is_in_force,
                 Some(Fate::Refused | Fate::Unknown) => true,
             };

@@ -28,7 +28,7 @@ impl Workload for Purging {
     }
 
     fn next(&mut self, client: usize, _: &mut Chance) -> Option<Call> {
-        // All of them are listed.
+        // All of them fit into the list.
         if self.purges.len() == LISTED_MAX {
             return None;
         }
@@ -48,9 +48,17 @@ impl Workload for Purging {
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
         let listed = view.ask(&PurgeLogId::ONLY, &ListPurges {})?.purges;
+        // Deleted files are purged too. In a full list, each such purge may have displaced one of ours.
+        let is_own = |it: &Target| matches!(it, Target::Tag(tag) if self.purges.contains_key(tag));
+        let others = listed.iter().filter(|it| !is_own(&it.target)).count();
+        let mut displaced = if listed.len() == LISTED_MAX { others } else { 0 };
         for (tag, fate) in &self.purges {
             let target = Target::Tag(tag.clone());
             let count = listed.iter().filter(|it| it.target == target).count() as u64;
+            if *fate == Fate::Done && count == 0 && displaced > 0 {
+                displaced -= 1;
+                continue;
+            }
             holds(fate.allows(count), || {
                 format!("the purge of {tag} is {fate:?}, and listed {count} times")
             })?;

@@ -96,7 +96,8 @@ fn check_counter(
     })?;
     let ranked = board.leaders.iter().find(|it| it.subject == *subject).map(|it| it.posts);
     let is_told = ranked == (points >= TREND_POINTS_MIN).then_some(standing.posts);
-    holds(is_told || !view.is_at_rest(), || {
+    let has_faded = ranked.is_none() && standing.score.points(view.latest_time()) < VOTE_POINTS;
+    holds(is_told || has_faded || !view.is_at_rest(), || {
         format!("{subject} has {standing:?}, and the board knows {ranked:?}")
     })
 }

@@ -24,7 +24,9 @@ impl Writer<'_> {
             let counts = format!("{of_author}&sort=oldest&limit=1&facets=true");
             self.search_until(reader, counts, |it| counted_texts(it) == expected.len() as u64)
                 .await?;
-            if let Some(text) = expected.first() {
+            // The numbers of the first texts are also found in handles.
+            let is_distinct = |it: &&String| (0..).take(USERS).all(|user| **it != text(user));
+            if let Some(text) = expected.iter().find(is_distinct) {
                 let path = format!("/v1/search?q={text}&kind=post,comment,message&matching=all");
                 self.search_until(reader, path, |it| found_texts(it).iter().eq([text])).await?;
             }
