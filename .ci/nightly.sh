@@ -2,13 +2,10 @@
 # Part of ./dev: the steps of `./dev nightly`.
 
 # Each is the function night_NAME.
-readonly night_steps=(test doc full-size simulations seeds mutants release faults packages fuzz)
+readonly night_steps=(test doc full-size seeds mutants release faults packages fuzz)
 
 # The commit of the last release, from which the test of upgrades begins.
 readonly last_release_commit=edb30c0
-
-# Linking each test as a release is linked would take hours by itself.
-readonly optimised=(--cargo-profile quick)
 
 night_test() { test_all; }
 
@@ -28,7 +25,7 @@ last_release() {
     export ROOST_TEST_LAST_RELEASE=$folder/target/debug/roost
 }
 
-# Apart from the simulations: an optimised roost must not contain their probes.
+# In the profile `quick`: linking each test as a release is linked would take hours by itself.
 night_full-size() {
     last_release
     start_tools
@@ -36,12 +33,8 @@ night_full-size() {
     export_tools
     need_opensearch
     need_spark
-    step at_night "${workspace[@]}" --exclude simulations --exclude replicas
+    ROOST_NIGHTLY=1 NEXTEST_PROFILE=nightly step run_tests --cargo-profile quick "${workspace[@]}"
 }
-
-night_simulations() { step at_night --locked -p simulations -p replicas; }
-
-at_night() { ROOST_NIGHTLY=1 NEXTEST_PROFILE=nightly run_tests "${optimised[@]}" "$@"; }
 
 night_seeds() {
     local run=(cargo sim run --seeds "${first_seed}000..${first_seed}999999" --jobs 2) scenario
