@@ -1,7 +1,10 @@
 //! Events and snapshots of the real services, and what becomes of them when an account is deleted or their time is over.
 
+use std::time::Duration;
+
 use rig::{User, ask, curl_signed};
 use serde_json::{Value, json};
+use tokio::time::sleep;
 
 use crate::lake::{Lake, event};
 
@@ -12,6 +15,18 @@ async fn send(lake: &Lake, user: &User, line: &str, body: Value) -> Value {
         lake.rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await;
     assert!(answer.status < 400, "{line}: {answer:?}");
     if answer.text().starts_with('{') { answer.json() } else { Value::Null }
+}
+
+/// Searches until the indexes are current: a partial answer does not count as a miss.
+async fn search(lake: &Lake, user: &User, query: &str) {
+    let line = format!("GET /v1/search?{query}");
+    for _ in 0..300 {
+        if send(lake, user, &line, Value::Null).await["is_partial"] == false {
+            return;
+        }
+        sleep(Duration::from_millis(200)).await;
+    }
+    panic!("{query} stays partial");
 }
 
 /// The sum of a column of a report, over all days and rows.
@@ -47,9 +62,9 @@ async fn act(lake: &Lake) -> (User, User, Value) {
     for method in ["PUT", "DELETE", "PUT"] {
         send(lake, &ann, &format!("{method} {reaction}"), Value::Null).await;
     }
-    send(lake, &ann, "GET /v1/search?q=xylophone", Value::Null).await;
-    send(lake, &ann, "GET /v1/search?kind=message&q=whisperer", Value::Null).await;
-    send(lake, &ben, "GET /v1/search?q=zither", Value::Null).await;
+    search(lake, &ann, "q=xylophone").await;
+    search(lake, &ann, "kind=message&q=whisperer").await;
+    search(lake, &ben, "q=zither").await;
     let link = send(lake, &ann, "POST /v1/me/links", json!({ "url": "https://example.org" })).await;
     send(lake, &ben, &format!("GET {}", link["path"].as_str().expect("it is a text")), Value::Null)
         .await;
