@@ -167,6 +167,8 @@ named! {
         SearchUnscoped,
         /// An account that searches for a text again counts as another one.
         SearcherCountedTwice,
+        /// A loader of the warehouse replaces a file although another loader has changed it.
+        LoadUnconditional,
         /// The search index keeps the document of a row that is removed.
         RemovalUnindexed,
         /// A share shows a post that its reader may not read.

@@ -188,6 +188,7 @@ pub const GAMES: &[Game] = &[
     privacy(Mutant::FileUnchecked),
     privacy(Mutant::SearchUnscoped),
     executors(Mutant::SearcherCountedTwice, 100, &["search"]).of("search"),
+    executors(Mutant::LoadUnconditional, 100, &["warehouse"]).of("warehouse"),
     privacy(Mutant::RemovalUnindexed),
     privacy(Mutant::ShareUnchecked),
     privacy(Mutant::PublicChannelUnchecked),

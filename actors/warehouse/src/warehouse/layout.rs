@@ -64,6 +64,9 @@ pub struct LastFile {
 /// The number of the file that takes new events, and the condition under which it is written.
 pub fn next_file(last: Option<LastFile>) -> (u32, Condition) {
     match last {
+        Some(LastFile { number, is_full: false, .. }) if probe::mutant!(LoadUnconditional) => {
+            (number, Condition::Any)
+        }
         Some(LastFile { number, etag, is_full: false }) => (number, Condition::Matches(etag)),
         Some(LastFile { number, is_full: true, .. }) => (number + 1, Condition::Absent),
         None => (1, Condition::Absent),
