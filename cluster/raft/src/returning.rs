@@ -11,6 +11,8 @@
 //! | the leader                          | it votes once it has the log that the leader had then                    |
 //! | no leader, but enough others        | it votes for logs that are as long as the longest of them                |
 //! | too few                             | it votes after [`TIMEOUT`]: nodes that are gone for ever stop no others |
+//!
+//! Even then it votes for no log that is shorter than that of a member which still answers.
 
 use std::io;
 use std::time::Duration;
@@ -125,12 +127,19 @@ impl Group {
         let deadline = self.context().now() + TIMEOUT;
         // The log of the first leader that answered.
         let mut goal = None;
+        // The longest log of those who have answered lately, and until when it counts. Single answers get lost.
+        let mut longest = (None, deadline);
         loop {
             let members = self.raft().with_raft_state(|it| it.membership_state.effective().clone());
             let members = members.await.map_err(io::Error::other)?;
             let reports = self.ask_others(members.membership()).await?;
             goal = goal.or_else(|| reports.iter().find(|(_, it)| it.leads)?.1.last);
             let (me, last) = (self.member().id(), self.last_log_id()?);
+            let (now, heard) =
+                (self.context().now(), reports.iter().filter_map(|it| it.1.last).max());
+            if heard >= longest.0 || now >= longest.1 {
+                longest = (heard, now + TIMEOUT);
+            }
             let votes = match judge(me, last, goal, members.membership(), &reports) {
                 Finding::Lost => return self.condemn().await,
                 Finding::Sound => {
@@ -138,12 +147,14 @@ impl Group {
                     return Ok(());
                 }
                 _ if self.gate().is_open() => Votes::ForAll,
-                _ if self.context().now() >= deadline => {
-                    tracing::warn!(
-                        group = self.id(),
-                        "too few members answer; voting all the same"
-                    );
-                    Votes::ForAll
+                _ if now >= deadline => {
+                    if let Some(upto) = longest.0.filter(|_| longest.0 > last) {
+                        Votes::From(upto)
+                    } else {
+                        let group = self.id();
+                        tracing::warn!(group, "too few members answer; voting all the same");
+                        Votes::ForAll
+                    }
                 }
                 Finding::Behind(upto) => Votes::From(upto),
                 Finding::Unknown => Votes::ForNobody,
