@@ -74,11 +74,9 @@ impl Mutants {
     #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
     fn one(&self, game: &Game, seeds: &mut Seeds) -> bool {
         let name = game.mutant.name();
-        let hunted = if self.hunt {
-            game.hunt(self.from..self.from + game.budget)
-        } else {
-            game.check(seeds.get(name).copied())
-        };
+        // The seed that found it last finds it again, unless a change has altered what seeds mean.
+        let known = seeds.get(name).copied().filter(|_| !self.hunt);
+        let hunted = game.hunt(known.unwrap_or(self.from));
         println!("{name:<26} {:<9} of {:<4} {hunted}", game.realm.name(), game.budget);
         match hunted {
             Hunted::Killed { seed, .. } => {

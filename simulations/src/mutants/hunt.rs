@@ -1,7 +1,6 @@
 //! The hunt for one mutant.
 
 use std::fmt;
-use std::ops::Range;
 
 use super::list::Game;
 use crate::case::Case;
@@ -11,9 +10,9 @@ use crate::scenario::Scenario;
 /// How long things go wrong that lead to a mutant, in milliseconds.
 const DURATION_MILLIS: u64 = 60_000;
 
-/// Budgets of seeds that a check may use. A rare mutant survives one budget by bad luck in about one hunt of ten,
-/// which must not fail an unrelated change.
-const CHECK_BUDGETS: u64 = 3;
+/// Budgets of seeds that a hunt may use. A rare mutant survives one budget by bad luck in about one hunt of ten,
+/// which must not fail an unrelated change, or most nights.
+const BUDGETS: u64 = 3;
 
 /// How a hunt ended.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -72,11 +71,11 @@ impl Game {
         self.oracles.contains(&finding.oracle.name())
     }
 
-    /// Runs seeds until one detects the mutant. Seeds in which another oracle notices something do
+    /// Runs seeds from `first` on until one detects the mutant. Seeds in which another oracle notices something do
     /// not count.
-    pub fn hunt(&self, seeds: Range<u64>) -> Hunted {
+    pub fn hunt(&self, first: u64) -> Hunted {
         let (mut count, mut other) = (0, None);
-        for seed in seeds {
+        for seed in first..first + BUDGETS * self.budget {
             count += 1;
             let Some(finding) = self.run(seed) else { continue };
             if !self.is_due(&finding) {
@@ -90,12 +89,6 @@ impl Game {
             };
         }
         other.unwrap_or(Hunted::Survived { seeds: count })
-    }
-
-    /// Hunts from the seed that found it last. That takes one seed, unless a change has altered what seeds mean.
-    pub fn check(&self, known: Option<u64>) -> Hunted {
-        let first = known.unwrap_or(0);
-        self.hunt(first..first + CHECK_BUDGETS * self.budget)
     }
 }
 

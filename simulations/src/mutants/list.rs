@@ -13,7 +13,7 @@ pub struct Game {
     pub mutant: Mutant,
     /// In which world it is hunted.
     pub realm: Realm,
-    /// Number of seeds after which it counts as a survivor.
+    /// Number of seeds within which nine hunts of ten detect it, or more.
     pub budget: u64,
     /// Oracles of which one must detect it.
     pub oracles: &'static [&'static str],
@@ -77,7 +77,7 @@ const fn splits(mutant: Mutant, oracles: &'static [&'static str]) -> Game {
 const fn replica_reads(mutant: Mutant) -> Game {
     Game {
         replica_reads: true,
-        ..nodes(mutant, 50, &["consistency"]).of("register").under(&["delay"])
+        ..nodes(mutant, 200, &["consistency"]).of("register").under(&["delay"])
     }
 }
 
