@@ -62,8 +62,8 @@ pub struct Laws {
     /// The last vote that each member has stored.
     votes: BTreeMap<(u32, Member), Ballot>,
     matching: Matching,
-    /// Nodes whose log was broken where it ends.
-    forgetful: BTreeSet<NodeId>,
+    /// Nodes whose log was broken where it ends, and where it had ended in each group.
+    forgetful: BTreeMap<NodeId, BTreeMap<u32, u64>>,
     /// How far each member was, in this life of its node.
     members: BTreeMap<(NodeId, u32), Progress>,
     /// The voters of each group, as applied, by the entry from which on they are: two sets in the middle of
@@ -140,7 +140,9 @@ impl Laws {
     pub fn forgets(&mut self, node: NodeId) {
         self.said.retain(|(_, member), _| member.node != node.0);
         self.votes.retain(|(_, member), _| member.node != node.0);
-        self.forgetful.insert(node);
+        let log = self.logs.get(&node);
+        let end = |group: &u32| Some((*group, log?.0.group(*group).last_index()?));
+        self.forgetful.insert(node, self.fronts.keys().filter_map(end).collect());
     }
 
     /// What leaders believe of a node that has forgotten may be from before: only what it has counts.
@@ -150,7 +152,7 @@ impl Laws {
             let log = log.group(group);
             log.last_index().max(log.purged().map(|(index, _)| index)) >= Some(index)
         };
-        !self.forgetful.contains(&node) || self.logs.get(&node).is_some_and(has)
+        !self.forgetful.contains_key(&node) || self.logs.get(&node).is_some_and(has)
     }
 
     fn remember(
@@ -330,7 +332,9 @@ impl Laws {
         self.entries.insert((group, index), bytes);
         self.committed.insert(group, entry);
         let Some(voters) = self.voters_at(group, index) else { return Ok(()) };
-        let has = |it: &&Member| self.may_have(**it, group, entry);
+        // The leader may count an acknowledgement after the disk has lost what it was for.
+        let had = |it: &Member| self.forgetful.get(&NodeId(it.node))?.get(&group).copied();
+        let has = |it: &&Member| self.may_have(**it, group, entry) || had(it) >= Some(index);
         let is_quorum = |set: &BTreeSet<Member>| 2 * set.iter().filter(has).count() > set.len();
         Oracle::Raft.checks(voters.iter().any(is_quorum), || {
             format!("entry {index} of group {group} is applied, and no quorum of {voters:?} has it")
