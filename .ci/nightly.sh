@@ -4,6 +4,9 @@
 # Each is the function night_NAME.
 readonly night_steps=(test doc full-size seeds mutants release faults packages fuzz)
 
+# Minutes of new seeds, unless others are given.
+readonly night_minutes=120
+
 # The commit of the last release, from which the test of upgrades begins.
 readonly last_release_commit=edb30c0
 
@@ -37,8 +40,10 @@ night_full-size() {
 }
 
 night_seeds() {
-    local run=(cargo sim run --seeds "${first_seed}000..${first_seed}999999" --jobs 2) scenario
-    step "${run[@]}" --minutes "$minutes" --table --complete
+    local run=(cargo sim run --seeds "${first_seed}000..${first_seed}999999" --jobs 2) complete=() scenario
+    # The rarest states take thousands of seeds, so a shortened night need not reach them all.
+    ((minutes < night_minutes)) || complete=(--complete)
+    step "${run[@]}" --minutes "$minutes" --table "${complete[@]}"
     for scenario in foundationdb splits regions; do
         step "${run[@]}" --minutes $(((minutes + 11) / 12)) --scenario "simulations/scenarios/$scenario.toml"
     done
@@ -61,7 +66,7 @@ nightly() {
         first=${2:-}
         shift $(($# > 1 ? 2 : 1))
     fi
-    minutes=${1:-120}
+    minutes=${1:-$night_minutes}
     if (($# > 1)) || [[ " ${night_steps[*]} " != *" $first "* || $first == *' '* || ! $minutes =~ ^[1-9][0-9]*$ ]]; then
         say "expected [--from STEP] [MINUTES], with one of: ${night_steps[*]}"
         exit 2
