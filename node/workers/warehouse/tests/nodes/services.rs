@@ -168,6 +168,36 @@ async fn services_fill_the_warehouse_and_deleted_accounts_leave_it() {
 }
 
 #[tokio::test]
+async fn handles_of_deleted_accounts_leave_results_whose_snapshots_are_gone() {
+    let Some(lake) = Lake::start(&[]).await else { return };
+    let (today, long_ago) = (&lake.ago(0)[..10], &lake.ago(20)[..10]);
+    let mut leaving = Vec::new();
+    for handle in ["ben", &today[..4]] {
+        leaving.push(lake.rig.register(handle).await);
+    }
+    lake.rig.register("ben_2").await;
+    lake.upkeep().await;
+    let sql = "SELECT '@' || UPPER(handle) AS who, day FROM accounts ORDER BY who";
+    lake.operate("PUT reports/names", json!({ "sql": sql })).await;
+    assert_eq!(lake.report("names").await.as_array().map(Vec::len), Some(4));
+    let [from, to] =
+        [today, long_ago].map(|it| format!("/lake/reports/names/report_day%3D{it}/result.parquet"));
+    let (source, url) = (format!("x-amz-copy-source: {from}"), lake.rig.url() + &to);
+    curl_signed("s3", [&*lake.owner.token; 2], &["-X", "PUT", "-H", &source, &url]).await;
+
+    for user in &leaving {
+        send(&lake, user, "POST /v1/me/deletion", json!({ "password": "correct horse" })).await;
+    }
+    lake.until("warehouse", |it| it["erasures"]["wanted"] == 2).await;
+    lake.upkeep().await;
+    let line = format!("GET reports/names/results?from={long_ago}&to={long_ago}");
+    assert_eq!(
+        lake.operate(&line, Value::Null).await.json()["rows"],
+        json!([[long_ago, "@BEN_2", today], [long_ago, "@LAKE", today]])
+    );
+}
+
+#[tokio::test]
 async fn nothing_is_loaded_while_the_bucket_keeps_versions() {
     let Some(lake) = Lake::start(&[]).await else { return };
     let url = format!("{}/lake?versioning=", lake.rig.url());
