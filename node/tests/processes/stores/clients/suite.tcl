@@ -41,6 +41,19 @@ proc send_data_packet {fd status data {elapsed 0}} {
     }
 }
 
+# Many tests send a command without waiting for its reply, and count on it to run before the next one of another connection.
+# In roost commands that overlap take effect in either order, so the first gets a head start.
+set ::head_start_ms 50
+set ::unanswered {}
+rename ::redis::__dispatch__ ::redis::dispatch_at_once
+proc ::redis::__dispatch__ {id method args} {
+    if {[info command ::redis::__method__$method] eq {}} {
+        if {$::unanswered ni [list {} $id]} { after $::head_start_ms }
+        set ::unanswered [expr {$::redis::deferred($id) ? $id : {}}]
+    }
+    tailcall ::redis::dispatch_at_once $id $method {*}$args
+}
+
 # A reply that does not come fails its test. The client reconnects with its next command.
 rename ::redis::redis_read_reply ::redis::read_reply_without_timeout
 proc ::redis::redis_read_reply {id fd} {
