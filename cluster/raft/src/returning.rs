@@ -22,7 +22,7 @@ use openraft::async_runtime::WatchReceiver;
 use tasks::Shared;
 
 use crate::group::Group;
-use crate::proposal::{LogId, Member, Members};
+use crate::proposal::{LeaderId, LogId, Member, Members};
 
 /// How long a member waits for others before it votes without having heard enough of them. Longer than a node takes to
 /// start again.
@@ -130,10 +130,12 @@ impl Group {
         // The longest log of those who have answered lately, and until when it counts. Single answers get lost.
         let mut longest = (None, deadline);
         loop {
-            let members = self.raft().with_raft_state(|it| it.membership_state.effective().clone());
-            let members = members.await.map_err(io::Error::other)?;
+            let state = self.raft().with_raft_state(|it| {
+                (it.membership_state.effective().clone(), it.vote_ref().leader_id)
+            });
+            let (members, voted) = state.await.map_err(io::Error::other)?;
             let reports = self.ask_others(members.membership()).await?;
-            goal = goal.or_else(|| reports.iter().find(|(_, it)| it.leads)?.1.last);
+            goal = goal.or_else(|| log_of_leader(voted, &reports));
             let (me, last) = (self.member().id(), self.last_log_id()?);
             let (now, heard) =
                 (self.context().now(), reports.iter().filter_map(|it| it.1.last).max());
@@ -215,6 +217,14 @@ impl Group {
     }
 }
 
+/// The end of the leader's log. A leader that was cut off may not know that it is deposed, and lacks what has committed since:
+/// one counts only if neither this member's vote nor any log is of a later leader.
+fn log_of_leader(voted: LeaderId, reports: &[(u64, Report)]) -> Option<LogId> {
+    let logs = reports.iter().filter_map(|(_, it)| it.last);
+    let latest = logs.map(|it| it.leader_id).fold(voted, Ord::max);
+    reports.iter().find_map(|(_, it)| it.last.filter(|last| it.leads && last.leader_id == latest))
+}
+
 /// What a member has to make of the reports of others, and of the log that a leader had before.
 fn judge(
     me: u64,
@@ -253,7 +263,6 @@ mod tests {
     use openraft::LogId as RaftLogId;
 
     use super::*;
-    use crate::proposal::LeaderId;
 
     fn at(index: u64) -> LogId {
         RaftLogId::new(LeaderId { term: 1, node_id: 1 }, index)
@@ -288,10 +297,19 @@ mod tests {
         for (voters, reports, expected) in cases {
             let voters: BTreeSet<u64> = (1..=voters).collect();
             let members = Members::new(vec![voters.clone()], voters).unwrap();
-            let goal = reports.iter().find(|(_, it)| it.leads).and_then(|(_, it)| it.last);
+            let goal = log_of_leader(at(5).leader_id, &reports);
             let judged = judge(1, Some(at(5)), goal, &members, &reports);
             assert_eq!(judged, expected, "{reports:?}");
         }
+    }
+
+    #[test]
+    fn a_deposed_leader_does_not_count() {
+        let (first, second) = (at(0).leader_id, LeaderId { term: 2, node_id: 3 });
+        let later = (3, Report { last: Some(RaftLogId::new(second, 9)), ..Report::default() });
+        assert_eq!(log_of_leader(first, &[leader(5, 6, true)]), Some(at(6)));
+        assert_eq!(log_of_leader(second, &[leader(5, 6, true)]), None);
+        assert_eq!(log_of_leader(first, &[leader(5, 6, true), later]), None);
     }
 
     #[test]
