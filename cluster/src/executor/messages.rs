@@ -170,22 +170,23 @@ impl Executor {
                 let problem = command(&refusal).expect("encoded by the contract's entity");
                 self.give_up(message, &problem);
             }
-            Executed::Failed(Failure::Overloaded) => return Attempt::Postpone,
+            Executed::Failed(Failure::Overloaded) => {
+                self.has_too_many_wake_ups = true;
+                return Attempt::Postpone;
+            }
             Executed::Failed(failure) => self.give_up(message, &failure.problem()),
         }
         Attempt::Done
     }
 
-    /// Puts back in line what waits for a shorter outbox, when there is room or it has waited for long.
+    /// Puts back in line what waits for a shorter outbox or fewer wake-ups, when there is room or it has waited for long.
     pub(super) fn resume_postponed(&mut self) {
         let Some(until) = self.postponed_until() else { return };
-        if !self.is_outbox_full() {
-            self.let_through = 0;
-        } else if until <= self.now {
-            self.let_through = LET_THROUGH;
-        } else {
+        if until > self.now && (self.is_outbox_full() || self.has_too_many_wake_ups) {
             return;
         }
+        self.let_through = if self.is_outbox_full() { LET_THROUGH } else { 0 };
+        self.has_too_many_wake_ups = false;
         self.queue.resume_postponed();
     }
 

@@ -62,8 +62,11 @@ impl Executor {
         match handled {
             Ran::Done { outcome: Outcome::Reply(reply), changed } => {
                 self.panics.remove(command.to);
-                let wake_ups = self.wake_ups.len() + self.due.len() + effects.wake_ups.len();
-                if wake_ups > self.wake_ups_max(command.caller) && !effects.wake_ups.is_empty() {
+                // A wake-up that sets one in its own place adds none.
+                let own = usize::from(matches!(command.caller, Caller::Itself));
+                let added = effects.wake_ups.len().saturating_sub(own);
+                let wake_ups = self.wake_ups.len() + self.due.len() + added;
+                if wake_ups > self.wake_ups_max(command.caller) && added > 0 {
                     return Executed::Failed(Failure::Overloaded);
                 }
                 Executed::Replied { reply, time, effects, changed }

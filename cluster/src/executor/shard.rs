@@ -53,6 +53,8 @@ pub struct Executor {
     pub(super) inbox: Inbox,
     /// How many messages that send some may still be handled though the outbox is full.
     pub(super) let_through: usize,
+    /// Whether postponed work waits for fewer wake-ups. It is tried again after a pause: at once, it would keep the shard busy.
+    pub(super) has_too_many_wake_ups: bool,
     pub(super) wake_ups: BTreeMap<(Time, Bytes), WakeUp>,
     /// Wake-ups that are due and stand in line.
     pub(super) due: BTreeMap<Bytes, WakeUp>,
@@ -112,6 +114,7 @@ impl Executor {
             outbox: Outbox::default(),
             inbox: Inbox::default(),
             let_through: 0,
+            has_too_many_wake_ups: false,
             wake_ups: BTreeMap::new(),
             due: BTreeMap::new(),
             quarantined: BTreeMap::new(),

@@ -27,7 +27,7 @@ use entity::transaction::Limit;
 use entity::{Address, Command, Id, Key, Kind, Time};
 use rig::kinds::{
     Add, AddError, Announce, CountRows, ForgetLog, Forward, Later, LogOf, Look, Looks, Misbehave,
-    Name, Note, Pass, Recall, Recalled, Remember, Tallies,
+    Name, Note, Pass, Recall, Recalled, Remember, Tallies, Tick,
 };
 use rig::world::{SENDER, World, decode, inside, outside, request, usual};
 

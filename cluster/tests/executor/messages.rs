@@ -25,6 +25,21 @@ fn a_wake_up_never_comes_before_its_time() {
 }
 
 #[test]
+fn at_the_limit_of_wake_ups_they_replace_themselves_or_wait_without_keeping_the_shard_busy() {
+    // Eight may wait.
+    for (doublings, per_second) in [(3, 8), (9, 0)] {
+        let mut world = World::with(1, Knobs { wake_ups_max: 2, step_commands_max: 1, ..usual() });
+        world.call(&name("a"), &Tick { doublings }).unwrap().unwrap();
+        let counts = [(); 6].map(|()| {
+            world.pass(Duration::from_millis(1_100));
+            count(&mut world, "a")
+        });
+        assert_eq!(counts[5] - counts[4], per_second, "{counts:?}");
+        assert!(!world.shards[0].executor.has_work());
+    }
+}
+
+#[test]
 fn messages_are_handled_once_and_in_order() {
     let mut world = World::new(4);
     let others: Vec<_> = (0..40).map(|n| name(&format!("{n}"))).collect();

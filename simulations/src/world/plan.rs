@@ -101,13 +101,19 @@ impl Plan {
         let workloads = catalogue::draw(seed, &mut chance, &catalogue::FIRST);
         let shards = u32::try_from(chance.within(1..=6)).expect("small");
         let millis = chance.magnitude(2_000..=240_000);
+        let workloads = scenario.workloads(&catalogue::names(), &workloads);
+        let mut knobs = knobs(&mut Chance::of(seed, "knobs"));
+        if workloads.contains(&"recommendations") {
+            // Its wake-ups are due in weeks. A message that waits for room among them would not settle.
+            knobs.wake_ups_max = knobs.wake_ups_max.max(32);
+        }
         Self {
             seed,
             shards: scenario.shards.unwrap_or(shards),
-            knobs: knobs(&mut Chance::of(seed, "knobs")),
+            knobs,
             duration: Duration::from_millis(scenario.lasting.unwrap_or(millis)),
             faults: Faults::new(seed, scenario),
-            workloads: scenario.workloads(&catalogue::names(), &workloads),
+            workloads,
             calls_max: chance.magnitude(20..=240),
             keyed: *chance.pick(&[Odds::NEVER, Odds::NEVER, Odds(300_000), Odds(1_000_000)]),
             gateways: chance.within(1..=3),

@@ -20,6 +20,7 @@ contract! {
             7: Pass -> (),
             8: Announce -> () | AddError,
             9: ForgetLog -> u64,
+            10: Tick -> (),
         }
         queries {
             1: Look -> Looks,
@@ -203,6 +204,24 @@ impl Handle<Later> for Tally {
     fn handle(&mut self, later: Later, cx: &mut Context<'_, Self>) -> Result<(), Never> {
         let at = cx.now() + std::time::Duration::from_secs(later.seconds);
         cx.wake_at(at, &Add { n: later.n });
+        Ok(())
+    }
+}
+
+/// Sets itself again in a second, for ever; the first times twice.
+#[data]
+pub(crate) struct Tick {
+    /// How many times.
+    pub(crate) doublings: u8,
+}
+
+impl Handle<Tick> for Tally {
+    fn handle(&mut self, tick: Tick, cx: &mut Context<'_, Self>) -> Result<(), Never> {
+        let next = Tick { doublings: tick.doublings.saturating_sub(1) };
+        for _ in 0..=tick.doublings.min(1) {
+            cx.wake_at(cx.now() + std::time::Duration::from_secs(1), &next);
+        }
+        self.count += 1;
         Ok(())
     }
 }
