@@ -51,7 +51,7 @@ enum Doing {
     Discard,
     Begin(UploadId),
     TakeOver,
-    Append(u64),
+    Append(UploadId, u64),
     /// Goes on with an upload that was taken over before.
     AppendLate,
 }
@@ -199,7 +199,8 @@ impl Storing {
         let part = Part { stored, md5: [0; 16], checksum: None };
         let earlier = streaming.turns.range(..view.turn).next_back();
         let is_late = earlier.is_some() && chance.hits(Odds(200_000));
-        let doing = if is_late { Doing::AppendLate } else { Doing::Append(stored.blob.size) };
+        let doing =
+            if is_late { Doing::AppendLate } else { Doing::Append(upload, stored.blob.size) };
         self.pending.begin(client, doing);
         let turn = earlier.copied().filter(|_| is_late).unwrap_or(view.turn);
         let offset = view.offset;
@@ -226,7 +227,7 @@ impl Storing {
                 let latest = streaming.view.as_ref().map_or(0, |it| it.turn);
                 streaming.view = view.filter(|it| it.turn > latest).or(streaming.view.take());
             }
-            Doing::Append(size) if fate == Fate::Done => {
+            Doing::Append(upload, size) if fate == Fate::Done && *upload == streaming.upload => {
                 streaming.acknowledged += size;
                 // Others may go on with it meanwhile, so the next request asks.
                 streaming.view = None;
@@ -234,7 +235,7 @@ impl Storing {
             Doing::AppendLate if fate == Fate::Done => {
                 return Err("a request went on with an upload that was taken over".to_owned());
             }
-            Doing::Append(_) | Doing::AppendLate | Doing::Begin(_) => {}
+            Doing::Append(..) | Doing::AppendLate | Doing::Begin(_) => {}
             Doing::Put(..) | Doing::Copy(..) | Doing::Delete(_) | Doing::Discard => {
                 unreachable!("it is no upload")
             }
@@ -319,7 +320,7 @@ impl Workload for Storing {
             }
             Doing::Delete(key) => self.settle(key, fate, None),
             Doing::Discard => {}
-            Doing::Begin(_) | Doing::TakeOver | Doing::Append(_) | Doing::AppendLate => {
+            Doing::Begin(_) | Doing::TakeOver | Doing::Append(..) | Doing::AppendLate => {
                 self.learn_of_upload(&doing, done)?;
             }
         }
