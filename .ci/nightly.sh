@@ -40,7 +40,7 @@ night_full-size() {
 }
 
 night_seeds() {
-    local run=(cargo sim run --seeds "${first_seed}000..${first_seed}999999" --jobs 2) complete=() scenario
+    local run=(cargo sim run --seeds "${first_seed}000000..${first_seed}999999" --jobs 2) complete=() scenario
     # The rarest states take thousands of seeds, so a shortened night need not reach them all.
     ((minutes < night_minutes)) || complete=(--complete)
     step "${run[@]}" --minutes "$minutes" --table "${complete[@]}"
