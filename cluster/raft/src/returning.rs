@@ -133,9 +133,9 @@ impl Group {
             let state = self.raft().with_raft_state(|it| {
                 (it.membership_state.effective().clone(), it.vote_ref().leader_id)
             });
-            let (members, voted) = state.await.map_err(io::Error::other)?;
+            let (members, candidate) = state.await.map_err(io::Error::other)?;
             let reports = self.ask_others(members.membership()).await?;
-            goal = goal.or_else(|| log_of_leader(voted, &reports));
+            goal = goal.or_else(|| log_of_leader(candidate, &reports));
             let (me, last) = (self.member().id(), self.last_log_id()?);
             let (now, heard) =
                 (self.context().now(), reports.iter().filter_map(|it| it.1.last).max());
@@ -219,9 +219,9 @@ impl Group {
 
 /// The end of the leader's log. A leader that was cut off may not know that it is deposed, and lacks what has committed since:
 /// one counts only if neither this member's vote nor any log is of a later leader.
-fn log_of_leader(voted: LeaderId, reports: &[(u64, Report)]) -> Option<LogId> {
+fn log_of_leader(candidate: LeaderId, reports: &[(u64, Report)]) -> Option<LogId> {
     let logs = reports.iter().filter_map(|(_, it)| it.last);
-    let latest = logs.map(|it| it.leader_id).fold(voted, Ord::max);
+    let latest = logs.map(|it| it.leader_id).fold(candidate, Ord::max);
     reports.iter().find_map(|(_, it)| it.last.filter(|last| it.leads && last.leader_id == latest))
 }
 
