@@ -122,7 +122,7 @@ pub const GAMES: &[Game] = &[
     nodes(Mutant::RefusalEarly, 100, &["durability"]),
     nodes(Mutant::BarrierSkipped, 100, &["register", "readers"]).under(&["cut"]),
     nodes(Mutant::OldAnswerConfirms, 100, &["raft", "register", "readers"]).under(&["pause"]),
-    executors(Mutant::OldRecordConfirms, 500, &["register"]).under(&["takeover"]).of("register"),
+    executors(Mutant::OldRecordConfirms, 3000, &["register"]).under(&["takeover"]).of("register"),
     executors(Mutant::ClockBelieved, 500, &["links", "order"]),
     executors(Mutant::RepliesForgotten, 200, ONCE),
     executors(Mutant::RepliesShortlived, 200, ONCE),
