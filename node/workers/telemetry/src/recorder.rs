@@ -12,6 +12,7 @@ use gateway::Gateway;
 use otlp::{Accepted, Batch, Level, Signal};
 use prometheus::{IntCounterVec, IntGaugeVec, Opts};
 use runtime::client::Client;
+use tasks::Shared;
 use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::sleep;
 
@@ -39,6 +40,8 @@ pub(crate) struct Recorder {
     configured_name: String,
     traces: Store,
     logs: Store,
+    /// Held during a flush: a search would miss the records that another flush has taken and not yet stored.
+    flushing: Shared<()>,
     stored: IntCounterVec,
     dropped: IntCounterVec,
     bytes: IntGaugeVec,
@@ -60,6 +63,7 @@ impl Recorder {
             configured_name: config.name.clone(),
             traces: open(Signal::Traces)?,
             logs: open(Signal::Logs)?,
+            flushing: Shared::new(()),
             stored: IntCounterVec::new(stored, &["signal"]).expect("sound names"),
             dropped: IntCounterVec::new(dropped, &["signal", "reason"]).expect("sound names"),
             bytes: IntGaugeVec::new(bytes, &["signal"]).expect("sound names"),
@@ -120,13 +124,15 @@ impl Recorder {
 
     /// Stores what the node has recorded since the last call. Blocks. What cannot be stored is counted.
     pub(crate) fn flush(&self) {
-        let (is_full, (mut lines, dropped)) =
-            (self.client.node().disk().is_full(), log_layer::take());
-        self.write_own(is_full, Signal::Traces, self.client.tracer().take(), Batch::of_spans);
-        // Warnings may use the reserve of a nearly full disk: they say what is wrong.
-        let lesser = lines.extract_if(.., |it| is_full && it.level < Level::Warn).count();
-        self.count_dropped(Signal::Logs, "disk", lesser as u64);
-        self.write_own(false, Signal::Logs, (lines, dropped), Batch::of_lines);
+        self.flushing.with(|()| {
+            let (is_full, (mut lines, dropped)) =
+                (self.client.node().disk().is_full(), log_layer::take());
+            self.write_own(is_full, Signal::Traces, self.client.tracer().take(), Batch::of_spans);
+            // Warnings may use the reserve of a nearly full disk: they say what is wrong.
+            let lesser = lines.extract_if(.., |it| is_full && it.level < Level::Warn).count();
+            self.count_dropped(Signal::Logs, "disk", lesser as u64);
+            self.write_own(false, Signal::Logs, (lines, dropped), Batch::of_lines);
+        });
     }
 
     fn write_own<T>(

@@ -59,6 +59,22 @@ async fn a_failed_request_is_kept_without_sampling_and_found_by_its_id() {
 }
 
 #[tokio::test]
+async fn a_trace_is_found_at_once_while_others_search() {
+    let rig = Rig::start(&quick().with("telemetry", "traces_per_second", 100_000)).await;
+    let ann = rig.register("ann").await;
+    let search = async || {
+        for _ in 0..100 {
+            let answer = rig.send(ask("GET /v1/me").token(&ann.token)).await;
+            let path = format!("traces/{}", answer.header("x-request-id").unwrap());
+            let trace = get(&rig, &path).await;
+            assert_eq!(trace.status, 200, "{trace:?}");
+            assert!(each(&trace.json()["spans"], "text").contains(&json!("GET /v1/me")));
+        }
+    };
+    tokio::join!(search(), search(), search());
+}
+
+#[tokio::test]
 async fn jaegers_api_lists_searches_and_shows_traces() {
     let rig = rig().await;
     let (mut pay, twice) = (span(&rig, 7, 2, "pay"), span(&rig, 7, 1, "check out"));
