@@ -92,7 +92,7 @@ async fn traces_cross_nodes_and_logs_need_no_quorum() {
     }
     log(&cluster, "n1", "tea three").await;
     assert!(hear().await.ends_with("tea three"));
-    until(&cluster, "logs?service=roost&text=n2", |it| {
+    until(&cluster, "logs?service=roost&level=warn&text=detector", |it| {
         it["missing_nodes"] == json!(["n2", "n3"]) && it["records"][0]["node"] == "n1"
     })
     .await;
