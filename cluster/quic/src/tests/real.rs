@@ -83,12 +83,14 @@ impl Node {
         (from.0, String::from_utf8_lossy(&message).into_owned())
     }
 
-    /// Says something until it arrives: what is sent before the peer is there does not.
+    /// Says something until it arrives: what is sent before the peer is there does not. Leaves nothing under way.
     async fn reaches(&self, to: u32, other: &mut Self) {
         for _ in 0..200 {
             self.say(to, "are you there?");
             let heard = timeout(Duration::from_millis(100), other.arrived.recv()).await;
             if heard.is_ok_and(|it| it.is_some()) {
+                self.say(to, "that is all");
+                while other.hear().await.1 != "that is all" {}
                 return;
             }
         }
