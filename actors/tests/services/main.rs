@@ -1,5 +1,6 @@
 //! Services from outside: operations and messages, in every order that chance comes up with.
 
+mod access_keys;
 mod accounts;
 mod backfill;
 mod changes;

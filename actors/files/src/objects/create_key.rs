@@ -2,22 +2,29 @@
 
 use base::accounts::api::UserId;
 use entity::digest::hex;
+use entity::route::INVALID_INPUT;
 use entity::{Operating, Operation, ProblemClass, Refusal, Stop, data};
 
 use crate::objects::api::{AccessKeyId, AddKey, AddKeyError, StorageId};
+
+/// Longest label of an access key, in characters.
+const LABEL_CHARS_MAX: usize = 100;
+
+/// Longest name of a bucket, in characters. Source: S3.
+const BUCKET_CHARS_MAX: usize = 63;
 
 /// Creates an access key for clients of S3.
 #[data]
 pub struct CreateAccessKey {
     /// What it is for, at most 100 characters.
     #[serde(default)]
-    #[schemars(length(max = 100))]
+    #[schemars(length(max = LABEL_CHARS_MAX))]
     pub label: String,
     /// Whether it can only read.
     #[serde(default)]
     pub is_read_only: bool,
     /// The only bucket that it can use, if there is one: at most 63 characters.
-    #[schemars(length(max = 63))]
+    #[schemars(length(max = BUCKET_CHARS_MAX))]
     pub bucket: Option<String>,
 }
 
@@ -39,6 +46,8 @@ impl Operation for CreateAccessKey {
 
     fn run(&self, cx: &mut Operating<'_>) -> Result<CreatedAccessKey, Stop> {
         let owner = UserId(cx.account()?);
+        check_length("label", &self.label, LABEL_CHARS_MAX)?;
+        check_length("bucket", self.bucket.as_deref().unwrap_or_default(), BUCKET_CHARS_MAX)?;
         let secret: String = hex(&cx.secret()?);
         let Self { label, is_read_only, bucket } = self.clone();
         let add = AddKey { secret: secret.clone(), label, is_read_only, bucket };
@@ -46,4 +55,12 @@ impl Operation for CreateAccessKey {
         let access_key_id = AccessKeyId { owner, number };
         Ok(CreatedAccessKey { access_key_id, secret_access_key: secret })
     }
+}
+
+fn check_length(field: &str, text: &str, chars_max: usize) -> Result<(), Stop> {
+    if text.chars().count() <= chars_max {
+        return Ok(());
+    }
+    let detail = format!("The field {field:?} is too long; use at most {chars_max} characters.");
+    Err(Stop::Refused(INVALID_INPUT.because(detail)))
 }
