@@ -93,6 +93,8 @@ pub struct Route {
     pub service: &'static str,
     /// Who may ask.
     pub access: Access,
+    /// Whether the operation of an open route refuses every caller without a token.
+    pub needs_token: bool,
     /// HTTP status of a reply.
     pub success: u16,
     /// Every problem besides those of the gateway itself.
@@ -196,6 +198,7 @@ impl Route {
             name: type_name::<F>(),
             service: folder_name::<F>(),
             access: Access::Account,
+            needs_token: false,
             success: 200,
             problems,
             fields: F::json_schema,

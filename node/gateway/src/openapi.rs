@@ -137,12 +137,15 @@ fn tag(route: &Route) -> &'static str {
     }
 }
 
-/// The `security` of a route. One that is open to all callers but refuses those without a token takes both kinds.
+/// The `security` of a route. An empty requirement makes the token optional: only some inputs need it.
 fn route_security(route: &Route) -> Value {
-    if route.access == Access::Anyone && route.problems.contains(&NO_ACCOUNT) {
-        return json!([{ "account": [] }, { "operator": [] }]);
+    if route.needs_token {
+        json!([{ "account": [] }, { "operator": [] }])
+    } else if route.access == Access::Anyone && route.problems.contains(&NO_ACCOUNT) {
+        json!([{}, { "account": [] }])
+    } else {
+        security(route.access)
     }
-    security(route.access)
 }
 
 /// The `security` of an operation.
@@ -244,6 +247,17 @@ fn body(endpoint: &Endpoint) -> Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_token_is_optional_where_only_some_inputs_need_it() {
+        let routes: Vec<_> = actors::services().into_iter().flat_map(|it| it.routes).collect();
+        let at = |path: &str| routes.iter().find(|it| it.path == path).map(route_security);
+        for path in ["/v1/search", "/v1/drive/entries"] {
+            assert_eq!(at(path), Some(json!([{}, { "account": [] }])), "{path}");
+        }
+        let either = json!([{ "account": [] }, { "operator": [] }]);
+        assert_eq!(at("/v1/moderation/cases"), Some(either));
+    }
 
     #[test]
     fn parameters_are_not_null() {

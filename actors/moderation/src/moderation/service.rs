@@ -57,5 +57,7 @@ pub fn service() -> Service {
 
 /// A route for accounts and for the operator. The gateway passes every caller on: the operation authorizes it.
 fn moderated<O: Operation>(method: Method, path: &'static str) -> Route {
-    Route::operation::<O>(method, path).anyone()
+    let mut route = Route::operation::<O>(method, path).anyone();
+    route.needs_token = true;
+    route
 }

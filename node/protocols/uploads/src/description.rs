@@ -1,7 +1,7 @@
 //! Upload and download in the `OpenAPI` document. Their bodies are streams, so no contract describes them.
 
 use blobs::client::{CONTENT_INCOMPLETE, STORE_FAILED, STORE_NOT_SHARED};
-use drive::drive::api::DriveEntry;
+use drive::drive::api::{DriveEntry, DriveError};
 use entity::route::Access;
 use entity::{Method, Refusal};
 use files::media::api::{AddFileError, FILE_BYTES_MAX, FileView, FindFileError, NAME_CHARS_MAX};
@@ -29,7 +29,8 @@ pub(crate) fn describe(description: &mut Description) {
 fn upload(file: &Value) -> Value {
     let quota = StoreError::Quota { quota_mib: 0 }.problem().class;
     let own = [CONTENT_INCOMPLETE, STORE_FAILED, STORE_NOT_SHARED, UNAUTHENTICATED, quota];
-    let mut responses = of_adapter(Method::Post, &[&own, AddFileError::PROBLEMS].concat());
+    let problems = [&own, AddFileError::PROBLEMS, DriveError::PROBLEMS].concat();
+    let mut responses = of_adapter(Method::Post, &problems);
     let file = json!({ "schema": file });
     responses["201"] = json!({ "description": "Done.", "content": { "application/json": file } });
     let name =

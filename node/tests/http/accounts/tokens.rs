@@ -123,7 +123,7 @@ async fn without_a_token_only_open_routes_are_served() {
             let answer = rig.send(request.header("Tus-Resumable: 1.0.0")).await;
             let refused = match security.first().map(|it| it.as_object().expect("a scheme")) {
                 None => continue,
-                // Routes of moderators read their input first; the tests of moderation try them.
+                // These read their input first; the tests of moderation, search and the drive try them.
                 Some(_) if security.len() > 1 => continue,
                 Some(scheme) if scheme.contains_key("operator") => (404, "not_found".to_owned()),
                 // This node has no key for it.
