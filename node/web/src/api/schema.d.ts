@@ -15770,7 +15770,16 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `not_found` */
+            /** @description `drive_link_password`, `drive_role`, `drive_root` */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_path_unknown`, `drive_revision_unknown`, `drive_share_unknown`, `drive_trash_unknown`, `not_found` */
             404: {
                 headers: {
                     [name: string]: unknown;
@@ -15788,8 +15797,26 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `file_count`, `request_expired` */
+            /** @description `drive_blocks_missing`, `drive_into_itself`, `drive_letter_case`, `drive_links_full`, `drive_lock_unknown`, `drive_not_file`, `drive_not_folder`, `drive_path_taken`, `file_count`, `request_expired` */
             409: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_cursor_expired`, `drive_link_expired` */
+            410: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_changed` */
+            412: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -15806,8 +15833,17 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `file_empty`, `file_name`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
+            /** @description `drive_batch_size`, `drive_link_expiry`, `drive_list`, `drive_member`, `drive_page_size`, `drive_path_size`, `file_empty`, `file_name`, `idempotency_key_reused`, `invalid_input`, `unknown_field` */
             422: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description `drive_locked` */
+            423: {
                 headers: {
                     [name: string]: unknown;
                 };
@@ -15842,7 +15878,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `blob_store_failed`, `blob_store_not_shared`, `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
+            /** @description `blob_store_failed`, `blob_store_not_shared`, `drive_blocks_late`, `entity_quarantined`, `not_ready`, `outcome_unknown`, `overloaded`, `shard_moved` */
             503: {
                 headers: {
                     [name: string]: unknown;
@@ -15860,7 +15896,7 @@ export interface operations {
                     "application/problem+json": components["schemas"]["Problem"];
                 };
             };
-            /** @description `storage_full`, `storage_quota` */
+            /** @description `drive_webdav_full`, `storage_full`, `storage_quota` */
             507: {
                 headers: {
                     [name: string]: unknown;
