@@ -1,0 +1,31 @@
+//! The checkout, and the programs that cargo has built from it together with the tests.
+
+use std::env;
+use std::path::PathBuf;
+use std::process::Command;
+
+use crate::skips::skip;
+
+/// The top folder of the checkout.
+pub const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+
+/// Returns the path of a program of another package, such as `roost`.
+pub fn program(name: &str) -> PathBuf {
+    built(name).unwrap_or_else(|| panic!("{name} is not built: run tests with `./dev test FILTER`"))
+}
+
+/// Returns the path of `media-worker`. Skips the test where that is not built, or `ffmpeg` is missing.
+pub fn media_worker() -> Option<PathBuf> {
+    let has_ffmpeg = Command::new("ffmpeg").arg("-version").output().is_ok();
+    let worker = built("media-worker").filter(|_| has_ffmpeg);
+    if worker.is_none() {
+        skip("media-worker is not built, or there is no ffmpeg");
+    }
+    worker
+}
+
+/// Cargo puts tests into the folder `deps`, and programs beside that.
+fn built(name: &str) -> Option<PathBuf> {
+    let test = env::current_exe().expect("a test is a file");
+    Some(test.parent()?.with_file_name(name)).filter(|it| it.is_file())
+}
