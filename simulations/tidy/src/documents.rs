@@ -7,7 +7,7 @@ use crate::file::File;
 pub const ARCHITECTURE_LINES_MAX: usize = 200;
 
 /// Documents outside of `docs`.
-const ALLOWED: [&str; 2] = ["ARCHITECTURE.md", "README.md"];
+const ALLOWED: [&str; 3] = ["ARCHITECTURE.md", "CHANGELOG.md", "README.md"];
 
 /// Finds documents without a place, and an architecture too long to read.
 pub fn documents(file: &File) -> Vec<Fault> {
