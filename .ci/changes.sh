@@ -4,8 +4,8 @@
 # Seeds for the changed services together. Each gets three at least.
 readonly service_seeds=20
 
-# The selection: filters of nextest, workloads, sources in which to look for mutants, and sources of selected tests.
-declare -A filters=() workloads=() mutated=() test_sources=()
+# The selection: filters of nextest, workloads, and sources in which to look for mutants.
+declare -A filters=() workloads=() mutated=()
 has_rust='' has_web='' has_shell='' has_cluster=''
 
 # changed_files [BASE]: the files that differ from the merge base, committed or not.
@@ -41,12 +41,10 @@ package_in() {
 # select_module CRATE PROGRAM MODULE: the tests in CRATE/tests/PROGRAM/MODULE.
 select_module() {
     [[ -f $1/tests/$2/main.rs ]] || return 0
-    filters["(binary_id(=$(package_in "$1")::$2) & test(/^$3::/))"]=1
-    test_sources[$1/tests/$2/$3]=1 test_sources[$1/tests/$2/$3.rs]=1
+    filters["(binary(=$2) & test(/^$3::/))"]=1
 }
 
 # select_http SUBJECT: the module of node/tests/http with that name, and those whose line `Covers:` names it.
-# The programs `nodes` among the tests of parts have such a line too.
 select_http() {
     local module
     while read -r module; do
@@ -56,9 +54,6 @@ select_http() {
         find node/tests/http -maxdepth 1 \( -name "${1//-/_}" -o -name "${1//-/_}.rs" \)
         grep -rlE "^//! Covers:.*\`$1\`" node/tests/http
     )
-    while read -r module; do
-        filters["binary_id(=$(package_in "${module%/tests/*}")::nodes)"]=1 test_sources[${module%/*}]=1
-    done < <(grep -lF "\`$1\`" node/*/*/tests/nodes/main.rs)
 }
 
 # select_tests CRATE FILE: a changed file in the tests of a crate that has too many to run them all.
@@ -113,13 +108,13 @@ select_for() {
     has_rust=1
     package=$(package_in "$crate")
     case $file in
-    node/tests/* | simulations/tests/*) select_tests "$crate" "$file" ;;
+    node/tests/* | simulations/tests/*) select_tests "${file%%/*}" "$file" ;;
     cluster/*) select_cluster "$package" ;;
     *)
         if [[ $crate == node || $crate == simulations ]]; then
             filters["(package(=$package) & not kind(test))"]=1
         else
-            filters["package(=$package)"]=1 test_sources[$crate/tests]=1
+            filters["package(=$package)"]=1
         fi
         case $crate in
         actors | actors/*) select_service "$crate" "$file" ;;
@@ -130,16 +125,11 @@ select_for() {
     esac
 }
 
-# Installs the tools that the selected tests name, and runs these.
 step_selected-tests() {
-    local names=() filter
-    ((${#test_sources[@]} == 0)) ||
-        mapfile -t names < <(grep -rshoP '(?<=ROOST_TEST_)\w+' "${!test_sources[@]}")
-    ((${#names[@]} == 0)) || install_tools "${names[@]}"
-    export_tools
+    local filter
     filter=$(printf '%s\n' "${!filters[@]}" | sort | paste -sd '|')
     say "selected: $filter"
-    run_tests "${workspace[@]}" --no-tests=pass --filterset "($filter) - package(=tidy)"
+    step_tests "$filter" --no-tests=pass && step_nodes "$filter" --no-tests=pass
 }
 
 # The simulator that was built with the tests: `cargo sim` would build another one.
@@ -161,24 +151,22 @@ simulate_changes() {
 check_changes() {
     local files file
     if (($# > 1)) || ! files=$(changed_files "$@"); then
-        say "expected at most one revision to compare with, such as main or HEAD~3"
-        exit 2
+        usage "expected at most one revision to compare with, such as main or HEAD~3"
     fi
     if [[ -z $files ]]; then
         say "nothing has changed. To check commits, name a base: ./dev check HEAD~1"
         return
     fi
     while read -r file; do select_for "$file"; done <<<"$files"
-    need_checkers
-    begin_records
+    begin_checks
     [[ -z $has_rust ]] || step step_fmt
-    [[ -z $has_shell ]] || step step_shellcheck
+    [[ -z $has_shell ]] || step step_scripts
     step step_tidy
     [[ -z $has_web$has_rust ]] || step step_web
     [[ -z $has_web ]] || { step step_web-lint && step step_web-test; }
     [[ -n $has_rust ]] || return 0
-    choose_workspace
-    step step_clippy
+    step step_build
+    step step_lint
     ((${#filters[@]} == 0)) || step step_selected-tests
     simulate_changes
 }

@@ -1,16 +1,24 @@
 # shellcheck shell=bash disable=SC2154,SC2034
-# Part of ./dev: the steps of `./dev nightly`.
+# Part of ./dev: the steps of `./dev nightly`, and the record of those that have passed.
 
 # Each is the function night_NAME.
-readonly night_steps=(test doc full-size seeds mutants release faults packages fuzz)
+readonly night_steps=(test doc full-tests full-nodes seeds scenarios mutants release faults packages fuzz)
+
+# The steps whose length follows from the minutes of the night.
+readonly timed_steps=(seeds scenarios faults fuzz)
 
 # Minutes of new seeds, unless others are given.
 readonly night_minutes=120
 
-# The commit of the last release, from which the test of upgrades begins.
+# A line for each step that has passed: revision, step, minutes of that night.
+readonly night_record=$target/nightly.txt
+
+# The commit of the release before `Release::NEWEST`, from which the test of upgrades begins.
 readonly last_release_commit=edb30c0
 
-night_test() { test_all; }
+readonly opensearch_version=3.5.0 spark_version=4.3.0
+
+night_test() { step ./dev test; }
 
 # The flags are a setting, because a variable RUSTDOCFLAGS would replace those of .cargo/config.toml.
 night_doc() { step cargo doc "${workspace[@]}" --no-deps --config 'build.rustdocflags=["-D", "warnings"]'; }
@@ -28,30 +36,59 @@ last_release() {
     export ROOST_TEST_LAST_RELEASE=$folder/target/debug/roost
 }
 
-# In the profile `quick`: linking each test as a release is linked would take hours by itself.
-night_full-size() {
-    last_release
-    start_tools
-    finish_tools
-    export_tools
-    need_opensearch
-    need_spark
-    ROOST_NIGHTLY=1 NEXTEST_PROFILE=nightly step run_tests --cargo-profile quick "${workspace[@]}"
+# Only conda-forge has OpenSearch. It does not run as root, so it is installed where every user can read it.
+need_opensearch() {
+    local folder=${TMPDIR:-/tmp}/roost-opensearch
+    [[ -z ${ROOST_TEST_OPENSEARCH:-} ]] || return 0
+    command -v micromamba >/dev/null || { say "without micromamba, the test with OpenSearch skips" && return; }
+    once "$folder" $opensearch_version OpenSearch conda-forge \
+        micromamba create --yes --quiet --prefix "$folder/env" --channel conda-forge "opensearch=$opensearch_version"
+    export ROOST_TEST_OPENSEARCH=$folder/env
 }
 
+# PySpark, in the Python environment that has pyarrow.
+need_spark() {
+    [[ -z ${ROOST_TEST_SPARK:-} ]] || return 0
+    command -v java >/dev/null || need_debian default-jre-headless
+    installing PySpark PyPI pip_install "$tools/python" "pyspark==$spark_version"
+    export ROOST_TEST_SPARK=$tools/python/bin/python
+}
+
+# at_full_size STEP. In the profile `quick`: linking each test as a release is linked would take hours by itself.
+at_full_size() { ROOST_NIGHTLY=1 NEXTEST_PROFILE=nightly step "$1" 'all()' --cargo-profile quick; }
+
+night_full-tests() { at_full_size step_tests; }
+
+night_full-nodes() {
+    last_release
+    need_opensearch
+    need_spark
+    at_full_size step_nodes
+}
+
+new_seeds() { step cargo sim run --seeds "${first_seed}000000..${first_seed}999999" --jobs 2 "$@"; }
+
 night_seeds() {
-    local run=(cargo sim run --seeds "${first_seed}000000..${first_seed}999999" --jobs 2) complete=() scenario
+    local complete=()
     # The rarest states take thousands of seeds, so a shortened night need not reach them all.
     ((minutes < night_minutes)) || complete=(--complete)
-    step "${run[@]}" --minutes "$minutes" --table "${complete[@]}"
+    new_seeds --minutes "$minutes" --table "${complete[@]}"
+}
+
+night_scenarios() {
+    local scenario
     for scenario in foundationdb splits regions; do
-        step "${run[@]}" --minutes $(((minutes + 11) / 12)) --scenario "simulations/scenarios/$scenario.toml"
+        new_seeds --minutes $(((minutes + 11) / 12)) --scenario "simulations/scenarios/$scenario.toml"
     done
 }
 
 night_mutants() { step cargo sim mutants --hunt --from "$first_seed" --jobs 2; }
 
-night_release() { release; }
+night_release() {
+    # This replaces the program of any other revision, which its later steps would use.
+    [[ ! -f $night_record ]] || sed -i '/ release /d' "$night_record"
+    release
+}
 
 night_faults() { step cargo run --locked --profile quick -p chaos -- run --roost "$target/roost" --minutes $((minutes / 4)); }
 
@@ -59,27 +96,68 @@ night_packages() { step node/tools/package/test; }
 
 night_fuzz() { step fuzz $(((minutes + 2) / 3)); }
 
-# nightly [--from STEP] [MINUTES]
-nightly() {
-    local first=${night_steps[0]} minutes first_seed night_step has_begun=''
-    if [[ ${1:-} == --from ]]; then
-        first=${2:-}
-        shift $(($# > 1 ? 2 : 1))
-    fi
-    minutes=${1:-$night_minutes}
-    if (($# > 1)) || [[ " ${night_steps[*]} " != *" $first "* || $first == *' '* || ! $minutes =~ ^[1-9][0-9]*$ ]]; then
-        say "expected [--from STEP] [MINUTES], with one of: ${night_steps[*]}"
-        exit 2
-    fi
-    need_checkers
-    choose_workspace
-    begin_records
-    # Other seeds each night.
-    first_seed=$(date +%s)
-    for night_step in "${night_steps[@]}"; do
-        [[ -n $has_begun || $night_step == "$first" ]] || continue
-        has_begun=1
-        resume="./dev nightly --from $night_step $minutes"
+# Prints the commit, with a checksum of all that is not committed.
+current_revision() {
+    local changes
+    changes=$(git diff --binary HEAD && git ls-files --others --exclude-standard -z | xargs -0r cksum --)
+    echo "$(git rev-parse --short=12 HEAD)${changes:++$(cksum <<<"$changes" | cut -d ' ' -f 1)}"
+}
+
+# has_passed STEP: whether it has on this revision, in a night that was no shorter.
+has_passed() {
+    local least=0
+    ! is_among "$1" "${timed_steps[@]}" || least=$minutes
+    [[ -f $night_record && -n $(awk -v key="$revision $1" -v least="$least" '$1 " " $2 == key && $3 >= least' "$night_record") ]]
+}
+
+# run_night STEP...: runs those that have not passed yet.
+run_night() {
+    local night_step
+    for night_step; do
+        has_passed "$night_step" && say "$night_step has passed on $revision" && continue
         "night_$night_step"
+        [[ $(current_revision) == "$revision" ]] || fail "the checkout changed during the step $night_step, which therefore does not count"
+        echo "$revision $night_step $minutes" >>"$night_record"
     done
+}
+
+# Prints for each step whether it has passed.
+night_status() {
+    local name
+    for name in "${night_steps[@]}"; do
+        printf '%-11s %s on %s\n' "$name" "$(has_passed "$name" && echo passed || echo open)" "$revision"
+    done
+}
+
+# nightly [--status | --from STEP | --only STEP] [MINUTES]
+nightly() {
+    local option='' chosen=("${night_steps[@]}") minutes first_seed revision name
+    local expected="expected [--status | --from STEP | --only STEP] [MINUTES], with one of: ${night_steps[*]}"
+    case ${1:-} in
+    --status) option=$1 && shift ;;
+    --from | --only)
+        is_among "${2:-}" "${night_steps[@]}" || usage "$expected"
+        while [[ ${chosen[0]} != "$2" ]]; do chosen=("${chosen[@]:1}"); done
+        [[ $1 == --from ]] || chosen=("$2")
+        option=$1 && shift 2
+        ;;
+    esac
+    minutes=${1:-$night_minutes}
+    [[ $# -le 1 && $minutes =~ ^[1-9][0-9]*$ ]] || usage "$expected"
+    revision=$(current_revision)
+    if [[ $option != --status ]]; then
+        # Steps that are named run again.
+        for name in "${chosen[@]}"; do
+            [[ -z $option || ! -f $night_record ]] || sed -i "/^$revision $name /d" "$night_record"
+        done
+        begin_checks
+        # Clippy optimises less than the compiler alone.
+        unset RUSTC_WORKSPACE_WRAPPER
+        step step_web
+        # Other seeds each night.
+        first_seed=$(date +%s)
+        resume="./dev nightly $minutes"
+        run_night "${chosen[@]}"
+    fi
+    night_status
 }

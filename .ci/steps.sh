@@ -2,24 +2,29 @@
 # Part of ./dev: the steps of `./dev test`, how they are run, and the report.
 
 # Cheapest first. Each is the function step_NAME.
-readonly quick_steps=(fmt shellcheck tidy web web-lint web-test)
-readonly steps=("${quick_steps[@]}" clippy build repeat tests doctests)
+readonly steps=(fmt scripts tidy web web-lint web-test build lint doctests tests nodes)
+
+# CPU seconds that the steps may take from a clean clone, however the code grows: what does not fit moves to the night.
+# Above the budget the run warns. CI fails above the limit, which allows for machines that are 70 % slower.
+readonly cpu_budget=4500 cpu_limit=7650
 
 # Seconds of each compiler and test, seconds of each step, and the tests that skipped.
 readonly times=$target/times.txt step_times=$target/steps.txt skips=$target/skips.txt
 
 # Always the whole workspace: `--package` resolves other features, and builds the dependencies a second time.
-workspace=(--locked --workspace)
+readonly workspace=(--locked --workspace)
+
+# The tests of real nodes. Their timeouts are real, so no simulation runs beside them.
+readonly node_tests='package(=http-tests) | package(=process-tests) | binary_id(=boot::nodes)'
 
 passed=0 failed=0
 
 step_fmt() { cargo fmt --all --check; }
 
-step_shellcheck() {
+step_scripts() {
     local scripts
-    need_debian shellcheck shellcheck || return
     mapfile -t scripts < <(git grep --untracked -lE '^(#!/.*[/ ](ba)?sh$|# shellcheck shell=)' -- ':!*.rs' ':!*.md')
-    shellcheck --external-sources "${scripts[@]}"
+    shellcheck --external-sources "${scripts[@]}" && .ci/test-dev "$tools"
 }
 
 # It has no dependencies, so the build of the workspace reuses this one.
@@ -27,11 +32,10 @@ step_tidy() { run_tests --locked --package tidy; }
 
 # The program embeds what this leaves in node/web/dist. It checks the types as well.
 step_web() {
-    need_web_packages || return
-    local built=node/web/dist/index.html
-    if [[ ! -f $built || -n $(find node/web \( -name node_modules -o -name dist \) -prune -o -type f -newer "$built" -print) ]]; then
-        npm --prefix node/web run --silent build >&2
-    fi
+    local built=$target/web.built
+    [[ ! -f $built || ! -f node/web/dist/index.html ||
+        -n $(find node/web \( -name node_modules -o -name dist \) -prune -o -type f -newer "$built" -print) ]] || return 0
+    rm -f "$built" && npm --prefix node/web run --silent build >&2 && touch "$built"
 }
 
 step_web-lint() {
@@ -41,34 +45,33 @@ step_web-lint() {
 
 step_web-test() { npm --prefix node/web run --silent test; }
 
-step_clippy() { cargo clippy "${workspace[@]}" --all-targets -- -D warnings; }
-
 step_build() { cargo test "${workspace[@]}" --tests --no-run; }
 
-# Before other simulations, which mean little unless a seed repeats.
-step_repeat() { run_tests "${workspace[@]}" --filterset 'binary_id(=simulations::repeat)'; }
-
-step_tests() {
-    finish_tools
-    export_tools
-    run_tests "${workspace[@]}" --filterset 'not (package(=tidy) | binary_id(=simulations::repeat))'
+# Clippy has run within the build (see `begin_checks`), and cargo repeats its warnings.
+step_lint() {
+    local messages version
+    messages=$(cargo test "${workspace[@]}" --tests --no-run --quiet --message-format short --color never 2>&1) ||
+        { echo "$messages" && return 1; }
+    grep ': warning' <<<"$messages" || return 0
+    read -r _ version _ < <(rustc --version)
+    ! grep -qF "\"$version\"" rust-toolchain.toml && say "Rust $version is not that of rust-toolchain.toml, so these fail nothing"
 }
 
 step_doctests() { RUSTDOC=$PWD/.ci/rustdoc cargo test "${workspace[@]}" --doc --quiet; }
 
-# Leaves out media-worker where FFmpeg cannot be installed. CI leaves out nothing.
-choose_workspace() {
-    need_ffmpeg && return
-    say "the libraries of FFmpeg could not be installed (see above), so media-worker cannot be tested"
-    [[ -z ${CI:-} ]] || exit 1
-    workspace+=(--exclude media-worker)
+# step_tests [FILTERSET [OPTIONS...]]
+step_tests() { run_tests "${workspace[@]}" --filterset "(${1:-all()}) - package(=tidy) - ($node_tests)" "${@:2}"; }
+
+# step_nodes [FILTERSET [OPTIONS...]]. They wait about as long as they compute, so two run on each core.
+step_nodes() {
+    run_tests "${workspace[@]}" --test-threads $((2 * $(nproc))) --filterset "(${1:-all()}) & ($node_tests)" "${@:2}"
 }
 
 # run_tests OPTIONS...: runs nextest, and counts its tests.
 run_tests() {
     local report=target/nextest/${NEXTEST_PROFILE:-default}/junit.xml status=0 all bad
     rm -f "$report"
-    cargo nextest run --config "target.'cfg(all())'.runner=['$PWD/.ci/timed', '--test']" "$@" || status=$?
+    "$nextest" nextest run --config "target.'cfg(all())'.runner=['$PWD/.ci/timed', '--test']" "$@" || status=$?
     if [[ -f $report ]]; then
         all=$(grep -c '<testcase ' "$report" || true)
         bad=$(grep -cE '^ *<(failure|error)[ >/]' "$report" || true)
@@ -77,70 +80,68 @@ run_tests() {
     return "$status"
 }
 
-# Sets `cpu` to the CPU seconds of this script and of all its children that have ended.
+# Sets `cpu` to the CPU seconds of the children of this script that have ended.
 count_cpu() {
-    times >"$step_times.now"
-    cpu=$(awk -F '[ms ]+' '{ sum += 60 * ($1 + $3) + $2 + $4 } END { printf "%d", sum }' "$step_times.now")
+    local fields
+    read -ra fields <"/proc/$$/stat"
+    cpu=$(((fields[15] + fields[16]) / $(getconf CLK_TCK)))
 }
 
-# Starts the records of a run.
-begin_records() {
-    mkdir -p "$target"
-    : >"$times" && : >"$step_times" && : >"$skips"
+# Installs the tools, and starts the records of a run.
+begin_checks() {
+    need_test_tools
+    : >"$times" && : >"$skips"
     export TEST_TIMES=$times ROOST_TEST_SKIPS=$skips RUSTC_WRAPPER=${RUSTC_WRAPPER:-$PWD/.ci/timed}
+    # Clippy is the compiler with more lints, so one pass builds and lints. `cargo clippy` would compile all crates again.
+    export RUSTC_WORKSPACE_WRAPPER=clippy-driver
     count_cpu
     cpu_at_start=$cpu
+    printf '%8d %8d  install\n' "$cpu" "$SECONDS" >"$step_times"
 }
 
 # step COMMAND...: runs it, and notes what it took. A failure ends the script.
 step() {
-    local began=$SECONDS label="${*#step_}" before status=0
+    local began=$SECONDS label="${*#step_}" before
     printf '\n== %s\n' "$label"
-    mkdir -p "$target"
     count_cpu
     before=$cpu
-    "$@" || status=$?
+    if ! "$@"; then
+        printf '== failed after %d s: %s\n' $((SECONDS - began)) "$label"
+        [[ -z ${resume:-} ]] || printf '== to resume: %s\n' "$resume"
+        report_counts
+        check_disks
+        exit 1
+    fi
     count_cpu
     printf '%8d %8d  %.90s\n' $((cpu - before)) $((SECONDS - began)) "$label" >>"$step_times"
-    if ((status == 0)); then
-        printf '== %d s\n' $((SECONDS - began))
-        return
-    fi
-    wait_for_installer
-    printf '== failed after %d s: %s\n' $((SECONDS - began)) "$label"
-    [[ -z ${resume:-} ]] || printf '== to resume: %s\n' "$resume"
-    report_counts
-    exit 1
+    printf '== %d s\n' $((SECONDS - began))
 }
+
+# is_among WORD WORDS...
+is_among() { [[ $1 != *' '* && " ${*:2} " == *" $1 "* ]]; }
 
 # test_all [--from STEP]
 test_all() {
-    local first=${steps[0]} name is_reached='' is_prepared=''
-    if (($#)); then
-        if [[ $# != 2 || $1 != --from || " ${steps[*]} " != *" $2 "* || $2 == *' '* ]]; then
-            say "expected --from STEP, with one of: ${steps[*]}"
-            exit 2
-        fi
-        first=$2
-    fi
-    need_checkers
-    begin_records
-    export ROOST_TEST_ROTATION=${ROOST_TEST_ROTATION:-$(git rev-list --count HEAD 2>/dev/null || echo all)}
+    local first=${2:-${steps[0]}} name is_reached=''
+    (($# == 0)) || { [[ $# == 2 && $1 == --from ]] && is_among "$2" "${steps[@]}"; } ||
+        usage "expected names of tests, or --from STEP with one of: ${steps[*]}"
+    begin_checks
     for name in "${steps[@]}"; do
         [[ -n $is_reached || $name == "$first" ]] || continue
         is_reached=1
         resume="./dev test --from $name"
-        if [[ -z $is_prepared && " ${quick_steps[*]} " != *" $name "* ]]; then
-            is_prepared=1
-            choose_workspace
-            start_tools
-        fi
         step "step_$name"
     done
-    wait_for_installer
     resume=''
     report_times
     [[ $first != "${steps[0]}" ]] || step check_budget
+}
+
+# test_some NAME...: the tests whose names contain one of these, also those of the night.
+test_some() {
+    begin_checks
+    step step_web
+    step run_tests "${workspace[@]}" --ignore-default-filter "$@"
 }
 
 # slowest PATTERN WORDS: the ten labels that took most CPU seconds, of those that match, summed by their first words.
@@ -157,10 +158,10 @@ slowest() {
 }
 
 report_times() {
-    printf '\n   CPU s   wall s  steps (installing tools counts for the step in which it ends)\n'
+    printf '\n   CPU s   wall s  steps\n'
     cat "$step_times"
     printf '\n   CPU s   wall s  slowest crates\n'
-    slowest '^(build|check)$' 3
+    slowest '^build$' 3
     printf '\n   CPU s   wall s  slowest test programs\n'
     slowest '^run$' 3
     printf '\n   CPU s   wall s  slowest tests (all are in %s)\n' "${times#"$PWD/"}"
@@ -169,19 +170,10 @@ report_times() {
 
 # The budget is in CPU seconds, because they depend little on what else a machine does.
 check_budget() {
-    local lines budget used
-    # shellcheck source=.ci/budget
-    source .ci/budget
-    lines=$(git grep --untracked -hc '' -- '*.rs' | awk '{ sum += $1 } END { print sum + 0 }')
-    budget=$((libraries + per_thousand_lines * lines / 1000))
-    count_cpu
-    used=$((cpu - cpu_at_start))
-    printf '%d CPU seconds; the budget for %d lines is %d (.ci/budget)\n' "$used" "$lines" "$budget"
-    ((used <= budget)) || say "this is above the budget: see what took longest, above"
-    if ((used * 100 > budget * (100 + margin))); then
-        say "this is more than $margin % above the budget"
-        [[ -z ${CI:-} ]]
-    fi
+    local used=$((cpu - cpu_at_start))
+    printf '%d CPU seconds; the budget is %d, and the limit in CI %d\n' "$used" $cpu_budget $cpu_limit
+    ((used <= cpu_budget)) || say "this is above the budget: see what took longest, above"
+    [[ $used -le $cpu_limit || -z ${CI:-} ]]
 }
 
 # nextest counts a test that skips as passed, and hides what it prints.

@@ -84,7 +84,7 @@ fn program(engine: &Engine) -> Result<PathBuf, Problem> {
     let found = places.iter().find_map(|it| fs::canonicalize(it).ok());
     found.ok_or_else(|| {
         DUCKDB_MISSING.because(
-            "This node has no DuckDB. Install its command line (`duckdb-cli` of conda-forge), \
+            "This node has no DuckDB. Install its command line, \
              and put `duckdb` beside roost or name it in [warehouse].",
         )
     })
