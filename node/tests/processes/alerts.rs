@@ -6,7 +6,7 @@ use senders::sink::{Reply, Sink};
 use serde_json::{Value, json};
 use tasks::{Drift, NodeContext};
 use testkit::http::ask;
-use testkit::{TIMEOUT, wait_until};
+use testkit::{TIMEOUT, folder, wait_until};
 use tokio::runtime::Runtime;
 
 use crate::cluster::Cluster;
@@ -19,7 +19,7 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
         Sink::start(&context, move |it| sender.send(it.body).ok().map(|()| Reply::status(200)))
             .await
     });
-    let (hook, root) = (hook.unwrap(), rig::folder("alerts-webhook").join("root.pem"));
+    let (hook, root) = (hook.unwrap(), folder("alerts-webhook").join("root.pem"));
     std::fs::write(&root, &hook.certificate).unwrap();
     let trust = format!("{{root_cert_file = '{}'}}", root.display());
     let settings = [("MONITORING", "{interval_seconds = 1}"), ("GATEWAY", trust.as_str())];
@@ -63,9 +63,6 @@ fn a_dead_node_makes_one_alert_and_one_resolution() {
     cluster.revive(&["n1"]);
     assert_eq!(next(), ["resolved", "NodeDown", "n1"]);
 
-    // A leader restarts when it loses its quorum, for which `TaskFailed` warns afterwards.
-    let receiver = json!({ "webhook": hook.url(), "severity_min": "critical" });
-    send(&cluster, "n1", "PUT alert-receivers/hook", Some(receiver));
     send(&cluster, "n1", "DELETE alert-rules/NodeDown", None);
     cluster.strike("n1");
     cluster.strike("n2");

@@ -2,22 +2,25 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::Read;
+use std::io::read_to_string;
 use std::path::PathBuf;
-use std::process::{Child, Command, ExitStatus, Stdio};
-use std::thread::sleep;
+use std::process::{Child, ExitStatus, Stdio};
 use std::time::Duration;
 
+use local_cluster::{Process, Signal, command};
 use serde::Deserialize;
-use testkit::{POLL_INTERVAL, POLLS_MAX, tool};
+use testkit::{folder, program, tool, wait_until};
 
 /// What each case of `durable` tells.
 const METRICS: [&str; 7] =
     ["rate", "p50_ms", "p99_ms", "p999_ms", "errors", "cpu_us_per_op", "stolen"];
 
+/// A bench has several steps, each of which may be slow on a busy machine.
+const BENCH_TIMEOUT: Duration = Duration::from_mins(5);
+
 /// A bench that runs. It ends with the test.
 struct Bench {
-    process: Child,
+    process: Process,
     /// Where it has its temporary files.
     folder: PathBuf,
 }
@@ -41,14 +44,10 @@ impl Bench {
 
     /// One with these arguments, and a folder of this name for its temporary files.
     fn start(name: &str, arguments: &[&str]) -> Self {
-        let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
-        // What an earlier run left is of no use.
-        fs::remove_dir_all(&folder).ok();
-        fs::create_dir_all(&folder).expect("it is ours");
-        let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
+        let (folder, mut command) = (folder(name), command(program("roost")));
         command.arg("bench").args(arguments);
         command.env("TMPDIR", &folder).stdout(Stdio::piped()).stderr(Stdio::piped());
-        Self { process: command.spawn().expect("it starts"), folder }
+        Self { process: Process(command.spawn().expect("it starts")), folder }
     }
 
     /// What it has in the folder.
@@ -67,49 +66,18 @@ impl Bench {
         told.filter(|it| it.contains(&folder)).collect()
     }
 
-    /// Waits until so many of them are there.
-    fn wait_for_processes(&self, count: usize) {
-        for _ in 0..POLLS_MAX {
-            if self.processes().len() >= count {
-                return;
-            }
-            sleep(POLL_INTERVAL);
-        }
-        panic!("there are only {:?}", self.processes());
-    }
-
-    fn signal(&self, name: &str) {
-        let kill = Command::new("kill").args(["-s", name, &self.process.id().to_string()]).status();
-        assert!(kill.expect("kill is there").success());
+    /// Whether its cluster has started.
+    fn serves(&self) -> bool {
+        let mut outputs = self.files().into_iter().map(|it| fs::read_to_string(it.join("dev.out")));
+        outputs.any(|it| it.is_ok_and(|it| it.contains("Ctrl-C")))
     }
 
     /// Waits until it has ended; yields how, and what it has said on both streams.
     fn end(&mut self) -> (ExitStatus, String, String) {
-        // A bench has several steps, each of which may be slow on a busy machine.
-        for _ in 0..5 * POLLS_MAX {
-            if let Some(status) = self.process.try_wait().expect("it is ours") {
-                let (mut out, mut error) = (String::new(), String::new());
-                let Child { stdout, stderr, .. } = &mut self.process;
-                stdout.take().expect("it is piped").read_to_string(&mut out).expect("UTF-8");
-                stderr.take().expect("it is piped").read_to_string(&mut error).expect("UTF-8");
-                return (status, out, error);
-            }
-            sleep(POLL_INTERVAL);
-        }
-        panic!("it does not end");
-    }
-}
-
-impl Drop for Bench {
-    fn drop(&mut self) {
-        if std::thread::panicking() {
-            if let Ok(None) = self.process.try_wait() {
-                self.signal("TERM");
-                self.process.wait().expect("it ends");
-            }
-        } else {
-            fs::remove_dir_all(&self.folder).expect("it is ours");
-        }
+        let status = self.process.wait(BENCH_TIMEOUT).expect("it ends");
+        let Child { stdout, stderr, .. } = &mut self.process.0;
+        let out = read_to_string(stdout.take().expect("it is piped")).expect("UTF-8");
+        (status, out, read_to_string(stderr.take().expect("it is piped")).expect("UTF-8"))
     }
 }
 
@@ -266,17 +234,15 @@ fn stores_are_measured_beside_redis() {
 
 #[test]
 fn a_bench_that_is_stopped_leaves_neither_processes_nor_files() {
-    // `roost dev` alone while it starts; its node as well, some time after that node has begun to serve.
-    let cases = [("INT", 130, 1, Duration::ZERO), ("TERM", 143, 2, Duration::from_secs(3))];
-    for (signal, code, processes, later) in cases {
-        let mut bench = Bench::durable(&format!("bench-{signal}"), &["--seconds", "600"]);
-        bench.wait_for_processes(processes);
-        sleep(later);
-        assert_eq!(bench.files().len(), 1, "{signal}");
-        bench.signal(signal);
+    for (signal, code, must_serve) in [(Signal::INT, 130, false), (Signal::TERM, 143, true)] {
+        let mut bench = Bench::durable(&format!("bench-{code}"), &["--seconds", "600"]);
+        wait_until("the cluster starts", || !bench.processes().is_empty());
+        wait_until("the cluster serves", || !must_serve || bench.serves());
+        assert_eq!(bench.files().len(), 1, "{signal:?}");
+        bench.process.signal(signal).unwrap();
         let (status, out, error) = bench.end();
-        assert_eq!((status.code(), &*out, &*error), (Some(code), "", ""), "{signal}");
-        assert_eq!((bench.files(), bench.processes()), (vec![], vec![]), "{signal}");
+        assert_eq!((status.code(), &*out, &*error), (Some(code), "", ""), "{signal:?}");
+        assert_eq!((bench.files(), bench.processes()), (vec![], vec![]), "{signal:?}");
     }
 }
 

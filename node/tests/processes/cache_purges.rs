@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use axum::http::Method;
 use serde_json::json;
-use testkit::{POLL_INTERVAL, POLLS_MAX, is_night};
+use testkit::{is_night, until};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -18,6 +18,9 @@ use crate::cluster::Cluster;
 /// What the upstream responds. It stays fresh for longer than the test lasts.
 const RESPONSE: &str = "HTTP/1.1 200 OK\r\nConnection: close\r\nCache-Control: max-age=86400\r\nCache-Tag: news\r\n\
                         Content-Length: 2\r\n\r\n{}";
+
+/// The time within which a purge is promised to hold on all nodes.
+const PURGE_DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// Starts a web server that ends with the tests.
 fn upstream() -> SocketAddr {
@@ -49,16 +52,13 @@ async fn hits(client: &Client, cluster: &Cluster) -> Vec<bool> {
 /// Waits until each node has once had a hit, or once a miss.
 async fn wait_for(client: &Client, cluster: &Cluster, is_hit: bool) {
     let mut seen = [false; 3];
-    for _ in 0..POLLS_MAX {
+    until(if is_hit { "each node has a hit" } else { "each node has a miss" }, async || {
         for (seen, hit) in seen.iter_mut().zip(hits(client, cluster).await) {
             *seen |= hit == is_hit;
         }
-        if seen == [true; 3] {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("nodes that had a {}: {seen:?}", if is_hit { "hit" } else { "miss" });
+        if seen == [true; 3] { Ok(()) } else { Err(seen) }
+    })
+    .await;
 }
 
 #[test]
@@ -77,7 +77,7 @@ fn purges_reach_all_nodes() {
             assert_eq!(answered.status, 204, "{answered:?}");
             // The time limit needs a machine that does nothing else.
             if is_night() {
-                sleep(Duration::from_secs(1)).await;
+                sleep(PURGE_DELAY_MAX).await;
                 assert_eq!(hits(&client, &cluster).await, [false; 3], "after a second");
             } else {
                 wait_for(&client, &cluster, false).await;

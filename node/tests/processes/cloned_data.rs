@@ -1,13 +1,13 @@
 //! The folder of a node is copied, or put back as it was: processes that are not the node any more end by
 //! themselves, and lose nothing.
 
-use std::fs::{self, File};
-use std::net::UdpSocket;
-use std::process::{Child, Command, Stdio};
+use std::fs;
+use std::process::Command;
 
+use local_cluster::Process;
 use testkit::wait_until;
 
-use crate::cluster::{Cluster, SMALL};
+use crate::cluster::Cluster;
 use crate::load::Load;
 
 /// Posts between two things that happen.
@@ -15,29 +15,20 @@ const POSTS: usize = 100;
 
 /// A process that says that it is the second node. It ends with this.
 struct Double {
-    child: Child,
+    process: Process,
     log: String,
 }
 
 impl Double {
     /// Starts it with a folder, where nobody is.
-    fn start(cluster: &Cluster, folder: &str) -> Self {
-        let free = UdpSocket::bind("127.0.0.1:0").and_then(|it| it.local_addr());
-        let place = free.expect("ports are free").to_string();
+    fn start(cluster: &mut Cluster, folder: &str) -> Self {
         let log = cluster.data(&format!("{folder}.double.log"));
-        let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
-        command.args(["node", "--name", "n2", "--cluster", "dev", "--peers", &cluster.peers()]);
-        command.args(["--data", &cluster.data(folder), "--secret-file", &cluster.secret()]);
-        command.args(["--bind", &place, "--advertise", &place, "--listen", "127.0.0.1:0"]);
-        // Its end tells the node that nobody looks after it any more.
-        command.arg("--leashed").stdin(Stdio::piped());
-        command.envs(SMALL).stdout(Stdio::null());
-        command.stderr(File::create(&log).expect("the folder is ours"));
-        Self { child: command.spawn().expect("it starts"), log }
+        let (process, _) = cluster.dev.join("n2", folder, log.as_ref()).expect("it starts");
+        Self { process, log }
     }
 
     fn has_ended(&mut self) -> bool {
-        self.child.try_wait().expect("it was started here").is_some()
+        self.process.0.try_wait().expect("it was started here").is_some()
     }
 
     /// Waits until it ends by itself, and says one of these.
@@ -48,14 +39,6 @@ impl Double {
     }
 }
 
-impl Drop for Double {
-    fn drop(&mut self) {
-        // One that has ended is as good.
-        self.child.kill().ok();
-        self.child.wait().map(drop).ok();
-    }
-}
-
 fn copy(cluster: &Cluster, folder: &str, to: &str) {
     let copied = Command::new("cp").args(["-a", &cluster.data(folder), &cluster.data(to)]).status();
     assert!(copied.expect("cp is there").success());
@@ -63,7 +46,7 @@ fn copy(cluster: &Cluster, folder: &str, to: &str) {
 
 #[test]
 fn of_a_folder_and_its_copies_one_is_the_node() {
-    let cluster = Cluster::new("doubled", 3);
+    let mut cluster = Cluster::new("doubled", 3);
     let load = Load::new(cluster.urls());
     load.goes_on(POSTS);
     load.move_to(["n1", "n3"].map(|it| cluster.url(it)).to_vec());
@@ -72,7 +55,7 @@ fn of_a_folder_and_its_copies_one_is_the_node() {
     copy(&cluster, "n2", "copy");
 
     // Both at once: whoever comes first is the node.
-    let mut twins = ["n2", "copy"].map(|folder| (folder, Double::start(&cluster, folder)));
+    let mut twins = ["n2", "copy"].map(|folder| (folder, Double::start(&mut cluster, folder)));
     wait_until("one of two ends", || twins.iter_mut().any(|(_, it)| it.has_ended()));
     if twins[0].1.has_ended() {
         twins.reverse();
@@ -84,13 +67,13 @@ fn of_a_folder_and_its_copies_one_is_the_node() {
     // Another one while it runs. What the folder says of itself is looked at before anything else.
     fs::create_dir(cluster.data("live")).expect("it is ours");
     copy(&cluster, &format!("{node}/stamp.json"), "live");
-    Double::start(&cluster, "live").ends_saying(&["node_doubled"]);
+    Double::start(&mut cluster, "live").ends_saying(&["node_doubled"]);
 
     // The folder that it had before, while nobody else is the node.
     drop(first);
     load.goes_on(POSTS);
-    Double::start(&cluster, "old").ends_saying(&["data_folder_outlived"]);
-    let mut again = Double::start(&cluster, node);
+    Double::start(&mut cluster, "old").ends_saying(&["data_folder_outlived"]);
+    let mut again = Double::start(&mut cluster, node);
     load.goes_on(POSTS);
     assert!(!again.has_ended(), "the node goes on with the folder that it had");
     load.check();

@@ -3,9 +3,8 @@
 use std::process::Command;
 use std::time::Duration;
 
-use rig::{Site, curl};
 use serde_json::Value;
-use testkit::wait_until;
+use testkit::{Site, Visit, curl, program, wait_until};
 
 use crate::cluster::Cluster;
 
@@ -18,7 +17,7 @@ const BROKEN_PDF: &str = "%PDF-1.4\n1 0 obj";
 fn a_crawl_stays_polite_and_whole_across_kills() {
     let mut cluster =
         Cluster::with("crawl", 3, &[("CRAWLER", "{allowed_networks = '127.0.61.0/24'}")]);
-    let serve = |mut visit: rig::Visit| match visit.path[1..].parse::<u32>() {
+    let serve = |mut visit: Visit| match visit.path[1..].parse::<u32>() {
         Ok(PAGES) => visit.respond(200, "Content-Type: application/pdf\r\n", BROKEN_PDF),
         Ok(page) => {
             let links = (1..=8).map(|it| format!("<a href=/{}></a>", (page * 8 + it).min(PAGES)));
@@ -64,7 +63,7 @@ fn a_pdf_is_found_and_a_crawl_without_a_page_fails_the_command() {
 
     let crawl =
         ["crawl", &site.url, "--pause-ms", "0", "--to", &node, "--secret-file", &cluster.secret()];
-    let output = Command::new(env!("CARGO_BIN_EXE_roost")).args(crawl).output().unwrap();
+    let output = Command::new(program("roost")).args(crawl).output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success() && errors.contains("/: status 404"), "{output:?}");
 }

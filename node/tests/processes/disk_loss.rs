@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 
 use axum::http::Method;
 use serde_json::Value;
-use testkit::{POLL_INTERVAL, POLLS_MAX};
+use testkit::until;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
-use tokio::time::sleep;
 
 use crate::author::Author;
 use crate::client::Client;
@@ -38,26 +37,21 @@ fn holders(shards: &[Value]) -> BTreeSet<u64> {
 
 /// Waits until these nodes have whole copies of all shards.
 async fn held_by(operator: &Client, nodes: [u64; 3]) {
-    for _ in 0..POLLS_MAX {
-        if holders(&shards(operator).await) == BTreeSet::from(nodes) {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("copies stay on other nodes than {nodes:?}: {:?}", shards(operator).await);
+    until(&format!("{nodes:?} have the replicas"), async || {
+        let shards = shards(operator).await;
+        if holders(&shards) == BTreeSet::from(nodes) { Ok(()) } else { Err(shards) }
+    })
+    .await;
 }
 
 /// Waits until only these nodes are known.
 async fn known(operator: &Client, nodes: [u64; 3]) {
-    for _ in 0..POLLS_MAX {
+    until(&format!("only {nodes:?} are known"), async || {
         let told = operator.send(Method::GET, "/v1/operator/nodes", "", &Value::Null).await;
         let found = told.body["nodes"].as_array().expect("a list");
-        if found.iter().filter_map(|it| it["node"].as_u64()).eq(nodes) {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("other nodes than {nodes:?} stay known");
+        found.iter().filter_map(|it| it["node"].as_u64()).eq(nodes)
+    })
+    .await;
 }
 
 #[test]

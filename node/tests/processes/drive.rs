@@ -2,12 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::thread::sleep;
 
 use actors::drive::api::BlockHash;
 use chance::Chance;
+use local_cluster::Process;
+use testkit::program;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 
@@ -16,6 +19,9 @@ use crate::client::Client;
 use crate::cluster::Cluster;
 
 const ROUNDS: usize = 6;
+
+/// How long a client runs before it is killed.
+const LIFETIME_MICROS: RangeInclusive<u64> = 20_000..=600_000;
 
 /// The content of each file below a folder.
 fn tree(root: &Path, folder: &Path) -> BTreeMap<PathBuf, BlockHash> {
@@ -63,7 +69,7 @@ fn two_folders_end_equal_while_clients_and_nodes_are_killed() {
     fs::write(&token, runtime.block_on(Author::register(&Client::new(&watched), 0)).token())
         .unwrap();
     let sync = |folder: &Path, urls: Vec<String>| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
+        let mut command = Command::new(program("roost"));
         command.arg("sync").arg(folder).args([
             "--allow-deletes",
             "--token-file",
@@ -71,7 +77,7 @@ fn two_folders_end_equal_while_clients_and_nodes_are_killed() {
             "--to",
             &urls.join(","),
         ]);
-        command.stdout(Stdio::null()).spawn().expect("it starts")
+        command.stdout(Stdio::null()).spawn().map(Process).expect("it starts")
     };
 
     for round in 0..ROUNDS {
@@ -80,17 +86,15 @@ fn two_folders_end_equal_while_clients_and_nodes_are_killed() {
         }
         for attempt in 0..3 {
             let clients = folders.each_ref().map(|it| sync(it, cluster.urls()));
-            sleep(chance.duration(20_000..=600_000));
+            sleep(chance.duration(LIFETIME_MICROS));
             if (round % 2, attempt) == (1, 2) {
                 cluster.kill(&format!("n{}", round / 2 + 1));
             }
-            for mut client in clients {
-                client.kill().and_then(|()| client.wait()).expect("it is ours");
-            }
+            drop(clients);
         }
     }
     for folder in [&folders[0], &folders[1], &folders[0]] {
-        assert!(sync(folder, cluster.urls()).wait().unwrap().success());
+        assert!(sync(folder, cluster.urls()).0.wait().unwrap().success());
     }
     let [one, two] = folders.map(|it| tree(&it, &it));
     assert_eq!(one, two);

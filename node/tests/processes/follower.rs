@@ -1,15 +1,16 @@
 //! Third-party clients as processes, which print their events as lines of JSON.
 
 use std::io::{BufRead, BufReader, Write as _};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 
+use local_cluster::Process;
 use serde_json::Value;
-use testkit::{TIMEOUT, tool};
+use testkit::{ROOT, TIMEOUT, tool};
 
 /// A client of others, as a process.
 pub(crate) struct Follower {
-    child: Child,
+    process: Process,
     said: Receiver<Value>,
     /// Everything that it has said.
     pub(crate) heard: Vec<Value>,
@@ -33,7 +34,7 @@ impl Follower {
             }
         };
         std::thread::Builder::new().spawn(listen).expect("the system has threads");
-        Some(Self { child, said, heard: Vec::new() })
+        Some(Self { process: Process(child), said, heard: Vec::new() })
     }
 
     /// Listens until it has said this.
@@ -50,7 +51,7 @@ impl Follower {
 
     /// Sends it a line.
     pub(crate) fn send(&mut self, line: &str) {
-        let input = self.child.stdin.as_mut().expect("it is piped");
+        let input = self.process.0.stdin.as_mut().expect("it is piped");
         writeln!(input, "{line}").expect("it listens");
     }
 
@@ -59,20 +60,12 @@ impl Follower {
     }
 }
 
-impl Drop for Follower {
-    fn drop(&mut self) {
-        // It may have ended by itself.
-        self.child.kill().ok();
-        self.child.wait().map(drop).ok();
-    }
-}
-
 /// Where a program is that uses the web app in a browser.
 pub(crate) fn page(name: &str) -> String {
-    format!("{}/web/test/{name}", env!("CARGO_MANIFEST_DIR"))
+    format!("{ROOT}/node/web/test/{name}")
 }
 
 /// Where one of our programs for them is.
 pub(crate) fn script(name: &str) -> String {
-    format!("{}/tests/processes/clients/{name}", env!("CARGO_MANIFEST_DIR"))
+    format!("{ROOT}/node/tests/processes/clients/{name}")
 }

@@ -3,16 +3,14 @@
 use std::fs;
 use std::time::Duration;
 
-use rig::{Answer, ask};
 use serde_json::{Value, json};
-use testkit::http::exchange;
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use testkit::http::{Answer, ask, exchange};
+use testkit::until;
 
 use crate::cluster::Cluster;
 
-/// Within this time a change holds on all nodes.
-pub(crate) const SPREAD: Duration = Duration::from_secs(2);
+/// How far ahead a call is scheduled.
+const SCHEDULE_DELAY: Duration = Duration::from_secs(2);
 
 const SOURCE: &str = r"
 export default {
@@ -27,7 +25,7 @@ export default {
     console.log('called', pathname);
     return Response.json({ version: VERSION, token: env.TOKEN, url: request.url });
   },
-  async queue({ queue, messages: [{ body }] }, env) { await env.KV.put(queue, body.handle ?? body.text); },
+  async queue({ queue, messages: [{ body }] }, env) { await env.KV.put(body.handle ?? queue, body.text ?? queue); },
   async scheduled({ cron }, env) { await env.KV.put('cron', cron); },
 };";
 
@@ -54,9 +52,12 @@ fn deploy(cluster: &Cluster, version: u32, options: &[&str]) {
 }
 
 async fn everywhere(cluster: &Cluster, expected: Value) {
-    sleep(SPREAD).await;
     for url in cluster.urls() {
-        assert_eq!(visit(&url, "GET /a?b", "").await.json(), expected);
+        until(&format!("{url} answers {expected}"), async || {
+            let answer = visit(&url, "GET /a?b", "").await;
+            if answer.status == 200 && answer.json() == expected { Ok(()) } else { Err(answer) }
+        })
+        .await;
     }
 }
 
@@ -68,7 +69,7 @@ async fn exceed_limits(cluster: &Cluster, url: &str) {
         assert!(answer.code() == code && !answer.text().contains("hush"), "{answer:?}");
     }
     assert_eq!(visit(url, "GET /throw", "").await.field("effect"), "unknown");
-    assert_eq!(visit(url, "GET /own", "").await.status, 401);
+    until("the route needs a key", async || visit(url, "GET /own", "").await.status == 401).await;
     let site = format!("{url}/v1/site");
     for (to, expected) in [
         (&*site, "registration"),
@@ -129,22 +130,20 @@ async fn versions_hold_on_all_nodes_and_run_for_requests_events_and_schedules() 
 
     exceed_limits(&cluster, &url).await;
 
-    assert_eq!(visit(&url, "GET /seen?key=accounts.opened", "").await.text(), "");
     register("ann").await;
     visit(&url, "POST /send", "새").await;
     let payload = json!({ "function": "hello", "cause": "once" }).to_string();
-    let soon = (boot::world::id().time() + SPREAD).to_string()[..19].to_owned() + "Z";
+    let soon = (boot::world::id().time() + SCHEDULE_DELAY).to_string()[..19].to_owned() + "Z";
     let schedule = json!({ "queue": "functions.calls", "payload": payload, "start": soon });
     assert_eq!(send(&cluster, "PUT /v1/operator/schedules/once", schedule).await.status, 200);
-    for (key, expected) in [("accounts.opened", "ann"), ("hello", "새"), ("cron", "once")] {
-        let (line, mut polls) = (format!("GET /seen?key={key}"), 0..POLLS_MAX);
-        while visit(&url, &line, "").await.text() != expected {
-            polls.next().expect(key);
-            sleep(POLL_INTERVAL).await;
-        }
+    for (key, expected) in [("ann", "accounts.opened"), ("hello", "새"), ("cron", "once")] {
+        let line = format!("GET /seen?key={key}");
+        until(key, async || visit(&url, &line, "").await.text() == expected).await;
     }
+    // The later event has arrived, and the one from before the deployment has not.
+    assert_eq!(visit(&url, "GET /seen?key=early", "").await.text(), "");
 
     cluster.operate(&["functions", "delete", "hello"]);
-    sleep(SPREAD).await;
-    assert_eq!(visit(&url, "GET /a", "").await.code(), "not_found");
+    let is_gone = async || visit(&url, "GET /a", "").await.json()["code"] == "not_found";
+    until("the function is gone", is_gone).await;
 }

@@ -10,11 +10,11 @@ use std::time::Duration;
 use axum::http::Method;
 use serde_json::Value;
 use testkit::feeds::{Expected, Imported, real_data, tokens};
-use testkit::{POLL_INTERVAL, POLLS_MAX, has_turn, runs_at_night};
+use testkit::{program, until};
 use tokio::process::{Child, Command};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::balancer::Balancer;
 use crate::client::Client;
@@ -24,9 +24,6 @@ const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
 /// How late answers come in the small import: many are under way when a node is killed.
 const LATE: Duration = Duration::from_millis(30);
-
-/// The place of the small import in the rotation: the commits that have the fewest process faults.
-const TURN: usize = 2;
 
 /// An import with what it is run with.
 struct Import {
@@ -42,7 +39,7 @@ struct Import {
 impl Import {
     /// Begins, or goes on; `places` are where the nodes are.
     fn start(&self, places: &str, verify: &[&str]) -> Child {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
+        let mut command = Command::new(program("roost"));
         command.arg("import").arg("--follows").arg(&self.what.follows);
         command.arg("--posts").arg(&self.what.posts).arg("--state").arg(&self.state);
         command.args(["--to", places, "--concurrency", self.concurrency]).args(verify);
@@ -70,12 +67,10 @@ impl Import {
         for (node, (accounts_min, follows_min)) in
             NODES.into_iter().zip([(people / 3, 0), (people, 0), (people, follows as u64)])
         {
-            loop {
-                let (accounts, follows) = self.progress();
-                if accounts >= accounts_min && follows >= follows_min {
-                    break;
-                }
-                sleep(POLL_INTERVAL).await;
+            let mut done = self.progress();
+            while done.0 < accounts_min || done.1 < follows_min {
+                until("the import goes on", async || self.progress() != done).await;
+                done = self.progress();
             }
             let ended = import.try_wait().expect("it is ours");
             assert_eq!(ended, None, "it is over before {node} is killed");
@@ -107,22 +102,15 @@ impl Import {
 /// A reader's whole feed, oldest first, as author and text; each page from the next node.
 async fn feed(client: &Client, urls: &[String], first: usize) -> Vec<(String, String)> {
     let (mut items, mut seen, mut cursor) = (Vec::new(), BTreeSet::new(), String::new());
-    let (mut nodes, mut failures) = (urls.iter().cycle().skip(first), 0);
+    let mut nodes = urls.iter().cycle().skip(first);
     loop {
-        let url = nodes.next().expect("there are nodes");
         let path = format!("/v1/me/feed?limit=100{cursor}");
-        let page = match client.once(url, &Method::GET, &path, "", &Value::Null).await {
-            Ok((status, page)) => {
-                assert_eq!(status, 200, "{page}");
-                page
-            }
-            Err(why) => {
-                failures += 1;
-                assert!(failures < POLLS_MAX, "{why}");
-                sleep(POLL_INTERVAL).await;
-                continue;
-            }
-        };
+        let (status, page) = until("a node answers", async || {
+            let url = nodes.next().expect("there are nodes");
+            client.once(url, &Method::GET, &path, "", &Value::Null).await
+        })
+        .await;
+        assert_eq!(status, 200, "{page}");
         for item in page["items"].as_array().expect("a page has items") {
             let text = |name: &str| item[name].as_str().expect("it is text").to_owned();
             assert!(seen.insert(text("post")), "it is there twice: {item}");
@@ -185,10 +173,8 @@ fn town(folder: &Path) -> Imported {
 }
 
 #[test]
+#[ignore = "runs at night"]
 fn an_import_outlives_every_node_and_every_feed_is_whole() {
-    if !has_turn(TURN) {
-        return;
-    }
     run(
         "imported",
         &Import {
@@ -202,10 +188,8 @@ fn an_import_outlives_every_node_and_every_feed_is_whole() {
 }
 
 #[test]
+#[ignore = "runs at night"]
 fn an_import_of_real_data_outlives_every_node() {
-    if !runs_at_night() {
-        return;
-    }
     let Some([follows, posts]) = real_data() else { return };
     let (people_max, posts_max) = (usize::MAX, usize::MAX);
     run(

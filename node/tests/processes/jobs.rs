@@ -2,10 +2,9 @@
 
 use axum::http::Method;
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, wait_until};
+use testkit::{until, wait_until};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
-use tokio::time::sleep;
 
 use crate::client::{Client, Urls};
 use crate::cluster::Cluster;
@@ -24,13 +23,12 @@ async fn begin(client: &Client) -> (String, u64) {
     let body = json!({ "payload": payload });
     let job = client.send(Method::POST, JOBS, "one", &body).await.body["job"].clone();
     let job = job.as_str().expect("it is enqueued").to_owned();
-    loop {
+    let node = until("the job has a checkpoint", async || {
         let view = look(client, &job).await;
-        if let (Some(node), Some(_)) = (node_of(&view), view["checkpoint"].as_str()) {
-            return (job, node);
-        }
-        sleep(POLL_INTERVAL).await;
-    }
+        node_of(&view).filter(|_| view["checkpoint"].is_string())
+    })
+    .await;
+    (job, node)
 }
 
 async fn look(client: &Client, job: &str) -> Value {
@@ -42,9 +40,7 @@ fn node_of(view: &Value) -> Option<u64> {
 }
 
 async fn finished(client: &Client, job: &str) {
-    while look(client, job).await["code"] != "job_unknown" {
-        sleep(POLL_INTERVAL).await;
-    }
+    until("the job ends", async || look(client, job).await["code"] == "job_unknown").await;
 }
 
 /// The first line in the logs of the nodes that has all of these texts.

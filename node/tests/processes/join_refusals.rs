@@ -1,21 +1,18 @@
 //! Nodes that are refused say why.
 
-use std::fs::{self, File};
+use std::fs;
 use std::net::{TcpListener, UdpSocket};
 use std::path::PathBuf;
-use std::process::Command;
-use std::thread::sleep;
 
-use testkit::{POLL_INTERVAL, POLLS_MAX};
+use local_cluster::{Process, command};
+use testkit::{folder, program, wait_until};
 
 use crate::cluster::Cluster;
 
 /// Starts a node beside a cluster, and waits until it logs the reason why it is refused.
 fn check_refused(name: &str, arguments: &[&str], reason: &str) {
-    let data = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("refused-{name}"));
-    // What an earlier run left is of no use.
-    fs::remove_dir_all(&data).ok();
-    let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
+    let data = folder(&format!("refused-{name}")).join("data");
+    let mut command = command(program("roost"));
     command.arg("node");
     for place in ["--bind", "--listen"].iter().filter(|it| !arguments.contains(it)) {
         command.args([place, "127.0.0.1:0"]);
@@ -26,17 +23,10 @@ fn check_refused(name: &str, arguments: &[&str], reason: &str) {
     command.args(arguments).env("ROOST_DISK_FREE_MIN_MIB", "64");
     let path = data.with_extension("log");
     let log = || fs::read_to_string(&path).expect("it is UTF-8");
-    command.stderr(File::create(&path).expect("the folder is ours"));
-    let mut child = command.spawn().expect("it starts");
-    for _ in 0..POLLS_MAX {
-        if log().contains(reason) || child.try_wait().expect("it is ours").is_some() {
-            break;
-        }
-        sleep(POLL_INTERVAL);
-    }
-    // It may have ended by itself.
-    child.kill().ok();
-    child.wait().expect("it has ended");
+    let mut node = Process::start(&mut command, &path).expect("it starts");
+    wait_until(reason, || {
+        log().contains(reason) || node.0.try_wait().expect("it is ours").is_some()
+    });
     assert!(log().contains(reason), "{name}: {}", log());
 }
 

@@ -9,7 +9,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use axum::http::Method;
-use chaos::process::Specially;
+use chaos::cluster::Specially;
 use futures::{SinkExt, StreamExt};
 use serde_json::{Value, json};
 use testkit::{TIMEOUT, skip};

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread::sleep;
-use std::time::Duration;
 
 use axum::http::Method;
 use serde_json::{Value, json};
+use testkit::wait_until;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -19,15 +18,13 @@ use crate::load::Load;
 /// Clients that log in at each node in a loop: more than can be served.
 const GUESTS: usize = 16;
 
-/// Far longer than the silence after which a node counts as down.
-const FLOOD_DURATION: Duration = Duration::from_secs(4);
-
 /// Rules for log-ins, switched off.
 const UNLIMITED: &str =
     "[{name = \"logins\", mode = \"off\"}, {name = \"logins_by_address\", mode = \"off\"}]";
 
-/// Posts that have to be acknowledged meanwhile.
-const POSTS: usize = 100;
+/// Posts that have to be acknowledged meanwhile. The pauses of their authors alone are three times the silence after
+/// which a node counts as down.
+const POSTS: usize = 400;
 
 /// The number, leader and activation of each shard, once the cluster has settled.
 fn activations(cluster: &Cluster) -> Vec<[Value; 3]> {
@@ -65,11 +62,10 @@ fn however_many_log_in_shards_keep_their_leaders_and_posts_go_on() {
     for url in cluster.urls().into_iter().cycle().take(3 * GUESTS) {
         guests.spawn_on(log_in(anybody.clone(), url, Arc::clone(&answered)), runtime.handle());
     }
-    sleep(FLOOD_DURATION);
+    wait_until("a log-in is answered", || answered.load(Ordering::Relaxed) > 0);
     load.goes_on(POSTS);
     assert!(guests.try_join_next().is_none(), "they go on as well");
     runtime.block_on(guests.shutdown());
-    assert!(answered.load(Ordering::Relaxed) > 0, "no log-in was answered");
     assert_eq!(activations(&cluster), before);
     load.check();
 }

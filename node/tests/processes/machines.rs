@@ -1,21 +1,20 @@
 //! Nodes that share nothing, started as the manual says: each has an address and a folder of its own.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::path::PathBuf;
-use std::process::{self, Child, Command, Output, Stdio};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{self, Command, Output};
 
 use boot::secret::{OperatorToken, Secret};
 use chaos::wires;
+use local_cluster::{Node, Process, SMALL, command};
 use serde_json::{Value, json};
-use testkit::wait_until;
-
-use crate::cluster::SMALL;
+use testkit::{TIMEOUT, folder, program, wait_until};
 
 /// Machines with names of one letter. The first three found the cluster. All end with the test.
 pub(crate) struct Machines {
     pub(crate) folder: PathBuf,
-    running: BTreeMap<char, Child>,
+    running: BTreeMap<char, Process>,
     /// Settings of nodes that start from now on, as variables.
     pub(crate) settings: Vec<(&'static str, &'static str)>,
     /// The program of nodes that start from now on.
@@ -41,13 +40,10 @@ impl Machines {
 
     /// Makes the folder, with a secret.
     pub(crate) fn without_nodes(name: &str) -> Self {
-        let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
-        // What an earlier run left is of no use.
-        fs::remove_dir_all(&folder).ok();
-        fs::create_dir_all(&folder).expect("it is ours");
+        let folder = folder(name);
         fs::write(folder.join("secret"), "a secret that is long enough").expect("it is ours");
         let (running, settings, flags, token) = Default::default();
-        let program = env!("CARGO_BIN_EXE_roost").to_owned();
+        let program = program("roost").display().to_string();
         Self { folder, running, settings, program, shards: "2", flags, peers: "abc", token }
     }
 
@@ -71,40 +67,23 @@ impl Machines {
 
     /// Starts a node, and does not wait for it.
     pub(crate) fn spawn(&mut self, name: char) {
-        let peers = self
-            .peers
-            .chars()
-            .map(|it| format!("{}:17400", host(it)))
-            .collect::<Vec<_>>()
-            .join(",");
-        let (place, listen) = (format!("{}:17400", host(name)), format!("{}:18080", host(name)));
-        let mut command = Command::new(&self.program);
+        let at = |name, port: u16| format!("{}:{port}", host(name)).parse().expect("an address");
+        let peers: Vec<_> = self.peers.chars().map(|it| at(it, 17_400)).collect();
+        let (text, bind, listen) = (name.to_string(), at(name, 17_400), at(name, 18_080));
+        let mut roost = command(&self.program);
         // Release 2 takes variables of today's tests for unknown settings.
-        command.env_clear();
-        command.args([
-            "node",
-            "--leashed",
-            "--secret-file",
-            "secret",
-            "--shards",
-            self.shards,
-            "--peers",
-            &peers,
-        ]);
-        command.args(["--name", &name.to_string(), "--data", &name.to_string()]);
-        command
-            .args(["--bind", &place, "--advertise", &place, "--listen", &listen])
-            .args(&self.flags);
-        self.launch(name, command);
+        roost.env_clear();
+        Node { name: &text, data: Path::new(&text), peers: &peers, bind, listen }
+            .configure(&mut roost);
+        roost.args(["--shards", self.shards, "--advertise", &bind.to_string()]).args(&self.flags);
+        self.launch(name, roost);
     }
 
     /// Runs a command that becomes a node.
     pub(crate) fn launch(&mut self, name: char, mut command: Command) {
-        let log =
-            File::options().create(true).append(true).open(self.folder.join(format!("{name}.log")));
         command.envs(SMALL).envs(self.settings.clone()).current_dir(&self.folder);
-        command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log.expect("it is ours"));
-        self.running.insert(name, command.spawn().expect("it starts"));
+        let process = Process::start(&mut command, &self.folder.join(format!("{name}.log")));
+        self.running.insert(name, process.expect("it starts"));
     }
 
     /// Starts nodes, and waits until they are ready.
@@ -118,24 +97,19 @@ impl Machines {
     }
 
     pub(crate) fn kill(&mut self, name: char) {
-        let mut child = self.running.remove(&name).expect("it runs");
-        child.kill().expect("it is ours");
-        child.wait().expect("it ends");
+        drop(self.running.remove(&name).expect("it runs"));
     }
 
     /// Has a node end by itself.
     pub(crate) fn stop(&mut self, name: char) {
         // Waiting closes its standard input.
-        assert!(self.running.remove(&name).expect("it runs").wait().expect("it ends").success());
+        assert!(self.running.remove(&name).expect("it runs").0.wait().expect("it ends").success());
     }
 
     /// Waits until a node that was spawned has ended with an error. Returns its last words.
     pub(crate) fn failure(&mut self, name: char) -> String {
-        let child = self.running.get_mut(&name).expect("it runs");
-        wait_until(&format!("{name} ends"), || child.try_wait().expect("it is ours").is_some());
-        assert!(
-            !self.running.remove(&name).expect("it ran").wait().expect("it has ended").success()
-        );
+        let status = self.running.remove(&name).expect("it runs").wait(TIMEOUT);
+        assert!(!status.expect("it ends").success());
         self.log(name).lines().next_back().unwrap_or_default().to_owned()
     }
 
@@ -147,7 +121,7 @@ impl Machines {
     pub(crate) fn roost(&self, line: &str) -> Result<String, String> {
         let to = url(*self.running.keys().next().expect("one runs"));
         let mut command = Command::new("timeout");
-        command.args(["180", env!("CARGO_BIN_EXE_roost")]).args(line.split(' '));
+        command.arg("180").arg(program("roost")).args(line.split(' '));
         let output = command
             .args(["--to", &to, "--secret-file", "secret"])
             .current_dir(&self.folder)
@@ -159,13 +133,9 @@ impl Machines {
 
     /// What a command prints as JSON. It is repeated while a node has not noticed that another one is back.
     pub(crate) fn json(&self, line: &str) -> Value {
-        let mut answer = Err(String::new());
-        wait_until(&format!("`roost {line}` succeeds"), || {
-            answer =
-                self.roost(&format!("{line} --json")).inspect_err(|error| eprintln!("{error}"));
-            answer.is_ok()
-        });
-        serde_json::from_str(&answer.expect("it has succeeded")).expect("it is JSON")
+        let line = format!("{line} --json");
+        let answer = wait_until(&format!("`roost {line}` succeeds"), || self.roost(&line));
+        serde_json::from_str(&answer).expect("it is JSON")
     }
 
     /// Reads a route of operators at the first node that runs.
@@ -243,14 +213,6 @@ impl Machines {
                 assert!(!read.status.success() || read.stdout == content(bytes), "{node}: {bytes}");
                 read.status.success()
             });
-        }
-    }
-}
-
-impl Drop for Machines {
-    fn drop(&mut self) {
-        for name in self.running.keys().copied().collect::<Vec<_>>() {
-            self.kill(name);
         }
     }
 }

@@ -34,8 +34,6 @@ mod load;
 mod login_flood;
 mod machines;
 mod manual;
-#[path = "../shared/media_worker.rs"]
-mod media_worker;
 mod moves;
 mod namespaces;
 mod observability;
@@ -45,6 +43,7 @@ mod replica_reads;
 mod restarts;
 mod restore;
 mod rolling;
+mod runner;
 mod s3_blobs;
 mod search;
 mod shared_cache;

@@ -6,10 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::cluster::Cluster;
+use testkit::{ROOT, program};
 
-/// The repository.
-pub(crate) const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+use crate::cluster::Cluster;
 
 /// The page whose first block sets the variables that all pages use.
 const EXAMPLES: &str = "docs/http-api.md";
@@ -91,9 +90,7 @@ fn the_commands_of_the_manual_work() {
 
 /// Makes the folder in which the commands run.
 fn folder() -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("manual-shell");
-    // What an earlier run left is of no use.
-    fs::remove_dir_all(&folder).ok();
+    let folder = testkit::folder("manual-shell");
     fs::create_dir_all(folder.join("data")).expect("it is ours");
     for (name, bytes) in FILES {
         fs::write(folder.join(name), bytes).expect("it is ours");
@@ -125,7 +122,7 @@ fn run(page: &str, script: &str, node: &str, folder: &Path) -> Result<(), String
     let script = script.replace("/etc/roost/", "");
     let mut bash = Command::new("bash");
     bash.args(["-c", &format!("{SHELL}{script}")]).current_dir(folder);
-    bash.env("NODE", node).env("PROGRAM", env!("CARGO_BIN_EXE_roost"));
+    bash.env("NODE", node).env("PROGRAM", program("roost"));
     let output = bash.output().expect("there is a shell");
     let (said, errors) =
         (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::fs;
 
+use local_cluster::Signal;
 use serde_json::Value;
-use testkit::{POLL_INTERVAL, POLLS_MAX};
+use testkit::until;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 
@@ -42,21 +43,13 @@ async fn follow(
     served.chain([asked.to_owned()]).collect()
 }
 
-/// Whether a node is ready, and the body of its answer.
-async fn readiness(client: &Client, url: &str) -> (bool, String) {
-    let (head, body) = client.ask(&format!("{url}/readyz"), "").await;
-    (head.status.is_success(), body.to_string())
-}
-
-async fn wait_until(client: &Client, url: &str, is_ready: bool) -> String {
-    for _ in 0..POLLS_MAX {
-        let (found, said) = readiness(client, url).await;
-        if found == is_ready {
-            return said;
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-    panic!("{url} does not come to say {is_ready}");
+/// Waits until a node is ready, or is not. Returns the body of its answer.
+async fn wait_for_readiness(client: &Client, url: &str, is_ready: bool) -> String {
+    until(&format!("the readiness of {url} is {is_ready}"), async || {
+        let (head, body) = client.ask(&format!("{url}/readyz"), "").await;
+        (head.status.is_success() == is_ready).then(|| body.to_string())
+    })
+    .await
 }
 
 #[test]
@@ -81,18 +74,18 @@ fn a_request_can_be_followed_and_a_lonely_node_says_so() {
         assert!(are_several >= 4, "{are_several}");
 
         let url = cluster.url("n1");
-        wait_until(&anybody, &url, true).await;
+        wait_for_readiness(&anybody, &url, true).await;
         let others = ["n2", "n3"];
         for node in others {
-            cluster.signal(node, "STOP");
+            cluster.signal(node, Signal::STOP);
         }
-        let said = wait_until(&anybody, &url, false).await;
+        let said = wait_for_readiness(&anybody, &url, false).await;
         for node in others {
-            cluster.signal(node, "CONT");
+            cluster.signal(node, Signal::CONT);
         }
         assert!(said.contains("not_ready"), "{said}");
         for node in NODES {
-            wait_until(&anybody, &cluster.url(node), true).await;
+            wait_for_readiness(&anybody, &cluster.url(node), true).await;
         }
     });
 }

@@ -8,12 +8,11 @@ use std::fs;
 use std::process::Command;
 
 use chaos::wires;
-use testkit::wait_until;
+use testkit::{ROOT, program, wait_until};
 
-use crate::faults::run_in_namespaces;
+use crate::faults::in_namespaces;
 use crate::load::Load;
 use crate::machines::{Machines, host, is_ready, number, url};
-use crate::manual::ROOT;
 
 const OPERATE: &str = "docs/operate.md";
 const BACKUP: &str = "docs/backup.md";
@@ -47,11 +46,9 @@ const SHELL: &str = r#"set -euo pipefail
 
 #[test]
 fn the_manual_works_on_machines_that_share_nothing() {
-    run_in_namespaces("operate::follow_the_manual");
+    in_namespaces("operate::the_manual_works", follow_the_manual);
 }
 
-#[test]
-#[ignore = "a part of another test"]
 fn follow_the_manual() {
     assert!(wires::is_here(), "it needs the namespaces of its test");
     let mut machines = Machines::without_nodes("operate");
@@ -151,7 +148,7 @@ fn unpack(machines: &Machines, name: char) {
     for folder in ["etc/roost", "mnt/backup/roost", "tmp", "var/lib/roost"] {
         fs::create_dir_all(root.join(folder)).expect("it is ours");
     }
-    fs::hard_link(env!("CARGO_BIN_EXE_roost"), root.join("roost")).expect("it is ours");
+    fs::hard_link(program("roost"), root.join("roost")).expect("it is ours");
     fs::copy(format!("{ROOT}/node/tools/package/roost.service"), root.join("roost.service"))
         .expect("it is ours");
     let hosts = ['a', 'b', 'c', 'd'].map(|it| format!("{} {it}\n", host(it))).concat();
@@ -194,7 +191,7 @@ fn run(machines: &Machines, name: char, command: &str) -> String {
 
 fn shell(name: char, command: &str) -> Command {
     let within = wires::within(number(name));
-    let mut shell = Command::new(&within[0]);
+    let mut shell = local_cluster::command(&within[0]);
     shell.args(&within[1..]).args(["unshare", "--mount", "--uts", "sh", "-c", ENTER]);
     shell.args([name.to_string(), format!("{SHELL}{command}")]).env_remove("TMPDIR");
     shell

@@ -1,8 +1,10 @@
-//! A leader is paused for half a minute, and serves nothing stale afterwards.
+//! A leader is paused, and serves nothing stale afterwards.
 
 use std::time::Duration;
 
+use local_cluster::Signal;
 use serde_json::Value;
+use testkit::by_day_or_night;
 
 use crate::cluster::Cluster;
 use crate::load::Load;
@@ -10,8 +12,11 @@ use crate::load::Load;
 /// Posts before the pause, and after it.
 const POSTS: usize = 100;
 
-/// Far above every timeout between nodes.
-const STILL: Duration = Duration::from_secs(30);
+/// The pause by day: above the timeouts of elections and of subscriptions between nodes.
+const SHORT_PAUSE: Duration = Duration::from_secs(6);
+
+/// The pause at night: far above every timeout between nodes.
+const LONG_PAUSE: Duration = Duration::from_secs(30);
 
 /// The node that leads most shards, and the others.
 fn leader_and_others(cluster: &Cluster) -> (String, Vec<String>) {
@@ -32,10 +37,10 @@ fn a_node_that_stood_still_believes_nothing_that_is_over() {
     cluster.settle();
     load.goes_on(POSTS);
     let (leader, others) = leader_and_others(&cluster);
-    cluster.signal(&leader, "STOP");
+    cluster.signal(&leader, Signal::STOP);
     load.move_to(others.iter().map(|it| cluster.url(it)).collect());
-    std::thread::sleep(STILL);
-    cluster.signal(&leader, "CONT");
+    std::thread::sleep(by_day_or_night(SHORT_PAUSE, LONG_PAUSE));
+    cluster.signal(&leader, Signal::CONT);
     // It led shards, and still believes so: whoever asks it must not be told what was true then.
     load.move_to(vec![cluster.url(&leader)]);
     load.goes_on(POSTS);

@@ -43,11 +43,16 @@ fn a_node_without_a_quorum_answers_eventual_reads_only() {
         assert!(response.contains("post 0 of"), "{response}");
         header(&response, "roost-age-ms").parse::<u64>().unwrap() > 2_000
     });
-    for headers in [&[eventual, "Roost-Max-Age-Ms: 2000"][..], &[session, &token]] {
+    let is_refused = |headers: &[&str]| {
         let response = read(&author, 'a', headers);
         assert!(response.starts_with("HTTP/1.1 50") && !response.contains("post 0"), "{response}");
         assert!(!response.contains("roost-age-ms"), "{response}");
-    }
+    };
+    // Side by side, since each waits for the request timeout.
+    std::thread::scope(|scope| {
+        scope.spawn(|| is_refused(&[eventual, "Roost-Max-Age-Ms: 2000"]));
+        is_refused(&[session, &token]);
+    });
     wait_until("no load is known", || machines.json("hot")["silent_shards"] == json!([0, 1]));
 
     machines.peers = "d";

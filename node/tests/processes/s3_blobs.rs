@@ -6,10 +6,9 @@ use std::path::PathBuf;
 
 use axum::http::Method;
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
+use testkit::until;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
-use tokio::time::sleep;
 
 use crate::author::Author;
 use crate::client::Client;
@@ -34,14 +33,8 @@ async fn used_bytes(client: &Client) -> u64 {
 /// Waits until an uploaded file was processed.
 async fn wait_until_ready(client: &Client, file: &str) {
     let path = format!("/v1/me/files/{file}");
-    for _ in 0..POLLS_MAX {
-        let file = client.send(Method::GET, &path, "", &Value::Null).await;
-        if file.body["state"] == "ready" {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("it is not processed");
+    let read = async || client.send(Method::GET, &path, "", &Value::Null).await.body;
+    until("the file is processed", async || read().await["state"] == "ready").await;
 }
 
 /// Makes a bucket, and returns the section `[blobs]` that names it.

@@ -5,24 +5,14 @@ use std::fs;
 
 use axum::http::Method;
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, TIMEOUT};
+use testkit::until;
 use tokio::runtime::Builder;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
 
 use crate::client::Client;
 use crate::cluster::Cluster;
 
 const AUTHORS: usize = 12;
-
-async fn until(what: &str, holds: impl AsyncFn() -> bool) {
-    let wait = async {
-        while !holds().await {
-            sleep(POLL_INTERVAL).await;
-        }
-    };
-    timeout(TIMEOUT, wait).await.expect(what);
-}
 
 /// Each author publishes a post with the word that is searched for.
 async fn publish(authors: &[Client], posts: &mut BTreeSet<String>) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use testkit::{POLL_INTERVAL, POLLS_MAX};
+use testkit::wait_until;
 
 use crate::cluster::Cluster;
 
@@ -21,16 +21,12 @@ fn list(
     name: &str,
     is_settled: impl Fn(&[Value]) -> bool,
 ) -> Vec<Value> {
-    let mut told = Value::Null;
-    for _ in 0..POLLS_MAX {
-        told = serde_json::from_str(&cluster.operate(&[command, "--json"])).expect("it is JSON");
+    wait_until(&format!("the {name} settle"), || {
+        let text = cluster.operate(&[command, "--json"]);
+        let told: Value = serde_json::from_str(&text).expect("it is JSON");
         let list = told[name].as_array().expect("a list");
-        if is_settled(list) {
-            return list.clone();
-        }
-        std::thread::sleep(POLL_INTERVAL);
-    }
-    panic!("it does not settle: {told}");
+        if is_settled(list) { Ok(list.clone()) } else { Err(text) }
+    })
 }
 
 /// A number that should be there.

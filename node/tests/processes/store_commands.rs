@@ -4,7 +4,7 @@ use std::process::Command;
 
 use redis::{Client, Commands};
 use serde_json::Value;
-use testkit::wait_until;
+use testkit::{program, wait_until};
 
 use crate::cluster::Cluster;
 
@@ -56,7 +56,7 @@ fn operators_manage_stores_and_their_access_keys() {
         ("create-key cache", "store_unknown: "),
     ];
     for (words, expected) in refusals {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
+        let mut command = Command::new(program("roost"));
         command.arg("stores").args(words.split(' '));
         command.args(["--to", &cluster.url("n1"), "--secret-file", &cluster.secret()]);
         let output = command.output().expect("it starts");

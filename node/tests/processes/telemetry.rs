@@ -4,16 +4,14 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::process::Stdio;
 
-use rig::{Answer, Ask, ask};
 use serde_json::{Value, json};
-use testkit::http::exchange;
-use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
+use testkit::http::{Answer, Ask, ask, exchange};
+use testkit::{TIMEOUT, program, until};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::cluster::Cluster;
-use crate::functions::SPREAD;
 
 async fn send(cluster: &Cluster, node: &str, request: Ask) -> Answer {
     request.send(address(cluster, node)).await
@@ -34,19 +32,13 @@ async fn log(cluster: &Cluster, node: &str, text: &str) {
     );
 }
 
-async fn until(cluster: &Cluster, path: &str, is_right: impl Fn(&Value) -> bool) {
-    let mut found = Value::Null;
-    for _ in 0..POLLS_MAX {
-        found =
-            send(cluster, "n1", ask(&format!("GET /v1/operator/{path}")).token(cluster.operator()))
-                .await
-                .json();
-        if is_right(&found) {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("{path} stays {found}");
+async fn wait_for(cluster: &Cluster, path: &str, is_right: impl Fn(&Value) -> bool) {
+    until(path, async || {
+        let request = ask(&format!("GET /v1/operator/{path}")).token(cluster.operator());
+        let found = send(cluster, "n1", request).await.json();
+        if is_right(&found) { Ok(()) } else { Err(found.to_string()) }
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -61,7 +53,7 @@ async fn traces_cross_nodes_and_logs_need_no_quorum() {
             ask("POST /v1/accounts").header(format!("traceparent: 00-{id}-00f067aa0ba902b7-01"));
         assert_eq!(send(&cluster, "n2", traced.json(account.to_string())).await.status, 201);
     }
-    until(&cluster, &format!("traces/{id}"), |it| {
+    wait_for(&cluster, &format!("traces/{id}"), |it| {
         assert!(!it.to_string().contains("horse"));
         let spans = it["spans"].as_array().into_iter().flatten();
         let waiting = spans.filter(|it| it["attributes"]["roost.wait_us"].is_u64());
@@ -70,7 +62,7 @@ async fn traces_cross_nodes_and_logs_need_no_quorum() {
     .await;
 
     log(&cluster, "n1", "tea one").await;
-    let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
+    let mut command = Command::new(program("roost"));
     command.args([
         "logs",
         "-f",
@@ -92,17 +84,18 @@ async fn traces_cross_nodes_and_logs_need_no_quorum() {
     }
     log(&cluster, "n1", "tea three").await;
     assert!(hear().await.ends_with("tea three"));
-    until(&cluster, "logs?service=roost&level=warn&text=detector", |it| {
+    wait_for(&cluster, "logs?service=roost&level=warn&text=detector", |it| {
         it["missing_nodes"] == json!(["n2", "n3"]) && it["records"][0]["node"] == "n1"
     })
     .await;
     let failed = send(&cluster, "n1", ask("GET /v1/handles/nobody")).await;
-    until(&cluster, &format!("traces/{}", failed.header("x-request-id").unwrap()), |it| {
+    wait_for(&cluster, &format!("traces/{}", failed.header("x-request-id").unwrap()), |it| {
         it["spans"][1]["error"].as_str().is_some_and(|it| it.starts_with("shard "))
     })
     .await;
     cluster.revive(&["n2", "n3"]);
-    until(&cluster, "logs?text=tea", |it| it["records"].as_array().map(Vec::len) == Some(3)).await;
+    wait_for(&cluster, "logs?text=tea", |it| it["records"].as_array().map(Vec::len) == Some(3))
+        .await;
 }
 
 #[tokio::test]
@@ -112,15 +105,14 @@ async fn a_function_gets_the_context_of_its_request() {
     let source = "export default { fetch: (it) => Response.json(it.headers.get('traceparent')) };";
     std::fs::write(&file, source).unwrap();
     cluster.operate(&["functions", "deploy", "echo", &file, "--route", "hello.example"]);
-    sleep(SPREAD).await;
-    let head = format!(
-        "Host: hello.example\r\nConnection: close\r\ntraceparent: 00-{id}-00f067aa0ba902b7-01"
-    );
-    let echoed =
-        exchange(address(&cluster, "n1"), format!("GET / HTTP/1.1\r\n{head}\r\n\r\n").as_bytes())
-            .await;
-    let echoed = Answer::parse(&echoed).unwrap().json();
-    until(&cluster, &format!("traces/{id}"), |it| {
+    let echo = async |header: &str| {
+        let request =
+            format!("GET /a HTTP/1.1\r\nHost: hello.example\r\nConnection: close\r\n{header}\r\n");
+        Answer::parse(&exchange(address(&cluster, "n1"), request.as_bytes()).await).unwrap()
+    };
+    until("the function is served", async || echo("").await.status == 200).await;
+    let echoed = echo(&format!("traceparent: 00-{id}-00f067aa0ba902b7-01\r\n")).await.json();
+    wait_for(&cluster, &format!("traces/{id}"), |it| {
         it["spans"][0]["span"].as_str().is_some_and(|span| echoed == format!("00-{id}-{span}-01"))
     })
     .await;

@@ -2,13 +2,12 @@
 
 use std::process::Command;
 
-use testkit::tool;
+use testkit::{media_worker, tool};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::balancer::Balancer;
 use crate::cluster::Cluster;
 use crate::follower::{Follower, page};
-use crate::media_worker::media_worker;
 
 /// The step after which the node may come back.
 const MEANWHILE: &str = "what is written meanwhile appears once";

@@ -19,7 +19,7 @@ const SAYING: &str = "Two nodes lose nothing, but stop while either is away.";
 fn two_nodes_say_what_they_can_do_and_do_it() {
     // Whoever waits for a quorum is answered soon.
     let mut cluster = Cluster::with("two", 2, &[("REQUEST_TIMEOUT_SECONDS", "1")]);
-    assert!(cluster.greeting().contains(SAYING), "{}", cluster.greeting());
+    assert!(cluster.dev.output.contains(SAYING), "{}", cluster.dev.output);
     assert!(cluster.operate(&["status"]).contains(SAYING));
     let (places, urls) = watch::channel(cluster.urls());
     let runtime = Builder::new_current_thread().enable_all().build().expect("a runtime");

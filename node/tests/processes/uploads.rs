@@ -33,6 +33,7 @@ fn an_upload_goes_on_when_its_node_is_killed() {
     let Some(mut client) = client else { return };
     client.wait_for(|it| it["sent"].is_u64());
     cluster.kill("n1");
+    balancer.move_to(cluster.urls());
     client.wait_for(|it| it["same"].is_boolean() || it["error"].is_string());
     let last = client.heard.last().expect("it has said something");
     assert_eq!(*last, json!({"file": "ü.bin", "bytes": MEBIBYTES << 20, "same": true}));

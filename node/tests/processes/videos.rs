@@ -2,20 +2,18 @@
 
 use std::fs;
 use std::process::{Command, Output};
-use std::time::Duration;
 
 use axum::http::Method;
 use serde_json::{Value, json};
+use testkit::{media_worker, program, until};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep};
 
 use crate::author::Author;
 use crate::balancer::Balancer;
 use crate::client::Client;
 use crate::cluster::Cluster;
 use crate::follower::{Follower, script};
-use crate::media_worker::media_worker;
 
 /// Length of the video, in seconds, and its frames per second.
 const SECONDS: u32 = 12;
@@ -23,12 +21,6 @@ const RATE: u32 = 30;
 
 /// When its only caption is shown, in seconds.
 const CAPTION_AT: f64 = 2.0;
-
-/// Longest time until a video is ready, of which a node is missed for some seconds.
-const READY_MAX: Duration = Duration::from_mins(2);
-
-/// Short, so that the encoding job is seen while it runs.
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 fn run(command: &mut Command) -> String {
     let Output { status, stdout, stderr } = command.output().expect("it starts");
@@ -47,40 +39,34 @@ fn upload(cluster: &Cluster, token: &str) -> String {
     ffmpeg.args(["-v", "error", "-f", "lavfi", "-i", &picture, "-f", "lavfi", "-i", &sound]);
     ffmpeg.args(["-i", &captions, "-c:v", "libx264", "-preset", "ultrafast", "-c:a", "aac"]);
     run(ffmpeg.args(["-c:s", "mov_text", &clip]));
-    let mut roost = Command::new(env!("CARGO_BIN_EXE_roost"));
+    let mut roost = Command::new(program("roost"));
     roost.args(["files", "put", &clip, "--token-file", &token_file, "--to", &cluster.url("n1")]);
     run(&mut roost).trim().to_owned()
 }
 
 /// Waits until a node encodes the picture. Yields its name.
 async fn encoding(operator: &Client) -> String {
-    let began = Instant::now();
-    while began.elapsed() < READY_MAX {
+    until("a node encodes", async || {
         let path = "/v1/operator/queues/videos.process/jobs?of=running";
         let jobs = operator.send(Method::GET, path, "", &Value::Null).await.body;
         let jobs = jobs["jobs"].as_array().cloned().unwrap_or_default();
         let is_encoding = |it: &&Value| it["payload"].as_str().unwrap_or("").contains("encode");
         let node =
             jobs.iter().find(is_encoding).map(|it| &it["stage"]["running"]["worker"]["node"]);
-        if let Some(node) = node.and_then(Value::as_u64) {
-            return format!("n{node}");
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("nothing is encoded");
+        node.and_then(Value::as_u64).map(|it| format!("n{it}"))
+    })
+    .await
 }
 
 /// Waits until all of a video is there.
 async fn ready(client: &Client, video: &str) -> Value {
-    let (path, began) = (format!("/v1/videos/{video}"), Instant::now());
-    loop {
+    let path = format!("/v1/videos/{video}");
+    until("the video is ready", async || {
         let found = client.send(Method::GET, &path, "", &Value::Null).await.body;
-        if found["state"] == "ready" {
-            return found;
-        }
-        assert!(found["state"] != "failed" && began.elapsed() < READY_MAX, "{found}");
-        sleep(POLL_INTERVAL).await;
-    }
+        assert_ne!(found["state"], "failed", "{found}");
+        if found["state"] == "ready" { Ok(found) } else { Err(found) }
+    })
+    .await
 }
 
 /// When each picture of a playlist is shown, in seconds.

@@ -3,11 +3,15 @@
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::thread;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use testkit::{tool, wait_until};
 
 use crate::cluster::Cluster;
+
+/// Pause of the client after each batch.
+const PAUSE: Duration = Duration::from_millis(100);
 
 /// Sends a request, and yields the body of a success.
 fn send(method: &str, url: &str, token: &str, body: &Value) -> Option<String> {
@@ -31,7 +35,7 @@ fn send_and_kill(cluster: &mut Cluster) -> u64 {
                 if send("POST", &format!("{url}/batch/"), "key", &batch).is_some() && sent.fetch_add(500, Relaxed) > 0 && is_over.load(Relaxed) {
                     return;
                 }
-                thread::sleep(testkit::POLL_INTERVAL * 2);
+                thread::sleep(PAUSE);
             }
         });
         for node in ["n2", "n3", "n2"] {
@@ -69,12 +73,9 @@ fn each_acknowledged_event_counts_once_across_kills() {
         let folders = std::fs::read_dir(cluster.data(node) + "/warehouse").into_iter().flatten();
         folders.flatten().any(|it| it.path().join("spill").exists())
     };
-    let mut running = None;
-    wait_until("a node runs the report", || {
-        running = ["n1", "n2", "n3"].into_iter().find(runs);
-        running.is_some()
-    });
-    cluster.kill(running.unwrap());
+    let running =
+        wait_until("a node runs the report", || ["n1", "n2", "n3"].into_iter().find(runs));
+    cluster.kill(running);
     let result = || cluster.operate(&["sql", "--report", "paid"]);
     wait_until("the report is done", || result().contains(&sent));
 }

@@ -1,34 +1,22 @@
 //! A cluster of real processes, and what can be done to them.
 
+use std::collections::BTreeMap;
 use std::fs;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal};
+use local_cluster::{Node, Pid, Ports, Process, SMALL, Signal, command, memory_bytes};
 
 use crate::error::ChaosError;
-use crate::process::{Line, Process, Specially};
-use crate::wires;
+use crate::{machine, wires};
 
 /// How many nodes there are, numbered from 1.
 pub const NODES: usize = 3;
 
 /// How many shards they have.
 pub const SHARDS: u32 = 4;
-
-/// Settings with which several nodes find room on any machine, and say soon what they cannot do.
-const SMALL: [(&str, &str); 5] = [
-    ("ROOST_ARGON2_MEMORY_KIB", "8"),
-    ("ROOST_ROWS_MEMORY_MIB", "16"),
-    ("ROOST_DISK_FREE_MIN_MIB", "64"),
-    ("ROOST_REQUEST_TIMEOUT_SECONDS", "3"),
-    ("ROOST_THREADS", "1"),
-];
-
-/// Has a node killed when this process ends, however it does: one that stands still ends by nothing else.
-const LEASH: [&str; 4] = ["setpriv", "--pdeathsig", "KILL", "--"];
 
 /// How long a process may take to end that was killed.
 const KILL_MAX: Duration = Duration::from_secs(10);
@@ -45,7 +33,7 @@ pub enum Ground {
 }
 
 /// Where each node is found, by its number less one.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct Places {
     /// Where others send to.
     pub peers: Vec<SocketAddr>,
@@ -53,6 +41,8 @@ pub struct Places {
     pub bind: Vec<SocketAddr>,
     /// Where it serves clients.
     pub listen: Vec<SocketAddr>,
+    ground: Ground,
+    _ports: Ports,
 }
 
 impl Places {
@@ -62,31 +52,45 @@ impl Places {
     ///
     /// When the machine has no ports to give.
     pub fn find(ground: Ground) -> Result<Self, ChaosError> {
-        if ground == Ground::Wires {
-            let at = |port| (1..=NODES).map(|it| wires::place(it, port)).collect::<Vec<_>>();
-            return Ok(Self { peers: at(7_400), bind: at(7_400), listen: at(8_080) });
-        }
-        let no_port = || ChaosError::io("a port");
-        let (mut bind, mut peers, mut listen) = (Vec::new(), Vec::new(), Vec::new());
-        // Held until all are found: the system gives none of them twice.
-        let mut held = Vec::new();
-        for _ in 0..NODES {
-            for places in [&mut bind, &mut peers] {
-                let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).map_err(no_port())?;
-                places.push(socket.local_addr().map_err(no_port())?);
-                held.push(socket);
-            }
-        }
-        let mut sockets = Vec::new();
-        for _ in 0..NODES {
-            let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).map_err(no_port())?;
-            listen.push(socket.local_addr().map_err(no_port())?);
-            sockets.push(socket);
-        }
-        if ground == Ground::Loopback {
-            peers.clone_from(&bind);
-        }
-        Ok(Self { peers, bind, listen })
+        let mut ports = Ports::default();
+        let mut find = |port| {
+            let places = (1..=NODES).map(|node| match ground {
+                Ground::Wires => Ok(wires::place(node, port)),
+                Ground::Loopback | Ground::Relays => ports.reserve(),
+            });
+            places.collect::<Result<Vec<_>, _>>().map_err(ChaosError::io("a port"))
+        };
+        let (bind, listen) = (find(7_400)?, find(8_080)?);
+        let peers = if ground == Ground::Relays { find(7_400)? } else { bind.clone() };
+        Ok(Self { peers, bind, listen, ground, _ports: ports })
+    }
+}
+
+/// What is special of one start.
+#[derive(Clone, Debug, Default)]
+pub struct Specially {
+    /// Commands that start the node, and become it.
+    pub before: Vec<String>,
+    /// What its environment says besides.
+    pub settings: Vec<(String, String)>,
+}
+
+impl Specially {
+    /// With a clock that goes as `file` says, in the words of libfaketime, which looks there once a second.
+    ///
+    /// # Errors
+    ///
+    /// That there is no libfaketime.
+    pub fn with_clock(file: &Path) -> Result<Self, String> {
+        let settings = [
+            ("LD_PRELOAD", machine::faketime()?.display().to_string()),
+            ("FAKETIME_TIMESTAMP_FILE", file.display().to_string()),
+            ("FAKETIME_CACHE_DURATION", "1".to_owned()),
+            // Nothing sets the clock that intervals are measured with.
+            ("FAKETIME_DONT_FAKE_MONOTONIC", "1".to_owned()),
+        ];
+        let settings = settings.map(|(name, value)| (name.to_owned(), value)).to_vec();
+        Ok(Self { settings, ..Self::default() })
     }
 }
 
@@ -95,10 +99,9 @@ impl Places {
 pub struct Cluster {
     roost: PathBuf,
     folder: PathBuf,
-    peers: Vec<SocketAddr>,
-    listen: Vec<SocketAddr>,
+    running: BTreeMap<usize, Process>,
+    places: Places,
     urls: Vec<String>,
-    nodes: Vec<Process>,
 }
 
 impl Cluster {
@@ -107,44 +110,13 @@ impl Cluster {
     /// # Errors
     ///
     /// [`ChaosError::Io`]
-    pub fn new(
-        roost: &Path,
-        folder: &Path,
-        ground: Ground,
-        places: &Places,
-    ) -> Result<Self, ChaosError> {
+    pub fn new(roost: &Path, folder: &Path, places: Places) -> Result<Self, ChaosError> {
         let named = || ChaosError::io(folder.display().to_string());
         fs::create_dir_all(folder).map_err(named())?;
         fs::write(folder.join("secret"), "known to all of them").map_err(named())?;
-        let peers: Vec<_> = places.peers.iter().map(ToString::to_string).collect();
-        let mut nodes = Vec::new();
-        for node in 1..=NODES {
-            let mut words = if ground == Ground::Wires { wires::within(node) } else { Vec::new() };
-            words.extend(LEASH.map(str::to_owned));
-            let place = words.len();
-            let name = name(node);
-            let path = |it: &str| folder.join(it).display().to_string();
-            words.extend([roost.display().to_string(), "node".into(), "--leashed".into()]);
-            let (secret, data) = (path("secret"), path(&name));
-            let flags = [
-                ("--name", name.clone()),
-                ("--cluster", "chaos".to_owned()),
-                ("--peers", peers.join(",")),
-                ("--bind", places.bind[node - 1].to_string()),
-                ("--listen", places.listen[node - 1].to_string()),
-                ("--shards", SHARDS.to_string()),
-                ("--secret-file", secret),
-                ("--data", data),
-            ];
-            words.extend(flags.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value]));
-            let settings = SMALL.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
-            let log = folder.join(format!("{name}.log"));
-            nodes.push(Process::new(Line { words, settings, log }, place));
-        }
-        let (peers, listen) = (places.peers.clone(), places.listen.clone());
-        let urls = listen.iter().map(|it| format!("http://{it}")).collect();
+        let urls = places.listen.iter().map(|it| format!("http://{it}")).collect();
         let (roost, folder) = (roost.to_owned(), folder.to_owned());
-        Ok(Self { roost, folder, peers, listen, urls, nodes })
+        Ok(Self { roost, folder, running: BTreeMap::new(), places, urls })
     }
 
     /// Where nodes serve clients, in their order.
@@ -159,12 +131,12 @@ impl Cluster {
 
     /// Socket address at which a node serves clients.
     pub fn address(&self, node: usize) -> SocketAddr {
-        self.listen[node - 1]
+        self.places.listen[node - 1]
     }
 
     /// Where other nodes send to.
     pub fn peer(&self, node: usize) -> SocketAddr {
-        self.peers[node - 1]
+        self.places.peers[node - 1]
     }
 
     /// The folder with what a node stores.
@@ -179,7 +151,7 @@ impl Cluster {
 
     /// What a node has logged, with all its lives.
     pub fn log(&self, node: usize) -> String {
-        let bytes = fs::read(self.folder.join(format!("{}.log", name(node)))).unwrap_or_default();
+        let bytes = fs::read(self.data(node).with_extension("log")).unwrap_or_default();
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
@@ -216,7 +188,20 @@ impl Cluster {
         node: usize,
         specially: &Specially,
     ) -> Result<(), ChaosError> {
-        self.nodes[node - 1].start(specially)
+        if self.running.contains_key(&node) {
+            return Err(ChaosError::broken(format!("node {node} runs already")));
+        }
+        let Places { peers, bind, listen, ground, .. } = &self.places;
+        let mut words = if *ground == Ground::Wires { wires::within(node) } else { Vec::new() };
+        words.extend(specially.before.iter().cloned().chain([self.roost.display().to_string()]));
+        let (mut roost, data) = (command(&words[0]), &self.data(node));
+        Node { name: &name(node), data, peers, bind: bind[node - 1], listen: listen[node - 1] }
+            .configure(roost.args(&words[1..]));
+        roost.args(["--cluster", "chaos", "--shards", &SHARDS.to_string()]).envs(SMALL);
+        roost.env("ROOST_REQUEST_TIMEOUT_SECONDS", "3").envs(specially.settings.iter().cloned());
+        let process = Process::start(&mut roost, &data.with_extension("log"));
+        self.running.insert(node, process.map_err(ChaosError::io(&words[0]))?);
+        Ok(())
     }
 
     /// The number of a node for the system.
@@ -225,8 +210,7 @@ impl Cluster {
     ///
     /// When it does not run.
     pub fn pid(&self, node: usize) -> Result<Pid, ChaosError> {
-        let pid = self.nodes[node - 1].pid();
-        pid.ok_or_else(|| ChaosError::broken(format!("node {node} does not run")))
+        self.running.get(&node).map(Process::pid).ok_or_else(|| not_running(node))
     }
 
     /// Sends a node a signal.
@@ -235,7 +219,8 @@ impl Cluster {
     ///
     /// [`ChaosError::Io`]
     pub fn signal(&self, node: usize, signal: Signal) -> Result<(), ChaosError> {
-        self.nodes[node - 1].signal(signal)
+        let process = self.running.get(&node).ok_or_else(|| not_running(node))?;
+        process.signal(signal).map_err(ChaosError::io("a signal"))
     }
 
     /// Ends a node at once.
@@ -251,12 +236,7 @@ impl Cluster {
     /// What the system says of the memory of a node, in bytes: `VmRSS` is in use, `VmData` is its own; 0
     /// when it does not run.
     pub fn memory_bytes(&self, node: usize, what: &str) -> u64 {
-        let Some(pid) = self.nodes[node - 1].pid() else { return 0 };
-        let status = fs::read_to_string(format!("/proc/{}/status", pid.as_raw_nonzero()));
-        let status = status.unwrap_or_default();
-        let line = status.lines().find_map(|it| it.strip_prefix(what)?.strip_prefix(':'));
-        let kib = line.and_then(|it| it.trim().split(' ').next()?.parse::<u64>().ok());
-        kib.unwrap_or(0) << 10
+        self.running.get(&node).and_then(|it| memory_bytes(it.pid(), what).ok()).unwrap_or(0)
     }
 
     /// How a node has ended since it was started; none when it runs.
@@ -265,7 +245,9 @@ impl Cluster {
     ///
     /// [`ChaosError::Io`]
     pub fn ended(&mut self, node: usize) -> Result<Option<ExitStatus>, ChaosError> {
-        self.nodes[node - 1].ended()
+        let Some(process) = self.running.get_mut(&node) else { return Ok(None) };
+        let status = process.0.try_wait().map_err(ChaosError::io("a node"))?;
+        Ok(status.inspect(|_| drop(self.running.remove(&node))))
     }
 
     /// Waits until a node has ended, and yields how.
@@ -274,10 +256,13 @@ impl Cluster {
     ///
     /// When it does not end in time.
     pub fn end_within(&mut self, node: usize, limit: Duration) -> Result<ExitStatus, ChaosError> {
-        let status = self.nodes[node - 1].end_within(limit)?;
-        status
-            .ok_or_else(|| ChaosError::broken(format!("node {node} has not ended after {limit:?}")))
+        let mut process = self.running.remove(&node).ok_or_else(|| not_running(node))?;
+        process.wait(limit).map_err(|error| ChaosError::broken(format!("node {node}: {error}")))
     }
+}
+
+fn not_running(node: usize) -> ChaosError {
+    ChaosError::broken(format!("node {node} does not run"))
 }
 
 fn name(node: usize) -> String {

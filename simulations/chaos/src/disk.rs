@@ -5,6 +5,8 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use rustix::fs::statvfs;
+
 use crate::error::ChaosError;
 
 /// Bytes that are written at once, until the last ones.
@@ -39,16 +41,17 @@ impl Disk {
         Err(ChaosError::broken(format!("there is no small disk: {errors}")))
     }
 
-    /// Fills it to the last byte.
+    /// Fills it until `free_bytes` are left.
     ///
     /// # Errors
     ///
     /// [`ChaosError::Io`]
-    pub(crate) fn fill(&self) -> Result<(), ChaosError> {
+    pub(crate) fn fill(&self, free_bytes: u64) -> Result<(), ChaosError> {
         let named = || ChaosError::io(self.filling().display().to_string());
         let mut file = File::create(self.filling()).map_err(named())?;
+        let free = || statvfs(&self.0).map(|it| it.f_bavail * it.f_frsize).map_err(io::Error::from);
         let mut chunk = CHUNK_BYTES;
-        while chunk > 0 {
+        while chunk > 0 && free().map_err(named())? > free_bytes {
             match file.write(&vec![0; chunk]) {
                 Ok(_) => {}
                 Err(error) if error.kind() == io::ErrorKind::StorageFull => chunk /= 2,

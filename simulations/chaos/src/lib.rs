@@ -26,7 +26,6 @@ pub mod error;
 pub mod fault;
 pub mod faults;
 pub mod operator;
-pub mod process;
 pub mod relay;
 pub mod report;
 pub mod run;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use chance::Chance;
 use cluster::slots::{Directory, ShardId};
@@ -39,6 +39,8 @@ pub(crate) struct Crew {
     pub(crate) operator: Client,
     pub(crate) began: Instant,
     is_over: AtomicBool,
+    /// The number of operations that each client has finished.
+    finished: [AtomicUsize; CLIENTS * SHARDS as usize],
 }
 
 /// Clients at work.
@@ -72,9 +74,10 @@ impl Load {
             writers.push(author);
         }
         let operator = client.with(token);
-        let (is_over, urls) = (AtomicBool::new(false), urls.to_vec());
+        let ((is_over, finished), urls) = (Default::default(), urls.to_vec());
         let (writing, receiver) = watch::channel(urls.clone());
-        let crew = Crew { urls, writing: receiver, operator, began: Instant::now(), is_over };
+        let crew =
+            Crew { urls, writing: receiver, operator, began: Instant::now(), is_over, finished };
         let crew = Arc::new(crew);
         let probes = probes(chance);
         let (mut clients, mut authors) = (JoinSet::new(), JoinSet::new());
@@ -95,6 +98,11 @@ impl Load {
     /// Sends further writes to these nodes.
     pub(crate) fn write_to(&self, urls: Vec<String>) {
         self.writing.send_replace(urls);
+    }
+
+    /// Returns the number of operations that each client has finished.
+    pub(crate) fn finished(&self) -> Vec<usize> {
+        self.crew.finished.iter().map(|it| it.load(Ordering::Relaxed)).collect()
     }
 
     /// When it began.
@@ -176,6 +184,7 @@ impl Worker {
                 Act::Read
             };
             operations.push(self.operate(&crew, act, &mut missed).await);
+            crew.finished[self.number].fetch_add(1, Ordering::Relaxed);
             sleep(self.chance.duration(PAUSE_MICROS.0..=PAUSE_MICROS.1)).await;
         }
         (operations, missed)

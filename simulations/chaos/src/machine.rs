@@ -1,15 +1,13 @@
 //! Detects which faults this machine supports.
 
 use std::fs;
+use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::thread::sleep;
-use std::time::Duration;
+
+use local_cluster::Process;
 
 use crate::wires;
-
-/// How long strace has to say that it may not follow a process.
-const TRACE_DELAY: Duration = Duration::from_millis(300);
 
 /// Whether a program is there.
 ///
@@ -31,17 +29,14 @@ pub(crate) fn has(program: &str) -> Result<(), String> {
 pub(crate) fn can_trace() -> Result<(), String> {
     has("strace")?;
     let started = |error| format!("strace cannot be tried: {error}");
-    let mut followed = Command::new("sleep").arg("60").spawn().map_err(started)?;
+    let followed = Process(Command::new("sleep").arg("60").spawn().map_err(started)?);
     let mut command = Command::new("strace");
-    command.args(["-qq", "-o", "/dev/null", "-p", &followed.id().to_string()]);
-    let strace = command.stderr(Stdio::piped()).spawn().map_err(started);
-    sleep(TRACE_DELAY);
-    // The tracer exits with its process.
-    followed.kill().and_then(|()| followed.wait()).map_err(started)?;
-    let output = strace?.wait_with_output().map_err(started)?;
-    let said = String::from_utf8_lossy(&output.stderr);
-    let refused = said.lines().find(|it| it.starts_with("strace:"));
-    refused.map_or(Ok(()), |it| Err(it.to_owned()))
+    command.args(["-o", "/dev/null", "-p", &followed.0.id().to_string()]);
+    let mut strace = Process(command.stderr(Stdio::piped()).spawn().map_err(started)?);
+    let mut line = String::new();
+    let errors = strace.0.stderr.as_mut().expect("it is piped");
+    BufReader::new(errors).read_line(&mut line).map_err(started)?;
+    if line.ends_with(" attached\n") { Ok(()) } else { Err(line.trim().to_owned()) }
 }
 
 /// Whether file systems and networks of one's own can be made: that is so between the wires.

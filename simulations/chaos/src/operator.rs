@@ -103,6 +103,14 @@ impl Operator {
         Ok(())
     }
 
+    /// Checks that each shard is served by its preferred leader, whose replica is listed first.
+    pub(crate) async fn check_settled(&self, url: &str) -> Result<(), String> {
+        let shards = self.list(url, "shards").await?;
+        let moves =
+            |it: &&Value| it["is_serving"] != true || it["leader"] != it["copies"][0]["node"];
+        shards.iter().find(moves).map_or(Ok(()), |it| Err(it.to_string()))
+    }
+
     /// Checks that the cluster is healthy, that all nodes name the same leaders, and that all replicas
     /// are equal. Writes must have stopped.
     ///

@@ -209,48 +209,40 @@ mod tests {
 
     const ALWAYS: Odds = Odds(1_000_000);
 
-    /// What arrives of a packet, and of the answer to it.
-    async fn sent(
-        relays: &Relays,
-        ends: &[UdpSocket],
-        places: &Places,
-        weather: Weather,
-    ) -> Vec<Vec<u8>> {
-        relays.change(weather);
-        ends[0].send_to(b"there", places.peers[1]).await.unwrap();
-        let (mut arrived, mut buffer) = (Vec::new(), [0; 64]);
-        for end in [&ends[1], &ends[0]] {
-            let quiet = Duration::from_millis(300);
-            while let Ok(Ok((length, from))) = timeout(quiet, end.recv_from(&mut buffer)).await {
-                arrived.push(buffer[..length].to_vec());
-                if buffer[..length] == *b"there" {
-                    end.send_to(b"back", from).await.unwrap();
-                }
-            }
-        }
-        arrived
+    /// Returns the packets that a line makes of one, each with the time until it arrives.
+    fn carried(weather: Weather) -> Vec<(Duration, Bytes)> {
+        let mut line = Line::new(watch::channel(weather).1, &mut Chance::of(7, "test"));
+        let sent = Instant::now();
+        line.take(&Bytes::from_static(b"there"));
+        line.under_way.into_iter().map(|((due, _), packet)| (due - sent, packet)).collect()
+    }
+
+    #[test]
+    fn a_line_applies_its_weather() {
+        assert_eq!(carried(FAIR).len(), 1);
+        assert_eq!(carried(Weather { lost: ALWAYS, ..FAIR }).len(), 0);
+        let (_, damaged) = &carried(Weather { damaged: ALWAYS, ..FAIR })[0];
+        let bits = damaged.iter().zip(b"there").map(|(is, was)| (is ^ was).count_ones());
+        assert_eq!(bits.sum::<u32>(), 1);
+        let late = carried(Weather { delay_micros: (100_000, 200_000), ..FAIR });
+        assert!(late[0].0 >= Duration::from_millis(100));
     }
 
     #[tokio::test]
-    async fn the_relay_applies_its_weather() {
+    async fn the_weather_holds_in_both_directions() {
         let places = Places::find(Ground::Relays).unwrap();
         let relays = Relays::start(&places, &mut Chance::of(7, "test")).await.unwrap();
-        let mut ends = Vec::new();
-        for place in &places.bind {
-            ends.push(UdpSocket::bind(place).await.unwrap());
+        relays.change(Weather { doubled: ALWAYS, ..FAIR });
+        let one = UdpSocket::bind(places.bind[0]).await.unwrap();
+        let other = UdpSocket::bind(places.bind[1]).await.unwrap();
+        let (mut to, mut buffer) = (places.peers[1], [0; 4]);
+        for (sender, receiver, packet) in [(&one, &other, b"ping"), (&other, &one, b"pong")] {
+            sender.send_to(packet, to).await.unwrap();
+            for _ in 0..2 {
+                let arrival = timeout(Duration::from_mins(1), receiver.recv_from(&mut buffer));
+                (_, to) = arrival.await.unwrap().unwrap();
+                assert_eq!(&buffer, packet);
+            }
         }
-        let fair = [b"there".to_vec(), b"back".to_vec()];
-        assert_eq!(sent(&relays, &ends, &places, FAIR).await, fair);
-        let lost = Weather { lost: ALWAYS, ..FAIR };
-        assert_eq!(sent(&relays, &ends, &places, lost).await, [b""; 0]);
-        let doubled = Weather { doubled: ALWAYS, ..FAIR };
-        assert_eq!(sent(&relays, &ends, &places, doubled).await.len(), 6);
-        let damaged = Weather { damaged: ALWAYS, ..FAIR };
-        let arrived = sent(&relays, &ends, &places, damaged).await;
-        assert_eq!(arrived.len(), 1);
-        let bits = arrived[0].iter().zip(b"there").map(|(is, was)| (is ^ was).count_ones());
-        assert_eq!(bits.sum::<u32>(), 1);
-        let late = Weather { delay_micros: (100_000, 200_000), ..FAIR };
-        assert_eq!(sent(&relays, &ends, &places, late).await, fair);
     }
 }

@@ -22,14 +22,11 @@ use crate::oracles::{away, posts, probes};
 use crate::relay::Relays;
 use crate::report::Happened;
 
-/// How long the load runs alone, before something happens and when it is over.
-const CALM: Duration = Duration::from_secs(4);
+/// Operations of each client before a fault, and after it.
+const CALM_OPERATIONS: usize = 20;
 
 /// How long nodes may take to serve everything, when nothing goes wrong any more.
 pub(crate) const SERVED_MAX: Duration = Duration::from_mins(1);
-
-/// Longer than a node waits for what it gets again.
-const SETTLED: Duration = Duration::from_secs(9);
 
 /// How much longer answers may take, besides twice as long, when clients are to notice nothing: machines that
 /// run this do other things as well.
@@ -116,7 +113,7 @@ impl<'a> Stage<'a> {
             Ground::Relays => Some(self.runtime.block_on(Relays::start(&places, chance))?),
             Ground::Loopback | Ground::Wires => None,
         };
-        let mut cluster = Cluster::new(self.roost, self.folder, fault.ground, &places)?;
+        let mut cluster = Cluster::new(self.roost, self.folder, places)?;
         for node in 1..=NODES {
             cluster.start(node)?;
         }
@@ -145,17 +142,16 @@ impl Scene<'_> {
         let start = Load::start(&urls, &client, &token, &mut self.chance);
         let load = self.load.insert(self.stage.runtime.block_on(start)?);
         self.began = load.began();
-        self.rest(CALM)?;
+        self.load_goes_on()?;
         let from = self.began.elapsed();
         let played = (fault.happen)(self).and_then(|()| self.served());
         let to = self.began.elapsed();
-        if let Err(error) = played {
-            match error {
-                ChaosError::Broken(what) => happened.verdict.say(what),
-                other @ (ChaosError::Io(..) | ChaosError::Stopped) => return Err(other),
+        for step in [played.map(drop), self.load_goes_on()] {
+            match step {
+                Err(ChaosError::Broken(what)) => happened.verdict.say(what),
+                other => other?,
             }
         }
-        self.rest(CALM)?;
         let end = self.began.elapsed();
         let load = self.load.take().ok_or_else(|| ChaosError::broken("there is no load"))?;
         let ledger = self.until_stopped(load.end())??;
@@ -172,7 +168,23 @@ impl Scene<'_> {
         .map(drop)
     }
 
-    /// Waits.
+    /// Waits until each client has finished [`CALM_OPERATIONS`] more operations.
+    pub(crate) fn load_goes_on(&mut self) -> Result<(), ChaosError> {
+        let finished = |scene: &Self| scene.load.as_ref().map(Load::finished).unwrap_or_default();
+        let before = finished(self);
+        // Each operation has its own timeout, so a slow machine only takes longer.
+        for count in 1..=CALM_OPERATIONS {
+            self.until("all clients go on", SERVED_MAX, |scene| {
+                let mut counts =
+                    finished(scene).into_iter().zip(&before).map(|(now, then)| now - then);
+                let slow = counts.find(|it| *it < count);
+                Ok(slow.map_or(Ok(()), |it| Err(format!("one has finished {it} operations"))))
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Lets a fault last for a time.
     ///
     /// # Errors
     ///
@@ -317,20 +329,14 @@ impl Scene<'_> {
         Ok(sum)
     }
 
-    /// Waits until leadership has been stable for a while: nodes that are back get their shards
-    /// again.
+    /// Waits until nodes that are back lead their shards again.
     ///
     /// # Errors
     ///
-    /// When that goes on.
+    /// When they do not.
     pub fn settled(&mut self) -> Result<(), ChaosError> {
-        let (mut last, mut since) = (self.terms()?, Instant::now());
-        let settled = self.until("leaders stay", SERVED_MAX, |scene| {
-            let terms = scene.terms()?;
-            if terms != last {
-                (last, since) = (terms, Instant::now());
-            }
-            Ok(if since.elapsed() > SETTLED { Ok(()) } else { Err(format!("terms {terms}")) })
+        let settled = self.until("the preferred leaders serve", SERVED_MAX, |scene| {
+            Ok(scene.ask(scene.operator.check_settled(scene.cluster.url(1))))
         });
         settled.map(drop)
     }

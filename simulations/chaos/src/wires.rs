@@ -8,6 +8,8 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use local_cluster::command;
+
 use crate::error::ChaosError;
 
 /// Where names of namespaces are kept: a file system of its own there.
@@ -34,10 +36,9 @@ const NETWORK: &str = r#"set -e
     nsenter --net=/var/run/netns/n1 true
     exec "$0" "$@""#;
 
-fn network(program: &Path, arguments: &[OsString]) -> Command {
-    let mut command = Command::new("unshare");
-    command.args(["-Urnm", "sh", "-c", NETWORK]).arg(program).args(arguments);
-    command
+fn network(mut unshare: Command, program: &Path, arguments: &[OsString]) -> Command {
+    unshare.args(["-Urnm", "sh", "-c", NETWORK]).arg(program).args(arguments);
+    unshare
 }
 
 /// Whether there can be such a network here.
@@ -46,7 +47,7 @@ fn network(program: &Path, arguments: &[OsString]) -> Command {
 ///
 /// Why not.
 pub fn possible() -> Result<(), String> {
-    let output = network(Path::new("true"), &[]).output();
+    let output = network(command("unshare"), Path::new("true"), &[]).output();
     let output = output.map_err(|error| format!("there is no unshare: {error}"))?;
     if output.status.success() {
         return Ok(());
@@ -61,7 +62,10 @@ pub fn possible() -> Result<(), String> {
 ///
 /// This returns only when it does not.
 pub fn enter(program: &Path, arguments: &[OsString]) -> ChaosError {
-    ChaosError::Io("unshare".to_owned(), network(program, arguments).exec())
+    ChaosError::Io(
+        "unshare".to_owned(),
+        network(Command::new("unshare"), program, arguments).exec(),
+    )
 }
 
 /// Runs a program between the wires, and yields what it said.
@@ -70,7 +74,7 @@ pub fn enter(program: &Path, arguments: &[OsString]) -> ChaosError {
 ///
 /// [`ChaosError::Io`]
 pub fn run(program: &Path, arguments: &[OsString]) -> Result<Output, ChaosError> {
-    network(program, arguments).output().map_err(ChaosError::io("unshare"))
+    network(command("unshare"), program, arguments).output().map_err(ChaosError::io("unshare"))
 }
 
 /// Whether this process is between the wires.

@@ -31,8 +31,8 @@ client.on('connected', () => say({ connected: true }));
 client.on('connecting', ({ code, reason }) => say({ connecting: code, reason }));
 client.on('disconnected', ({ code, reason }) => {
   say({ disconnected: code, reason });
-  // Far above the longest delay: whoever was told to stay away is still away.
-  setTimeout(() => say({ later: client.state }), 2000);
+  // A client that is going to reconnect has the state `connecting` once this event is handled.
+  setImmediate(() => say({ later: client.state }));
 });
 const ask = async () => {
   const { user } = read((await client.rpc('Me')).data);

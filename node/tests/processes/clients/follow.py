@@ -35,8 +35,8 @@ class Connection(ClientEventHandler):
 
     async def on_disconnected(self, ctx):
         say({"disconnected": ctx.code})
-        # Far above the longest delay: whoever was told to stay away is still away.
-        asyncio.get_running_loop().call_later(2, lambda: say({"later": self.client.state.value}))
+        # A client that is going to reconnect has the state `connecting` once this event is handled.
+        asyncio.get_running_loop().call_soon(lambda: say({"later": self.client.state.value}))
 
 
 class Events(SubscriptionEventHandler):

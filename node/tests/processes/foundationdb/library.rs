@@ -3,6 +3,8 @@
 use std::fs;
 use std::process::Command;
 
+use testkit::program;
+
 use crate::machines::Machines;
 
 /// Starts `a`, and expects it to end with a code.
@@ -15,7 +17,7 @@ pub(super) fn assert_refused(machines: &mut Machines, code: &str) {
 
 #[test]
 fn the_program_needs_no_library_and_says_which_one_it_wants() {
-    let linked = Command::new("ldd").arg(env!("CARGO_BIN_EXE_roost")).output().unwrap();
+    let linked = Command::new("ldd").arg(program("roost")).output().unwrap();
     assert!(linked.status.success() && !String::from_utf8_lossy(&linked.stdout).contains("fdb"));
 
     let mut machines = Machines::without_nodes("fdb-library");

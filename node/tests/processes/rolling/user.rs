@@ -15,10 +15,9 @@ use std::collections::BTreeMap;
 use std::net::TcpStream;
 use std::process::Command;
 use std::sync::Arc;
-use std::thread::sleep;
 
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
+use testkit::{TIMEOUT, wait_until};
 use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
 use super::traffic::Balancer;
@@ -72,17 +71,12 @@ impl User {
 
     fn ask(&mut self, words: &[&str], options: &[&str]) -> Result<(), String> {
         let wanted = options.iter().find_map(|it| it.strip_prefix("has ")).unwrap_or_default();
-        let mut answer = self.send(words, options)?;
-        for _ in 0..POLLS_MAX / 4 {
-            if answer.contains(wanted) {
-                break;
-            }
-            sleep(4 * POLL_INTERVAL);
-            answer = self.send(words, options)?;
-        }
-        if !answer.contains(wanted) {
-            return Err(format!("{wanted} is not in {answer}"));
-        }
+        // A failed request ends the wait too.
+        let answer =
+            wait_until(&format!("{words:?} has {wanted}"), || match self.send(words, options) {
+                Ok(answer) if !answer.contains(wanted) => Err(answer),
+                outcome => Ok(outcome),
+            })?;
         let json: Value = serde_json::from_str(&answer).unwrap_or_default();
         for (name, path) in options.iter().filter_map(|it| it.split_once("=/")) {
             let field = json.pointer(&format!("/{path}"));

@@ -1,11 +1,10 @@
 //! What one node has rendered, the other finds, for callers who may see it.
 
 use serde_json::{Value, json};
-use testkit::{Scans, flat_jpeg, wait_until};
+use testkit::{Scans, flat_jpeg, media_worker, wait_until};
 
 use super::server::Redis;
 use super::site::Site;
-use crate::media_worker::media_worker;
 
 const AVIF: &str = "Accept: image/avif,image/webp";
 const WEBP: &str = "Accept: image/webp";

@@ -2,12 +2,11 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
 
+use local_cluster::{Process, Signal, command};
 use rcgen::generate_simple_self_signed;
 use redis::{Client, Cmd, FromRedisValue, RedisResult, cmd};
-use rustix::process::{Pid, Signal, kill_process};
-use testkit::{tool, wait_until};
+use testkit::{folder, tool, wait_until};
 
 use crate::machines::host;
 
@@ -21,17 +20,14 @@ pub(super) struct Redis {
     program: String,
     /// Has the files `password` and `cert.pem`.
     pub(super) folder: PathBuf,
-    child: Option<Child>,
+    child: Option<Process>,
 }
 
 impl Redis {
     /// One that is not started yet. Skips the test where the program is missing.
     pub(super) fn new(name: &str) -> Option<Self> {
         let program = tool("ROOST_TEST_REDIS_SERVER")?;
-        let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-redis"));
-        // What an earlier run left is of no use.
-        fs::remove_dir_all(&folder).ok();
-        fs::create_dir_all(&folder).expect("it is ours");
+        let folder = folder(&format!("{name}-redis"));
         let made = generate_simple_self_signed([host('a')]).expect("it is an address");
         let (cert, key) = (made.cert.pem(), made.signing_key.serialize_pem());
         for (name, text) in [("cert.pem", &*cert), ("key.pem", &key), ("password", PASSWORD)] {
@@ -59,25 +55,21 @@ impl Redis {
 
     /// Starts it with what `SAVE` has saved, and waits until it answers.
     pub(super) fn start(&mut self) {
-        let mut command = Command::new(&self.program);
+        let mut command = command(&self.program);
         command.args(["--bind", &host('a'), "--port", PORT, "--requirepass", PASSWORD]);
         command.args(["--tls-port", TLS_PORT, "--tls-auth-clients", "no", "--save", ""]);
         command.args(["--tls-cert-file", "cert.pem", "--tls-key-file", "key.pem"]);
-        let child = command.current_dir(&self.folder).stdout(Stdio::null()).spawn();
+        let child = Process::start(command.current_dir(&self.folder), &self.folder.join("log"));
         self.child = Some(child.expect("it starts"));
         wait_until("redis-server answers", || attempt::<u64>(&cmd("DBSIZE")).is_ok());
     }
 
     pub(super) fn kill(&mut self) {
-        if let Some(mut child) = self.child.take() {
-            child.kill().expect("it is ours");
-            child.wait().expect("it ends");
-        }
+        self.child = None;
     }
 
     pub(super) fn signal(&self, signal: Signal) {
-        let pid = Pid::from_child(self.child.as_ref().expect("it runs"));
-        kill_process(pid, signal).expect("it is ours");
+        self.child.as_ref().expect("it runs").signal(signal).expect("it is ours");
     }
 
     pub(super) fn run<T: FromRedisValue>(&self, command: &Cmd) -> T {
@@ -92,10 +84,4 @@ impl Redis {
 
 fn attempt<T: FromRedisValue>(command: &Cmd) -> RedisResult<T> {
     command.query(&mut Client::open(Redis::url())?)
-}
-
-impl Drop for Redis {
-    fn drop(&mut self) {
-        self.kill();
-    }
 }

@@ -2,7 +2,7 @@
 
 use axum::http::Method;
 use serde_json::{Value, json};
-use testkit::wait_until;
+use testkit::{ROOT, wait_until};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
@@ -83,5 +83,5 @@ impl Store {
 
 /// Where one of the scripts in `clients` is.
 pub(super) fn script(name: &str) -> String {
-    format!("{}/tests/processes/stores/clients/{name}", env!("CARGO_MANIFEST_DIR"))
+    format!("{ROOT}/node/tests/processes/stores/clients/{name}")
 }

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use testkit::{runs_at_night, skip, tool};
+use testkit::{skip, tool};
 
 use super::site::{Site, script};
 
@@ -100,10 +100,8 @@ fn quick_units_pass() {
 }
 
 #[test]
+#[ignore = "runs at night"]
 fn all_units_pass() {
-    if !runs_at_night() {
-        return;
-    }
     let Some(pass_count) = run("stores-suite", &UNITS.map(|(unit, _)| unit)) else { return };
     assert!(pass_count >= PASSES_MIN, "{pass_count} pass");
 }

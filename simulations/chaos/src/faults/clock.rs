@@ -7,11 +7,10 @@ use hyper::Method;
 use serde_json::json;
 
 use crate::client::{Answer, Call};
-use crate::cluster::{Ground, NODES};
+use crate::cluster::{Ground, NODES, Specially};
 use crate::error::ChaosError;
 use crate::fault::Fault;
 use crate::machine;
-use crate::process::Specially;
 use crate::scene::{SERVED_MAX, Scene};
 
 /// What is done to the clock, as libfaketime takes it, for people, and how many seconds it is ahead then,

@@ -12,9 +12,6 @@ use crate::wires::Lost;
 /// How long a cut lasts: more than a node needs to notice it, and to say so.
 const DURATION: Duration = Duration::from_secs(8);
 
-/// How long clients take until what they write elsewhere is all that they write.
-const REST: Duration = Duration::from_secs(1);
-
 /// Number of times that a cut comes and goes, and the duration of each.
 const FLAPS: usize = 6;
 const FLAP: Duration = Duration::from_secs(1);
@@ -38,7 +35,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     scene.phase("alone, and only asked");
     // It has nothing to commit that could not be committed: only a quorum keeps answers back.
     scene.write_to(&Scene::others(node));
-    scene.rest(REST)?;
+    scene.load_goes_on()?;
     alone(scene, node)?;
     scene.write_to(&[1, 2, 3]);
     let node = scene.busiest()?;

@@ -3,11 +3,10 @@
 use std::net::TcpStream;
 use std::time::Duration;
 
-use crate::cluster::{Ground, NODES};
+use crate::cluster::{Ground, NODES, Specially};
 use crate::error::ChaosError;
 use crate::fault::Fault;
 use crate::machine;
-use crate::process::Specially;
 use crate::scene::Scene;
 
 /// How many files a node may have open, connections among them.

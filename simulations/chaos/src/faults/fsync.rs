@@ -15,9 +15,6 @@ use crate::tracing::Traced;
 /// How long a node may take to end after the error.
 const END_MAX: Duration = Duration::from_secs(10);
 
-/// How long it stays away then.
-const AWAY: Duration = Duration::from_secs(2);
-
 /// What strace adds to a line about a call that it has answered itself.
 const INJECTED: &str = "(INJECTED)";
 
@@ -44,7 +41,7 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
         }
         check(&file)?;
         scene.note(format!("ends with {status}"));
-        scene.rest(AWAY)?;
+        scene.load_goes_on()?;
         scene.cluster.start(node)?;
         scene.served()?;
     }

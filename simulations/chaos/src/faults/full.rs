@@ -1,8 +1,13 @@
-//! Disks are full: that of one node to the last byte, then all of them.
+//! Disks are nearly full, and then full to the last byte: that of one node, then all of them.
+//!
+//! Nearly full disks refuse writes and serve reads, also after a restart. Without a free byte a node can store neither a
+//! vote nor a record, so reads need a majority that has room. No acknowledged write is lost in either case.
 
 use std::time::Duration;
 
+use hyper::Method;
 use rustix::process::Signal;
+use serde_json::json;
 
 use crate::client::{Answer, Call};
 use crate::cluster::{Ground, NODES};
@@ -10,10 +15,13 @@ use crate::disk::Disk;
 use crate::error::ChaosError;
 use crate::fault::Fault;
 use crate::machine;
-use crate::scene::Scene;
+use crate::scene::{SERVED_MAX, Scene};
 
 /// How large a disk is, in MiB: what the log keeps for such days, what a node wants to have free, and room.
 const DISK_MIB: u32 = 256;
+
+/// Free space of a nearly full disk: three quarters of `disk_free_min_mib`.
+const NEARLY_FULL_BYTES: u64 = 48 << 20;
 
 /// How long the node whose disk is full may lead anything, while those of others are not.
 const LEADING_MAX: Duration = Duration::from_secs(10);
@@ -34,9 +42,13 @@ const RESTART_MAX: Duration = Duration::from_secs(20);
 /// What clients get from a node that ends or starts.
 const RESTARTING: [&str; 3] = ["connection_broken", "no_connection", "not_ready"];
 
+/// A probe that the load does not use.
+const PROBE: &str = "/v1/operator/probes/1";
+
 pub(super) const FULL: Fault = Fault {
     name: "full",
-    about: "the disk of the node that leads most shards is full to the last byte, then all disks are",
+    about: "all nodes restart on nearly full disks; then the disk of the node that leads most shards is full to the \
+            last byte, then all disks are",
     ground: Ground::Loopback,
     passing: &["storage_full"],
     unnoticed: false,
@@ -53,9 +65,54 @@ fn happen(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
         scene.cluster.start(node)?;
         scene.served()?;
     }
+    for fill in [fill_nearly, fill_up] {
+        fill(scene)?;
+        scene.served()?;
+        scene.load_goes_on()?;
+    }
+    Ok(())
+}
+
+fn fill_nearly(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+    scene.phase("all nearly full");
+    scene.disks.iter().try_for_each(|it| it.fill(NEARLY_FULL_BYTES))?;
+    serve_only_reads(scene)?;
+    (1..=NODES).try_for_each(|node| scene.cluster.kill(node))?;
+    (1..=NODES).try_for_each(|node| scene.cluster.start(node))?;
+    serve_only_reads(scene)?;
+    scene.disks.iter().try_for_each(Disk::free)
+}
+
+/// Waits until each node refuses a write and answers a read. A node that ends is not restarted, and fails this.
+fn serve_only_reads(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
+    let write = Call { method: Method::PUT, body: json!({ "value": "" }), ..Call::get(PROBE) };
+    for url in scene.cluster.urls().to_vec() {
+        scene.until("nearly full disks serve only reads", SERVED_MAX, |scene| {
+            Ok(
+                match [&write, &Call::get(PROBE)].map(|it| scene.ask(scene.operator.ask(&url, it)))
+                {
+                    [Answer::Refused(507, _), Answer::Done(_)] => Ok(()),
+                    answers => Err(format!("{url}: {answers:?}")),
+                },
+            )
+        })?;
+    }
+    Ok(())
+}
+
+fn fill_up(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     let node = scene.busiest()?;
-    fill(scene, &[node])?;
-    fill(scene, &[1, 2, 3])
+    scene.phase("one full");
+    scene.disks[node - 1].fill(0)?;
+    gives_up(scene, node)?;
+    keep_running(scene)?;
+    (1..=NODES).try_for_each(|node| read_at(scene, node))?;
+    scene.phase("all full");
+    Scene::others(node).iter().try_for_each(|it| scene.disks[it - 1].fill(0))?;
+    keep_running(scene)?;
+    scene.phase("full no more");
+    scene.disks.iter().try_for_each(Disk::free)?;
+    keep_running(scene)
 }
 
 /// Waits until a node leads nothing.
@@ -67,41 +124,14 @@ fn gives_up(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
     given_up.map(drop)
 }
 
-/// Fills the disks of some nodes for a while. What is stored can be read meanwhile, at every node that
-/// runs, unless most have ended.
-fn fill(scene: &mut Scene<'_>, nodes: &[usize]) -> Result<(), ChaosError> {
-    scene.phase(format!("{} full", nodes.len()));
-    for node in nodes {
-        scene.disks[node - 1].fill()?;
-    }
-    if let [node] = nodes {
-        gives_up(scene, *node)?;
-    }
-    let ended = keep_running(scene)?;
-    let ends = ended.len();
-    // A node that starts on a full disk cannot replay its log.
-    let has_quorum = nodes.iter().filter(|it| ended.contains(it)).count() <= NODES / 2;
-    let read = (1..=NODES).filter(|_| has_quorum).try_for_each(|node| read_at(scene, node));
-    for node in nodes {
-        scene.disks[node - 1].free()?;
-    }
-    scene.phase(format!("{} full no more, after {ends} ends", nodes.len()));
-    read?;
-    let ends = keep_running(scene)?.len();
-    if ends > 0 {
-        scene.note(format!("{ends} ended later"));
-    }
-    scene.served().map(drop)
-}
-
 /// Reads through a node. It may have been started a moment ago, and any node may end at any moment and take the quorum
 /// with it: only then is it asked again.
 fn read_at(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
-    let call = Call::get("/v1/operator/probes/1");
+    let call = Call::get(PROBE);
     let what = format!("node {node} reads while disks are full");
     let read = scene.until(&what, RESTART_MAX, |scene| {
         let answer = scene.ask(scene.operator.ask(scene.cluster.url(node), &call));
-        let has_ended = !restart_ended(scene)?.is_empty();
+        let has_ended = restart_ended(scene)?;
         match answer {
             Answer::Done(_) => Ok(Ok(())),
             Answer::Again(code) if has_ended || RESTARTING.contains(&code.as_str()) => {
@@ -115,24 +145,24 @@ fn read_at(scene: &mut Scene<'_>, node: usize) -> Result<(), ChaosError> {
     read.map(drop)
 }
 
-/// Restarts nodes that exit, for a while, as a service manager would. Returns those that exited.
-fn keep_running(scene: &mut Scene<'_>) -> Result<Vec<usize>, ChaosError> {
-    let mut ends = Vec::new();
+/// Restarts nodes that exit, for a while, as a service manager would.
+fn keep_running(scene: &mut Scene<'_>) -> Result<(), ChaosError> {
     for _ in 0..DURATION.as_millis() / POLL_INTERVAL.as_millis() {
         scene.rest(POLL_INTERVAL)?;
-        ends.extend(restart_ended(scene)?);
+        restart_ended(scene)?;
     }
-    Ok(ends)
+    Ok(())
 }
 
-/// Restarts the nodes that have exited. Returns which.
-fn restart_ended(scene: &mut Scene<'_>) -> Result<Vec<usize>, ChaosError> {
-    let mut ends = Vec::new();
+/// Restarts the nodes that have exited. Returns whether there were any.
+fn restart_ended(scene: &mut Scene<'_>) -> Result<bool, ChaosError> {
+    let mut has_ended = false;
     for node in 1..=NODES {
         if scene.cluster.ended(node)?.is_some() {
-            ends.push(node);
+            has_ended = true;
+            scene.note(format!("node {node} ended"));
             scene.cluster.start(node)?;
         }
     }
-    Ok(ends)
+    Ok(has_ended)
 }

@@ -4,11 +4,10 @@ use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-use crate::cluster::Ground;
+use crate::cluster::{Ground, Specially};
 use crate::error::ChaosError;
 use crate::fault::Fault;
 use crate::machine;
-use crate::process::Specially;
 use crate::scene::Scene;
 
 /// Memory that a node may have besides what it has when it begins, in MiB.

@@ -23,6 +23,7 @@ from redis.retry import Retry
 system, url = sys.argv[1:]
 
 # Below the test's own limit, so that a traceback shows what was waited for.
+PUSH_PAUSE_SECONDS = 0.02
 TIMEOUT_SECONDS = 45
 JOBS_PER_ROUND = 4
 ROUNDS_AFTER_KILL = 3
@@ -99,7 +100,7 @@ class RedisPy:
         self.popped = ThreadPoolExecutor().submit(self.client.blpop, "end", 0)
 
     def enqueue(self, number):
-        time.sleep(0.02)
+        time.sleep(PUSH_PAUSE_SECONDS)
         return self.client.rpush("numbers", number) - 1
 
     def check(self, number, index):

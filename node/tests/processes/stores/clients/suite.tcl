@@ -41,15 +41,59 @@ proc send_data_packet {fd status data {elapsed 0}} {
     }
 }
 
+proc is_readable {fd timeout_ms} {
+    if {[chan pending input $fd] > 0} { return 1 }
+    set timer [after $timeout_ms {set ::is_readable 0}]
+    fileevent $fd readable {set ::is_readable 1}
+    vwait ::is_readable
+    fileevent $fd readable {}
+    after cancel $timer
+    return $::is_readable
+}
+
 # Many tests send a command without waiting for its reply, and count on it to run before the next one of another connection.
-# In roost commands that overlap take effect in either order, so the first gets a head start.
-set ::head_start_ms 50
-set ::unanswered {}
+# No server promises that, so a change of the connection waits until each earlier command is answered or has blocked.
+set ::observer [redis 127.0.0.1 $server_port]
+set ::observer_id $::redis::id
+set ::last_sender {}
+# By connection: the number of missing replies, and the replies that the test has not read yet.
+array set ::unanswered {}
+array set ::unread {}
+
+# Moves the next reply of a connection to `unread`.
+proc receive {id} {
+    if {[incr ::unanswered($id) -1] <= 0} { unset ::unanswered($id) }
+    lappend ::unread($id) [catch {::redis::dispatch_at_once $id read} reply] $reply
+}
+
+proc blocked_count {} { getInfoProperty [$::observer info clients] blocked_clients }
+
+proc wait_for_earlier_commands {} {
+    set deadline [expr {[clock seconds] + $::reply_timeout}]
+    while {[array size ::unanswered] > 0 && [array size ::unanswered] > [blocked_count]} {
+        foreach id [array names ::unanswered] {
+            if {$::redis::fd($id) eq {}} { unset ::unanswered($id) }
+            while {[info exists ::unanswered($id)] && $::redis::fd($id) ne {} && [is_readable $::redis::fd($id) 1]} { receive $id }
+        }
+        if {[clock seconds] > $deadline} {
+            array unset ::unanswered *
+            error "assertion:a command is neither answered nor blocked after $::reply_timeout s"
+        }
+    }
+}
+
 rename ::redis::__dispatch__ ::redis::dispatch_at_once
 proc ::redis::__dispatch__ {id method args} {
-    if {[info command ::redis::__method__$method] eq {}} {
-        if {$::unanswered ni [list {} $id]} { after $::head_start_ms }
-        set ::unanswered [expr {$::redis::deferred($id) ? $id : {}}]
+    if {$method eq "read"} {
+        if {[lappend ::unread($id)] eq {}} { receive $id }
+        set ::unread($id) [lassign $::unread($id) code reply]
+        return -code $code $reply
+    } elseif {$method eq "close"} {
+        unset -nocomplain ::unanswered($id) ::unread($id)
+    } elseif {$id != $::observer_id && [info command ::redis::__method__$method] eq {}} {
+        if {$id ne $::last_sender} wait_for_earlier_commands
+        set ::last_sender $id
+        if {$::redis::deferred($id)} { incr ::unanswered($id) }
     }
     tailcall ::redis::dispatch_at_once $id $method {*}$args
 }
@@ -57,17 +101,10 @@ proc ::redis::__dispatch__ {id method args} {
 # A reply that does not come fails its test. The client reconnects with its next command.
 rename ::redis::redis_read_reply ::redis::read_reply_without_timeout
 proc ::redis::redis_read_reply {id fd} {
-    if {[chan pending input $fd] == 0} {
-        set timer [after [expr {1000 * $::reply_timeout}] {set ::is_readable 0}]
-        fileevent $fd readable {set ::is_readable 1}
-        vwait ::is_readable
-        fileevent $fd readable {}
-        after cancel $timer
-        if {!$::is_readable} {
-            close $fd
-            set ::redis::fd($id) {}
-            error "assertion:no reply within $::reply_timeout s"
-        }
+    if {![is_readable $fd [expr {1000 * $::reply_timeout}]]} {
+        close $fd
+        set ::redis::fd($id) {}
+        error "assertion:no reply within $::reply_timeout s"
     }
     ::redis::read_reply_without_timeout $id $fd
 }

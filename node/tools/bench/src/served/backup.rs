@@ -11,6 +11,7 @@ use super::nodes::Nodes;
 use super::operator::Operator;
 use super::phases::Phases;
 use super::restart::fill;
+use super::spawned::stop;
 use super::target::{ServedError, Target, register};
 use super::tus;
 use crate::figure::Figure;
@@ -48,7 +49,7 @@ pub(crate) struct Backup {
 impl Backup {
     /// Measures.
     pub(crate) async fn run(&self, progress: &Progress) -> Result<Vec<Figure>, ServedError> {
-        let (cluster, spawned) = self.target.spawn("nodes are added to it", progress).await?;
+        let (cluster, mut spawned) = self.target.spawn("nodes are added to it", progress).await?;
         let (url, token) = (&spawned.urls()[0], &cluster.token);
         let nodes = Nodes { token: token.clone(), urls: watch::channel(spawned.urls()).1 };
         fill(&nodes, self.rows << 20, progress).await?;
@@ -70,10 +71,10 @@ impl Backup {
                 Operator::new(&url, token)?.rebalanced(&name).await?;
                 Ok(process)
             };
-            let mut process = phases.during("join", join).await?;
+            let process = phases.during("join", join).await?;
             progress.begin("removing the new node");
             operator.drain(&name).await?;
-            process.wait().await?;
+            stop(process).await?;
             operator.remove(&name).await?;
         }
         Ok(phases.figures("backup").await)

@@ -141,7 +141,7 @@ async fn kill(
     urls.send_replace(spawned.urls());
     progress.sleep(format!("watching {} shards that {name} led", led.len()), WATCHED).await;
     progress.begin(format!("waiting until {name} is back"));
-    spawned.wait_for(&name).await?;
+    spawned.wait_for_all().await?;
     urls.send_replace(spawned.urls());
     Ok(Kill { at, led })
 }

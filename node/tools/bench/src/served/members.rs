@@ -3,10 +3,11 @@
 use std::io;
 use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use boot::world::Used;
+use local_cluster::Process;
 use tokio::time::sleep;
 
 use super::etcd::Etcd;
@@ -22,7 +23,7 @@ const PERIOD: Duration = Duration::from_millis(100);
 
 /// The processes, in a folder of their own.
 pub(super) struct Members {
-    processes: Vec<Child>,
+    processes: Vec<Process>,
     pub(super) urls: Vec<String>,
     folder: Scratch,
 }
@@ -54,7 +55,7 @@ impl Members {
 
     /// What all of them have used.
     pub(super) fn used(&self) -> Used {
-        let all = self.processes.iter().filter_map(|it| Used::by(it.id().cast_signed()));
+        let all = self.processes.iter().filter_map(|it| Used::by(it.0.id().cast_signed()));
         let none = Used { cpu: Duration::ZERO, wall: Used::now().wall };
         all.fold(none, |sum, one| Used { cpu: sum.cpu + one.cpu, wall: sum.wall })
     }
@@ -80,7 +81,7 @@ impl Place {
         Ok(Self { name: format!("m{number}"), client: client?, peer: peer? })
     }
 
-    fn start(&self, folder: &Path, all: &str) -> io::Result<Child> {
+    fn start(&self, folder: &Path, all: &str) -> io::Result<Process> {
         Command::new("etcd")
             .args(["--name", &self.name, "--initial-cluster", all, "--log-level", "error"])
             .args(["--listen-client-urls", &self.client, "--advertise-client-urls", &self.client])
@@ -91,6 +92,7 @@ impl Place {
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()
+            .map(Process)
     }
 }
 
@@ -100,14 +102,4 @@ fn not_started(error: io::Error) -> ServedError {
         return ServedError::Other(what.to_owned());
     }
     ServedError::Io(error)
-}
-
-impl Drop for Members {
-    fn drop(&mut self) {
-        for process in &mut self.processes {
-            // One that has ended already is waited for all the same.
-            process.kill().ok();
-            process.wait().map(drop).ok();
-        }
-    }
 }

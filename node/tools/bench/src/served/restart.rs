@@ -201,7 +201,7 @@ async fn restart(
     spawned.end(name, Signal::KILL)?;
     let killed = Instant::now();
     urls.send_replace(spawned.urls());
-    spawned.wait_for(name).await?;
+    spawned.wait_for_all().await?;
     let back = Instant::now();
     urls.send_replace(spawned.urls());
     let goal = Copies::ask(&spawned.urls(), &nodes.token).await?.led;

@@ -89,7 +89,7 @@ impl Rolling {
             signals.push(Instant::now());
             spawned.end(name, if self.kill { Signal::KILL } else { Signal::TERM })?;
             urls.send_replace(spawned.urls());
-            spawned.wait_for(name).await?;
+            spawned.wait_for_all().await?;
             urls.send_replace(spawned.urls());
             Map::settled(&spawned.urls(), token, Until::AtRest).await?;
         }

@@ -114,7 +114,7 @@ impl Target {
             Some(count) => {
                 progress.begin(format!("starting {}", nodes(count)));
                 let program = self.program.clone().map_or_else(std::env::current_exe, Ok)?;
-                Some(Spawned::start(program, count, self.shards, &self.variables).await?)
+                Some(Spawned::start(&program, count, self.shards, &self.variables).await?)
             }
             None => None,
         };

@@ -1,12 +1,13 @@
 //! Redis processes that are started for a benchmark, and thrown away afterwards.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 use std::{fs, io};
 
 use boot::world::Used;
+use local_cluster::{Ports, Process};
 use tokio::time::sleep;
 
 use super::connection::Endpoint;
@@ -23,7 +24,8 @@ const REPLICAS: u64 = 2;
 
 /// The processes, in a folder of their own.
 pub(super) struct Redis {
-    processes: Vec<Child>,
+    processes: Vec<Process>,
+    ports: Ports,
     folder: Scratch,
 }
 
@@ -40,7 +42,7 @@ impl Redis {
 
     /// CPU time of all processes, with the children that have rewritten their logs.
     pub(super) fn cpu(&self) -> Duration {
-        let pids = self.processes.iter().map(|it| it.id().cast_signed());
+        let pids = self.processes.iter().map(|it| it.0.id().cast_signed());
         pids.flat_map(|it| [Used::by(it), Used::by_children(it)]).flatten().map(|it| it.cpu).sum()
     }
 
@@ -49,7 +51,8 @@ impl Redis {
         settings: &[&str],
         replicas: u64,
     ) -> io::Result<(Self, Endpoint)> {
-        let mut redis = Self { processes: Vec::new(), folder: Scratch::new()? };
+        let mut redis =
+            Self { processes: Vec::new(), ports: Ports::default(), folder: Scratch::new()? };
         let primary = redis.spawn(program, settings)?;
         let port = primary.port().to_string();
         for _ in 0..replicas {
@@ -69,7 +72,7 @@ impl Redis {
 
     /// Starts a process on a free port.
     fn spawn(&mut self, program: &Path, settings: &[&str]) -> io::Result<SocketAddr> {
-        let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
+        let address = self.ports.reserve()?;
         let folder = self.folder.path().join(self.processes.len().to_string());
         fs::create_dir(&folder)?;
         let process = Command::new(program)
@@ -79,7 +82,8 @@ impl Redis {
             .args(settings)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .spawn();
+            .spawn()
+            .map(Process);
         let advice = "install Redis (Debian: redis-server), or name it with --redis-server";
         let explain = |error| io::Error::other(format!("{}: {error}; {advice}", program.display()));
         self.processes.push(process.map_err(explain)?);
@@ -93,14 +97,4 @@ async fn check_ready(primary: &Endpoint, replicas: u64) -> io::Result<()> {
     connection.call(&["SET", "ready", ""]).await?;
     let reached = connection.call(&["WAIT", &replicas.to_string(), "100"]).await?;
     if reached == Some(replicas) { Ok(()) } else { Err(io::Error::other("a replica is missing")) }
-}
-
-impl Drop for Redis {
-    fn drop(&mut self) {
-        for process in &mut self.processes {
-            // One that has ended already is waited for all the same.
-            process.kill().ok();
-            process.wait().map(drop).ok();
-        }
-    }
 }

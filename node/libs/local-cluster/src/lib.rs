@@ -1,0 +1,19 @@
+//! Runs processes of roost on this machine, for tests, fault injection and benchmarks.
+//!
+//! - `process`: a child process that does not outlive its owner
+//! - `ports`: ports that stay reserved while a node is down
+//! - `node`: the command line of a single node
+//! - `dev`: a whole cluster under `roost dev`
+
+#![expect(clippy::missing_errors_doc, reason = "all errors are those of the operating system")]
+
+mod dev;
+mod node;
+mod ports;
+mod process;
+
+pub use dev::{DevCluster, Member};
+pub use node::{Node, SMALL};
+pub use ports::Ports;
+pub use process::{Process, command, memory_bytes};
+pub use rustix::process::{Pid, Signal};

@@ -1,0 +1,75 @@
+//! A child process that does not outlive its owner.
+
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::path::Path;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::time::Duration;
+use std::{io, thread};
+
+use rustix::process::{Pid, Signal, kill_process};
+
+/// A part of util-linux. Asking for a parent-death signal without it needs unsafe code.
+const SETPRIV: &str = "/usr/bin/setpriv";
+
+/// Poll interval for the exit of a process.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Returns a command whose process is killed when the thread that spawns it ends, even by SIGKILL. On a machine
+/// without `setpriv` it is a plain command.
+pub fn command(program: impl AsRef<OsStr>) -> Command {
+    if !Path::new(SETPRIV).exists() {
+        return Command::new(program);
+    }
+    let mut command = Command::new(SETPRIV);
+    command.args(["--pdeathsig", "KILL", "--"]).arg(program);
+    command
+}
+
+/// A child process that is killed when it is dropped.
+#[derive(Debug)]
+pub struct Process(pub Child);
+
+impl Process {
+    /// Starts a command that appends its output to a log. Its input stays open, as `roost node --leashed` needs it.
+    pub fn start(command: &mut Command, log: &Path) -> io::Result<Self> {
+        let log = File::options().create(true).append(true).open(log)?;
+        command.stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log).spawn().map(Self)
+    }
+
+    /// Returns the process id.
+    pub fn pid(&self) -> Pid {
+        Pid::from_child(&self.0)
+    }
+
+    /// Sends a signal. The process must not have been waited for.
+    pub fn signal(&self, signal: Signal) -> io::Result<()> {
+        Ok(kill_process(self.pid(), signal)?)
+    }
+
+    /// Waits for the exit, and leaves the input open.
+    pub fn wait(&mut self, timeout: Duration) -> io::Result<ExitStatus> {
+        for _ in 0..timeout.as_millis() / POLL_INTERVAL.as_millis() {
+            if let Some(status) = self.0.try_wait()? {
+                return Ok(status);
+            }
+            thread::sleep(POLL_INTERVAL);
+        }
+        Err(io::Error::other(format!("the process has not ended after {timeout:?}")))
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // It may have ended already.
+        self.0.kill().and_then(|()| self.0.wait()).ok();
+    }
+}
+
+/// Reads a field of `/proc/PID/status`, such as `VmRSS`.
+pub fn memory_bytes(pid: Pid, field: &str) -> io::Result<u64> {
+    let status = fs::read_to_string(format!("/proc/{}/status", pid.as_raw_nonzero()))?;
+    let line = status.lines().find_map(|it| it.strip_prefix(field)?.strip_prefix(':'));
+    let kib = line.and_then(|it| it.trim_end_matches("kB").trim().parse::<u64>().ok());
+    kib.map(|it| it << 10).ok_or_else(|| io::Error::other(format!("a process reports no {field}")))
+}
