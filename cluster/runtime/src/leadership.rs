@@ -27,13 +27,16 @@ pub(crate) struct Leadership<'a> {
     pub(crate) term: u64,
 }
 
+/// The leader has lost contact with its quorum, and has to step down.
+pub(crate) struct QuorumLost;
+
 impl Leadership<'_> {
     /// Runs the shard until this node loses it; one that is being restored, once its rows are there.
     ///
     /// # Errors
     ///
-    /// Why this replica should not go on as it is.
-    pub(crate) async fn run(&self) -> Result<(), String> {
+    /// [`QuorumLost`]
+    pub(crate) async fn run(&self) -> Result<(), QuorumLost> {
         let (router, shard) = (&self.parts.router, self.shard);
         if shard != META && router.roster().restore == RestoreStage::Rows {
             let mut rosters = router.rosters();
@@ -66,7 +69,7 @@ impl Leadership<'_> {
         open: &OpenInbox,
         release: Release,
         mut living: Pin<&mut impl Future<Output = ()>>,
-    ) -> Result<(), String> {
+    ) -> Result<(), QuorumLost> {
         let heirs = {
             // With a waker of its own: it is not polled with every turn of the shard.
             let mut supervision = FuturesUnordered::from_iter([self.supervise(release)]);
@@ -89,14 +92,14 @@ impl Leadership<'_> {
     }
 
     /// Waits until the life of the shard has to end. Returns who is to lead, if this member still does.
-    async fn supervise(&self, release: Release) -> Result<Option<Vec<Member>>, String> {
+    async fn supervise(&self, release: Release) -> Result<Option<Vec<Member>>, QuorumLost> {
         let Self { parts, shard, group, term } = *self;
         let Parts { router, health, disk, .. } = parts;
         Ok(tokio::select! {
             biased;
             () = group.leadership_ended(term) => None,
             () = parts.rows_damaged(group) => None,
-            () = group.quorum_lost() => return Err("leader lost contact with its quorum".to_owned()),
+            () = group.quorum_lost() => return Err(QuorumLost),
             heir = membership::keep(router, health, shard, group, disk) => Some(vec![heir]),
             heirs = leave::successors(router, &parts.leave, shard, group) => Some(heirs),
             heirs = leave::superseded(router, shard, group) => Some(heirs),

@@ -16,7 +16,7 @@ use raft::storage::Storage;
 use tokio::sync::mpsc;
 
 use crate::host::Parts;
-use crate::leadership::Leadership;
+use crate::leadership::{Leadership, QuorumLost};
 use crate::member_id::{self, Owner};
 use crate::router::Router;
 
@@ -36,6 +36,15 @@ struct Replica<'a> {
     group: &'a Group,
 }
 
+/// Why a member has stopped without a failure.
+#[derive(Eq, PartialEq)]
+enum Exit {
+    /// The node has no part in the group any more.
+    Left,
+    /// It led without a quorum. A leader steps down by starting again, as a follower.
+    SteppedDown,
+}
+
 /// Takes part in the group of a shard, and runs the shard whenever this node leads it. Ends when
 /// the node has left the group.
 ///
@@ -43,15 +52,26 @@ struct Replica<'a> {
 ///
 /// Why this node cannot take part, or not under the same member id.
 pub(crate) async fn host(parts: &Parts, shard: ShardId) -> Result<(), String> {
+    // Not left to the supervisor, which would count the outage of other nodes as a failure of this task.
+    while run_member(parts, shard).await? == Exit::SteppedDown {
+        tracing::warn!(shard = shard.0, "leader lost contact with its quorum; stepped down");
+    }
+    Ok(())
+}
+
+/// Runs this node's member of the group, from its start until it has stopped.
+async fn run_member(parts: &Parts, shard: ShardId) -> Result<Exit, String> {
     if let Some(before) = parts.router.unhost(shard).and_then(|it| it.group) {
         before.stop().await;
     }
     let held = member_id::owner(parts, shard)?.and_then(Owner::present);
     let Some(member) = wanted(parts, shard).or(held) else {
         // Rows without a log: the replica was forgotten halfway.
-        return member_id::forget(parts, shard).await;
+        return member_id::forget(parts, shard).await.map(|()| Exit::Left);
     };
-    let Some(member) = member_id::prepare(parts, shard, member).await? else { return Ok(()) };
+    let Some(member) = member_id::prepare(parts, shard, member).await? else {
+        return Ok(Exit::Left);
+    };
     let group = join(parts, shard, member).await?;
     tracing::debug!(shard = shard.0, ?member, "starting replica");
     let hosting = Hosting { router: parts.router.clone(), shard };
@@ -59,9 +79,12 @@ pub(crate) async fn host(parts: &Parts, shard: ShardId) -> Result<(), String> {
     drop(hosting);
     // The next member has the log to itself: what this one wrote late would be taken for its own.
     group.stop().await;
-    ended?;
-    probe::sometimes!(CopyGone);
-    member_id::forget(parts, shard).await
+    let exit = ended?;
+    if exit == Exit::Left {
+        probe::sometimes!(CopyGone);
+        member_id::forget(parts, shard).await?;
+    }
+    Ok(exit)
 }
 
 /// The member id under which this node holds a shard: from the roster, or from local remains.
@@ -99,8 +122,8 @@ async fn join(parts: &Parts, shard: ShardId, member: Member) -> Result<Group, St
 }
 
 impl Replica<'_> {
-    /// Takes part until the node has left the group.
-    async fn attend(&self) -> Result<(), String> {
+    /// Takes part until the node has left the group, or has to step down.
+    async fn attend(&self) -> Result<Exit, String> {
         let Self { parts, shard, group } = *self;
         let mut changes = group.changes();
         let mut roster = parts.router.rosters();
@@ -119,14 +142,17 @@ impl Replica<'_> {
                 return Err("replica is replaced under a new member id".to_owned());
             }
             if self.has_left().await {
-                return Ok(());
+                return Ok(Exit::Left);
             }
             if changes.have_ended() {
                 return Err("replication stopped".to_owned());
             }
             if let Some(term) = group.leading_term() {
                 probe::sometimes!(JointInherited, group.status().is_changing);
-                Leadership { parts, shard, group, term }.run().await?;
+                let leadership = Leadership { parts, shard, group, term };
+                if let Err(QuorumLost) = leadership.run().await {
+                    return Ok(Exit::SteppedDown);
+                }
                 probe::sometimes!(MoveInterrupted, group.status().is_changing);
                 group.context().sleep(probe::knob!(LifePause, LIFE_PAUSE)).await;
                 continue;
