@@ -14,12 +14,6 @@ use crate::mutation::mutate;
 use crate::target::Target;
 use crate::watch::{Mishap, watch};
 
-/// Inputs that are tried when no duration is given.
-const INPUTS: u64 = 10_000;
-
-/// How long that may take at most.
-const DURATION: Duration = Duration::from_secs(2);
-
 /// Most attempts to shorten a failing input.
 const CUTS_MAX: u32 = 2_000;
 
@@ -89,8 +83,7 @@ impl<C: Fn(&[u8])> Hunt<'_, C> {
         let began = Instant::now();
         let mut chance =
             Chance::of(order.duration.map_or(0, |_| RandomState::new().hash_one(process::id())));
-        let (duration, most) = order.duration.map_or((DURATION, INPUTS), |it| (it, u64::MAX));
-        while began.elapsed() < duration && self.tried < most {
+        while order.duration.map_or(self.tried < self.target.inputs, |it| began.elapsed() < it) {
             let input = self.next(&mut chance);
             if self.attempt(&input)? > 0 {
                 self.inputs.push(input);

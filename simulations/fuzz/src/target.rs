@@ -9,11 +9,12 @@ pub struct Target {
     pub(crate) seeds: Vec<Vec<u8>>,
     pub(crate) bytes_max: usize,
     pub(crate) growth: usize,
+    pub(crate) inputs: u64,
 }
 
 /// A target; its name is that of its file in `simulations/fuzz/corpus`.
 pub fn target(name: &'static str) -> Target {
-    Target { name, seeds: Vec::new(), bytes_max: 4_096, growth: 64 }
+    Target { name, seeds: Vec::new(), bytes_max: 4_096, growth: 64, inputs: 10_000 }
 }
 
 impl Target {
@@ -39,8 +40,16 @@ impl Target {
         self
     }
 
+    /// Inputs that are tried when no duration is given. 10,000 unless said otherwise: a slow decoder gets as many as
+    /// take about two seconds.
+    #[must_use]
+    pub fn inputs(mut self, inputs: u64) -> Self {
+        self.inputs = inputs;
+        self
+    }
+
     /// Tries inputs: for as many seconds as `ROOST_FUZZ_SECONDS` says, others each time; without it
-    /// the same few thousand each time.
+    /// the same [inputs](Self::inputs) each time.
     ///
     /// # Panics
     ///
