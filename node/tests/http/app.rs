@@ -2,8 +2,9 @@
 //!
 //! Covers: `operator`, `web`.
 
-use rig::{Rig, ask, browse, quick, rig};
+use rig::{Rig, ask, quick, rig};
 use serde_json::json;
+use testkit::browse;
 
 #[tokio::test]
 async fn browsers_get_the_app_at_every_address_without_a_route() {

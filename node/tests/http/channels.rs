@@ -6,7 +6,7 @@ use config::Config;
 use futures::future::join_all;
 use rig::{Rig, User, ask, quick, rig};
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
+use testkit::{TIMEOUT, until};
 use tokio::sync::{Barrier, Semaphore};
 use tokio::task::unconstrained;
 use tokio_tungstenite::tungstenite::Message;
@@ -131,19 +131,19 @@ async fn missed_items_are_recovered_on_reconnect() {
         publish(&rig, &alice, body).await;
     }
     // They reach the feed a moment after they are acknowledged.
-    let mut missed = Vec::new();
-    for _ in 0..POLLS_MAX {
+    let missed = until("both posts are recovered", async || {
         let begun = bob.subscribe(Some((1, &epoch))).await;
         assert_eq!(begun["recovered"], true, "{begun}");
-        missed = begun["publications"].as_array().expect("a list").clone();
+        let missed = begun["publications"].as_array().expect("a list").clone();
         if missed.len() == 2 {
             assert_eq!(begun["offset"], 1, "clients note it before they handle the items: {begun}");
-            break;
+            return Ok(missed);
         }
         bob.socket.say(&json!({ "id": 8, "unsubscribe": { "channel": bob.channel } })).await;
         while bob.socket.hear().await["id"] != 8 {}
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
+        Err(missed)
+    })
+    .await;
     let shown: Vec<_> =
         missed.iter().map(|it| (&it["offset"], &it["data"]["post"]["body"])).collect();
     assert_eq!(shown, [(&json!(2), &json!("two")), (&json!(3), &json!("three"))]);

@@ -9,11 +9,10 @@ use std::time::{Duration, SystemTime};
 use actors::accounts::api::UserId;
 use actors::objects::api::{BlobId, FindReads, ForgetReads, StorageId};
 use entity::Id;
-use rig::{Rig, ask, folder, quick};
+use rig::{Rig, ask, quick};
 use runtime::calls;
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, TIMEOUT};
-use tokio::time::{sleep, timeout};
+use testkit::{folder, until};
 
 use crate::files::processed;
 
@@ -46,16 +45,7 @@ pub(crate) async fn run(rig: &Rig, queue: &str, is_done: impl AsyncFn() -> bool)
     let job = ask(&line).token(&rig.operator).json(json!({ "payload": "" }).to_string());
     let enqueued = rig.send(job).await;
     assert_eq!(enqueued.status, 201, "{enqueued:?}");
-    wait(is_done).await;
-}
-
-async fn wait(is_done: impl AsyncFn() -> bool) {
-    let waiting = async {
-        while !is_done().await {
-            sleep(POLL_INTERVAL).await;
-        }
-    };
-    timeout(TIMEOUT, waiting).await.expect("it is done in time");
+    until("the job has its effect", is_done).await;
 }
 
 #[tokio::test]
@@ -84,8 +74,7 @@ async fn unread_files_move_and_are_served(place: Option<PathBuf>) {
 
     let owner = StorageId(UserId(ann.id.parse::<Id>().expect("an id")));
     let all = blobs(&first);
-    wait(async || {
-        // The worker has read both.
+    until("the worker has read both", async || {
         let find = FindReads { blobs: all.clone() };
         let found = calls::ask(&rig.client, &owner, &find).await.expect("it answers");
         found.is_ok_and(|it| it.read_at.len() == 2 && it.read_at.iter().all(Option::is_some))

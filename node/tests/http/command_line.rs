@@ -11,17 +11,17 @@ use std::sync::Arc;
 use clap::CommandFactory;
 use node::cli::Cli;
 use rcgen::generate_simple_self_signed;
-use rig::{ask, folder};
+use rig::ask;
 use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
+use testkit::{ROOT, folder, matching, program, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio_rustls::TlsConnector;
 
 pub(crate) fn roost(arguments: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
+    let mut command = Command::new(program("roost"));
     command.args(arguments).env("ROOST_ARGON2_MEMORY_KIB", "8");
     // The default would refuse writes on a build machine whose disk is nearly full.
     command.env("ROOST_DISK_FREE_MIN_MIB", "64");
@@ -185,23 +185,14 @@ fn alone(name: &str) -> (Child, SocketAddr) {
 #[tokio::test]
 async fn a_node_says_what_it_waits_for() {
     let (mut child, address) = alone("waits");
-    for _ in 0..POLLS_MAX {
-        if TcpStream::connect(address).is_ok() {
-            break;
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
+    until("it listens", async || TcpStream::connect(address)).await;
     assert_eq!(ask("GET /livez").send(address).await.json()["status"], "alive");
-    let mut detail = String::new();
-    for _ in 0..POLLS_MAX {
+    let detail = until("it waits for peers", async || {
         let answer = ask("GET /readyz").send(address).await;
         assert_eq!((answer.status, &*answer.code()), (503, "not_ready"));
-        detail = answer.field("detail");
-        if detail.contains("peers") {
-            break;
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
+        matching(answer.field("detail"), |it| it.contains("peers"))
+    })
+    .await;
     assert!(detail.contains("not all peers are reachable: 127.0.0.1:"), "{detail}");
     signal(&child, "-TERM");
     assert!(child.wait().expect("it ends").success());
@@ -332,4 +323,41 @@ fn every_command_has_examples_that_it_takes() {
             }
         }
     }
+}
+
+/// What a line of the unit that is packaged says.
+fn unit(name: &str) -> &'static str {
+    let mut lines = include_str!("../../tools/package/roost.service").lines();
+    lines.find_map(|line| line.strip_prefix(name)?.strip_prefix('=')).expect(name)
+}
+
+#[test]
+fn the_packaged_unit_starts_a_node() {
+    let matches = Cli::command().try_get_matches_from(unit("ExecStart").split(' '));
+    assert_eq!(matches.expect("flags that there are").subcommand_name(), Some("node"));
+}
+
+#[test]
+fn deployments_name_only_settings() {
+    let files = [
+        include_str!("../../tools/deploy/compose.yaml"),
+        include_str!("../../tools/deploy/kubernetes.yaml"),
+    ];
+    for rest in files.iter().flat_map(|it| it.split("ROOST_").skip(1)) {
+        let name = rest.split([':', ')', '\n']).next().unwrap().to_lowercase();
+        assert!(
+            include_str!("../../../config/roost.toml").contains(&format!("\n{name} = ")),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn packaged_settings_and_unit_name_the_same_files() {
+    let settings = Path::new(ROOT).join("node/tools/package/roost.toml");
+    let config =
+        config::load(Some(&settings), &server::parts::sections()).expect("settings that there are");
+    assert_eq!(config.secret_file, Path::new(unit("AssertPathExists")));
+    assert_eq!(config.data, Path::new("/var/lib").join(unit("StateDirectory")));
+    assert!(unit("ExecStart").ends_with("/etc/roost/roost.toml"));
 }

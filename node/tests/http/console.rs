@@ -7,8 +7,8 @@ use std::time::Duration;
 use cluster::slots::META;
 use rig::{Rig, rig};
 use serde_json::{Value, json};
-use testkit::POLL_INTERVAL;
-use tokio::time::{Instant, sleep, timeout};
+use testkit::until;
+use tokio::time::Instant;
 
 use crate::socket::Socket;
 
@@ -17,8 +17,8 @@ const CHANNEL: &str = "cluster:status";
 /// Readings of the number of tasks, of which the least counts: some tasks come and go.
 const SAMPLES: usize = 20;
 
-/// Most times that the tasks are counted until their number stays the same.
-const ROUNDS_MAX: usize = 20;
+/// Most publications that one subscriber may have got before another one.
+const BACKLOG_MAX: usize = 60;
 
 async fn follow(socket: &mut Socket) {
     socket.say(&json!({ "id": 2, "subscribe": { "channel": CHANNEL } })).await;
@@ -39,19 +39,14 @@ async fn published(socket: &mut Socket) -> Value {
 /// Tasks of a node that stay, once their number does not change any more: a node that has just started begins some
 /// by itself.
 async fn tasks(rig: &Rig) -> usize {
-    let mut before = usize::MAX;
-    for _ in 0..ROUNDS_MAX {
-        let mut least = usize::MAX;
-        for _ in 0..SAMPLES {
-            least = least.min(rig.client.node().tasks());
-            sleep(POLL_INTERVAL).await;
-        }
-        if least == before {
-            return least;
-        }
-        before = least;
-    }
-    panic!("the number of tasks does not settle: {before}");
+    let mut counts = Vec::new();
+    until("the number of tasks settles", async || {
+        counts.push(rig.client.node().tasks());
+        let mut minima = counts.rchunks_exact(SAMPLES).filter_map(|it| it.iter().min().copied());
+        let (last, before) = (minima.next()?, minima.next()?);
+        (last == before).then_some(last)
+    })
+    .await
 }
 
 #[tokio::test]
@@ -129,7 +124,7 @@ async fn one_task_finds_it_out_for_all_and_ends_with_the_last() {
     let expected = published(&mut second).await;
     let mut others = Vec::new();
     while others.last() != Some(&expected) {
-        assert!(others.len() < 3 * ROUNDS_MAX, "{expected} in {others:?}");
+        assert!(others.len() < BACKLOG_MAX, "{expected} in {others:?}");
         others.push(published(&mut first).await);
     }
     assert_eq!(tasks(&rig).await, with_one);
@@ -137,9 +132,10 @@ async fn one_task_finds_it_out_for_all_and_ends_with_the_last() {
     published(&mut first).await;
     first.say(&json!({ "id": 3, "unsubscribe": { "channel": CHANNEL } })).await;
     while first.hear().await["id"] != 3 {}
-    timeout(Duration::from_millis(2_500), first.hear()).await.expect_err("nothing comes any more");
     // The socket that was closed was a task as well.
+    until("the tasks end", async || rig.client.node().tasks() <= with_one - 2).await;
     assert_eq!(tasks(&rig).await, with_one - 2);
+    // The next frame has to be the reply, so nothing was published meanwhile.
     follow(&mut first).await;
     published(&mut first).await;
 }

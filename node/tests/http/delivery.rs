@@ -4,12 +4,11 @@
 
 use std::sync::Arc;
 
-use rig::{Rig, User, ask, folder, quick, rig};
+use rig::{Rig, User, ask, quick, rig};
 use senders::sink::{Received, Reply, Sink};
 use serde_json::{Value, json};
 use tasks::{Drift, NodeContext, Shared};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use testkit::{folder, matching};
 
 use crate::socket::Socket;
 
@@ -53,15 +52,9 @@ async fn register(rig: &Rig, user: &User, address: Value) {
 
 /// Asks until the answer is as it should be.
 async fn until(rig: &Rig, user: &User, path: &str, is_right: impl Fn(&Value) -> bool) {
-    let mut answer = Value::Null;
-    for _ in 0..POLLS_MAX {
-        answer = rig.send(ask(&format!("GET {path}")).token(&user.token)).await.json();
-        if is_right(&answer) {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("{path} stays {answer}")
+    let request = ask(&format!("GET {path}")).token(&user.token);
+    testkit::until(path, async || matching(rig.send(request.clone()).await.json(), &is_right))
+        .await;
 }
 
 #[tokio::test]

@@ -11,12 +11,11 @@ use std::time::Duration;
 
 use boot::world;
 use entity::Time;
-use rig::{ask, folder};
+use rig::ask;
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
+use testkit::{folder, matching, media_worker, until};
 
 use crate::command_line::{roost, signal};
-use crate::media_worker::media_worker;
 
 /// A running demo, with the session of ann.
 struct Demo {
@@ -51,15 +50,13 @@ impl Demo {
     /// Reads a route until its answer has all of some texts.
     async fn read(&self, path: &str, wanted: &[&str]) -> Value {
         let request = ask(&format!("GET {path}")).token(&self.token);
-        let mut answer = request.send(self.address).await;
-        for _ in 0..POLLS_MAX {
-            if answer.status == 200 && wanted.iter().all(|it| answer.text().contains(it)) {
-                return answer.json();
-            }
-            tokio::time::sleep(POLL_INTERVAL).await;
-            answer = request.send(self.address).await;
-        }
-        panic!("{path} lacks some of {wanted:?}: {answer:?}");
+        let what = format!("{path} has {wanted:?}");
+        let answer = until(&what, async || {
+            matching(request.send(self.address).await, |answer| {
+                answer.status == 200 && wanted.iter().all(|it| answer.text().contains(it))
+            })
+        });
+        answer.await.json()
     }
 
     fn stop(mut self) {

@@ -4,8 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use rig::{ask, browse, rig};
+use rig::{ask, rig};
 use serde_json::{Value, json};
+use testkit::browse;
 
 /// Names of all routes and channels of a document, as the page has them.
 fn names(document: &Value) -> BTreeSet<String> {

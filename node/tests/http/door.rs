@@ -15,9 +15,10 @@ use gateway::limiter::{Scope, Visitor};
 use gateway::middleware::Arrival;
 use gateway::own_port::{Accepted, Port};
 use gateway::part::{Mount, OpenError, Part};
-use rig::{Rig, ask, curl_signed, folder, quick};
+use rig::{Rig, ask, quick};
 use serde::Deserialize;
 use serde_json::json;
+use testkit::{curl_signed, folder};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 

@@ -10,10 +10,9 @@ use config::Config;
 use image::{DynamicImage, GenericImageView, ImageFormat, Rgb, RgbImage};
 use rig::{Answer, Rig, User, ask, quick, rig};
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
+use testkit::{matching, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
 
 /// An answer whose body is no text.
 pub(crate) struct Served {
@@ -60,17 +59,12 @@ pub(crate) async fn processed(rig: &Rig, user: &User, name: &str, bytes: &[u8]) 
     let uploaded = upload(rig, user, name, bytes).await;
     assert_eq!((uploaded.status, &*uploaded.field("state")), (201, "waiting"), "{uploaded:?}");
     let line = format!("GET /v1/me/files/{}", uploaded.field("file"));
-    let wait = async {
-        loop {
-            let file = rig.send(ask(&line).token(&user.token)).await;
-            assert_eq!(file.status, 200, "{file:?}");
-            if file.field("state") != "waiting" {
-                return file.json();
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-    };
-    timeout(TIMEOUT, wait).await.expect("it is processed")
+    until("the file is processed", async || {
+        let file = rig.send(ask(&line).token(&user.token)).await;
+        assert_eq!(file.status, 200, "{file:?}");
+        matching(file.json(), |it| it["state"] != "waiting")
+    })
+    .await
 }
 
 pub(crate) fn address(file: &Value, size: &str) -> String {
@@ -126,12 +120,8 @@ async fn a_picture_is_served_in_all_sizes() {
     let deleted = format!("DELETE /v1/me/files/{}", file["file"].as_str().unwrap());
     assert_eq!(rig.send(ask(&deleted).token(&ann.token)).await.status, 204);
     // Caches have dropped it within a second.
-    let mut polls = 0;
-    while fetch(&rig, &format!("GET {small}"), &[]).await.status != 404 {
-        polls += 1;
-        assert!(polls < POLLS_MAX, "a deleted picture is still served");
-        sleep(POLL_INTERVAL).await;
-    }
+    let is_gone = async || fetch(&rig, &format!("GET {small}"), &[]).await.status == 404;
+    until("the deleted picture is gone", is_gone).await;
     rig.stop().await;
 }
 

@@ -3,15 +3,10 @@
 //! Covers: `gateway`, `links`.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use rig::{Answer, Ask, Rig, User, ask, rig};
 use serde_json::{Value, json};
-use testkit::TIMEOUT;
-use tokio::time::{Instant, sleep};
-
-/// How old a redirect may be.
-const CHANGED_MAX: Duration = Duration::from_secs(1);
+use testkit::{matching, until};
 
 const BROWSER: &str = "Mozilla/5.0 (X11; Linux x86_64) Firefox/128.0";
 
@@ -43,19 +38,17 @@ async fn links_redirect_and_count_their_visits() {
     assert_eq!(rig.send(ask("GET /l/spring").header("User-Agent: Examplebot")).await.status, 302);
 
     let statistics = ask("GET /v1/me/links/spring/visits").token(&ann.token);
-    let begun = Instant::now();
-    let mut counted = Value::Null;
-    while counted["visits"] != 3 || counted["bots"] != 1 {
-        assert!(begun.elapsed() < TIMEOUT, "{counted}");
-        sleep(Duration::from_millis(100)).await;
-        counted = rig.send(statistics.clone()).await.json();
-    }
+    let counted = until("the visits are counted", async || {
+        let counted = rig.send(statistics.clone()).await.json();
+        matching(counted, |it| it["visits"] == 3 && it["bots"] == 1)
+    })
+    .await;
     assert_eq!(counted["referrers"], json!([{ "host": "example.com", "visits": 3 }]));
     assert_eq!(counted["days"][0]["computers"], 3);
 }
 
 #[tokio::test]
-async fn a_changed_link_leads_elsewhere_within_a_second() {
+async fn a_changed_link_leads_elsewhere() {
     let rig = rig().await;
     let ann = rig.register("ann").await;
     shorten(&rig, &ann, json!({ "url": "https://example.org/a", "code": "a", "status": 301 }))
@@ -64,15 +57,15 @@ async fn a_changed_link_leads_elsewhere_within_a_second() {
     let change = json!({ "url": "https://example.org/새", "status": 307 }).to_string();
     let changed = rig.send(ask("PUT /v1/me/links/a").token(&ann.token).json(change)).await;
     assert_eq!(changed.status, 200, "{changed:?}");
-    sleep(CHANGED_MAX).await;
-    let found = rig.send(follow("/l/a")).await;
+    let other_than =
+        async |status| matching(rig.send(follow("/l/a")).await, |it| it.status != status);
+    let found = until("the link changes", async || other_than(301).await).await;
     assert_eq!(
         (found.status, found.header("location")),
         (307, Some("https://example.org/%EC%83%88"))
     );
     assert_eq!(rig.send(ask("DELETE /v1/me/links/a").token(&ann.token)).await.status, 204);
-    sleep(CHANGED_MAX).await;
-    assert_eq!(rig.send(follow("/l/a")).await.code(), "link_unknown");
+    assert_eq!(until("the link ends", async || other_than(307).await).await.code(), "link_unknown");
     let again = shorten(&rig, &ann, json!({ "url": "https://example.org", "code": "a" })).await;
     assert_eq!(again.code(), "link_code_taken");
 }

@@ -2,12 +2,9 @@
 //!
 //! Covers: `gateway`.
 
-use std::time::Duration;
-
 use rig::{Answer, Rig, User, ask, quick, rig};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::timeout;
 
 /// A request to count, with the headers that frame its body.
 fn count(user: &User, framing: &str, body: &str) -> String {
@@ -109,13 +106,20 @@ async fn large_heads_are_refused() {
 #[tokio::test]
 async fn connections_above_the_limit_wait() {
     let rig = Rig::start(&config::Config { connections_max: 1, ..quick() }).await;
-    let first = TcpStream::connect(rig.address).await.expect("the server listens");
+    let mut first = TcpStream::connect(rig.address).await.expect("the server listens");
     let mut second = TcpStream::connect(rig.address).await.expect("the queue has room");
     let request = b"GET /livez HTTP/1.1\r\nHost: test\r\nConnection: close\r\n\r\n";
     second.write_all(request).await.expect("it is queued");
     let mut answer = [0; 12];
-    let reading = second.read_exact(&mut answer);
-    timeout(Duration::from_millis(300), reading).await.expect_err("it waits for the first");
+    // Later requests on the first connection overtake it.
+    for _ in 0..20 {
+        first.write_all(b"HEAD /livez HTTP/1.1\r\nHost: test\r\n\r\n").await.expect("it is open");
+        let mut head = Vec::new();
+        while !head.ends_with(b"\r\n\r\n") {
+            head.push(first.read_u8().await.expect("it is served"));
+        }
+    }
+    second.try_read(&mut answer).expect_err("it waits for the first");
     drop(first);
     second.read_exact(&mut answer).await.expect("it is served");
     assert_eq!(&answer, b"HTTP/1.1 200");

@@ -8,11 +8,10 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use rig::{Rig, ask, folder, quick};
-use testkit::skip;
+use rig::{Rig, ask, quick};
+use testkit::{folder, skip, until};
 
 use crate::files::{fetch, processed, upload};
-use crate::videos::until;
 
 /// Name of the folder where the disk is mounted.
 const DISK: &str = "full-store";

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 use client::api::ApiError;
 use import::{Form, Import, ImportError};
-use rig::{Rig, ask, folder, quick, rig};
+use rig::{Rig, ask, quick, rig};
 use testkit::feeds::{Expected, Imported, next, real_data, tokens};
-use testkit::{POLL_INTERVAL, TIMEOUT, by_day_or_night, runs_at_night};
+use testkit::{TIMEOUT, by_day_or_night, folder, matching, until_within};
 
 fn import(rig: &Rig, folder: &Path, follows: &Path, posts: &Path) -> Import {
     Import {
@@ -57,22 +57,17 @@ async fn check(rig: &Rig, import: &Import) -> Expected {
 /// Compares the feed of each person, in the order of the tokens.
 async fn compare(rig: &Rig, expected: &Expected, tokens: &[String]) {
     assert_eq!(tokens.len(), expected.follows.len());
-    let checking = async {
-        for (reader, token) in expected.follows.keys().zip(tokens) {
-            let right = expected.feed(reader);
-            let mut found = feed(rig, token).await;
-            while found.values().map(Vec::len).sum::<usize>()
-                != right.values().map(|it| it.len()).sum::<usize>()
-            {
-                tokio::time::sleep(POLL_INTERVAL).await;
-                found = feed(rig, token).await;
-            }
-            let found = found.iter().map(|(name, posts)| (name.as_str(), posts.as_slice()));
-            assert_eq!(found.collect::<BTreeMap<_, _>>(), right, "the feed of {reader}");
-        }
-    };
-    let lasting = TIMEOUT * by_day_or_night(1, 20);
-    tokio::time::timeout(lasting, checking).await.expect("all is delivered in time");
+    let timeout = TIMEOUT * by_day_or_night(1, 20);
+    for (reader, token) in expected.follows.keys().zip(tokens) {
+        let right = expected.feed(reader);
+        let count: usize = right.values().map(|it| it.len()).sum();
+        let found = until_within(timeout, &format!("{reader} has {count} posts"), async || {
+            matching(feed(rig, token).await, |it| it.values().map(Vec::len).sum::<usize>() == count)
+        })
+        .await;
+        let found = found.iter().map(|(name, posts)| (name.as_str(), posts.as_slice()));
+        assert_eq!(found.collect::<BTreeMap<_, _>>(), right, "the feed of {reader}");
+    }
 }
 
 /// A ring of people with some chords, and some posts.
@@ -142,10 +137,8 @@ async fn feeds_follow_changes_of_follows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "runs at night"]
 async fn real_data_arrives() {
-    if !runs_at_night() {
-        return;
-    }
     let Some([follows, posts]) = real_data() else { return };
     let (rig, folder) = (rig().await, folder("import-real"));
     let mut import = import(&rig, &folder, &follows, &posts);

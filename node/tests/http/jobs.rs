@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
 
 use actors::jobs::api::{
     Backoff, CHECKPOINT_BYTES_MAX, ERROR_BYTES_MAX, PAYLOAD_BYTES_MAX, Partitions, QueueId,
@@ -11,12 +12,15 @@ use actors::jobs::api::{
 };
 use entity::{Address, Key, Kind};
 use pool::{Failure, Job, JobHandle, Pool, Worker};
-use rig::{Answer, Rig, ask, browse, rig};
+use rig::{Answer, Rig, ask, rig};
 use runtime::calls::call;
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
+use testkit::{TIMEOUT, browse, matching, until};
 use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
+
+/// Ends an attempt that hangs, and leaves a busy machine the time to store a checkpoint.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 
 async fn get(rig: &Rig, path: &str) -> Value {
     let answer = rig.send(ask(&format!("GET /v1/operator/{path}")).token(&rig.operator)).await;
@@ -37,17 +41,14 @@ async fn enqueue(rig: &Rig, queue: &str, payload: &str) -> String {
 }
 
 /// Waits until a count of a queue is this.
-async fn counts(rig: &Rig, queue: &str, name: &str, expected: u64) {
-    let mut last = Value::Null;
-    for _ in 0..POLLS_MAX {
-        last = get(rig, "queues").await;
-        let queues = last["queues"].as_array().expect("a list");
-        if queues.iter().any(|it| it["queue"] == *queue && it["counts"][name] == expected) {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("{queue} never has {expected} {name}: {last}");
+pub(crate) async fn counts(rig: &Rig, queue: &str, name: &str, expected: u64) {
+    until(&format!("{queue} has {expected} {name}"), async || {
+        matching(get(rig, "queues").await, |list| {
+            let queues = list["queues"].as_array().expect("a list");
+            queues.iter().any(|it| it["queue"] == *queue && it["counts"][name] == expected)
+        })
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -83,7 +84,15 @@ async fn a_paused_queue_hands_out_nothing() {
     assert_eq!(send(&rig, path, &pause(true)).await.status, 204);
     enqueue(&rig, "jobs.probe", "{}").await;
     counts(&rig, "jobs.probe", "ready", 1).await;
-    sleep(5 * POLL_INTERVAL).await;
+    // A later job of another queue overtakes it.
+    let other = pool(
+        &rig,
+        Worker::new(QueueId::system("tests.it"), |_: Job, _: JobHandle| async { Ok(()) }),
+    );
+    enqueue(&rig, "tests.it", "").await;
+    counts(&rig, "tests.it", "done", 1).await;
+    other.drain().await;
+    other.stop();
     counts(&rig, "jobs.probe", "ready", 1).await;
     assert_eq!(send(&rig, path, &pause(false)).await.status, 204);
     counts(&rig, "jobs.probe", "done", 1).await;
@@ -116,7 +125,7 @@ async fn panics_and_hangs_cost_an_attempt_and_the_next_one_has_the_checkpoint() 
                 }
             }
         });
-    worker.timeout = 5 * POLL_INTERVAL;
+    worker.timeout = ATTEMPT_TIMEOUT;
     let pool = pool(&rig, worker);
     enqueue(&rig, "tests.it", "").await;
     counts(&rig, "tests.it", "done", 1).await;

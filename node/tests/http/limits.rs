@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use rig::{Answer, Ask, Rig, ask, quick, rig};
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::{Instant, sleep};
+use testkit::matching;
+use tokio::time::Instant;
 
 use crate::socket::Socket;
 
@@ -36,14 +36,10 @@ fn number(answer: &Answer, name: &str) -> u64 {
 
 /// Asks until the answer has a status.
 async fn until(rig: &Rig, asked: &Ask, status: u16) -> Answer {
-    for _ in 0..POLLS_MAX {
-        let answer = rig.send(asked.clone()).await;
-        if answer.status == status {
-            return answer;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("{asked:?} is never answered with {status}")
+    testkit::until(&format!("{asked:?} has status {status}"), async || {
+        matching(rig.send(asked.clone()).await, |it| it.status == status)
+    })
+    .await
 }
 
 #[tokio::test]
@@ -112,16 +108,13 @@ async fn operators_change_rules_while_a_node_runs() {
         assert_eq!(found["source"], "operator");
         found["counts"]["would_refuse"].as_u64().expect("a number")
     };
-    let mut told = 0;
-    for _ in 0..POLLS_MAX {
+    testkit::until("the dry run is counted", async || {
         let list = rig.send(ask(all).token(&rig.operator)).await.json();
-        told = would_refuse(&list);
-        if told > 0 && list["limits"].as_array().map(Vec::len) == Some(4) {
-            break;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    assert!(told > 0);
+        matching(list, |it| {
+            would_refuse(it) > 0 && it["limits"].as_array().map(Vec::len) == Some(4)
+        })
+    })
+    .await;
     let metrics = rig.send(ask("GET /metrics").token(&rig.operator)).await;
     let line = "roost_limits_requests_total{limit=\"pages\",outcome=\"would_refuse\"}";
     assert!(metrics.text().contains(line), "{}", metrics.text());

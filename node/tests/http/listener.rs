@@ -4,8 +4,9 @@
 
 use config::Config;
 use rcgen::generate_simple_self_signed;
-use rig::{Rig, ask, curl, curl_signed, folder, quick, rig};
+use rig::{Rig, ask, quick, rig};
 use serde_json::json;
+use testkit::{curl, curl_signed, folder};
 
 use crate::upstreams::Upstream;
 

@@ -4,8 +4,7 @@
 
 use rig::{Answer, Rig, User, ask, rig};
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use testkit::{matching, until};
 
 async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> Answer {
     let request = ask(line).token(&user.token);
@@ -31,19 +30,15 @@ async fn publish(rig: &Rig, user: &User, body: &str) -> String {
 
 /// The texts on a page, once they are as expected.
 async fn shows(rig: &Rig, user: &User, path: &str, expected: &[&str]) -> Value {
-    let mut page = Value::Null;
-    for _ in 0..POLLS_MAX {
+    until(&format!("{path} shows {expected:?}"), async || {
         let answer = send(rig, user, &format!("GET {path}"), &Value::Null).await;
         assert_eq!(answer.status, 200, "{path}: {answer:?}");
-        page = answer.json();
-        let items = page["items"].as_array().expect("items");
-        if items.iter().map(|it| it["body"].as_str().expect("a text")).eq(expected.iter().copied())
-        {
-            return page;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("{path} should show {expected:?}: {page}");
+        matching(answer.json(), |page| {
+            let items = page["items"].as_array().expect("items");
+            items.iter().map(|it| it["body"].as_str().expect("a text")).eq(expected.iter().copied())
+        })
+    })
+    .await
 }
 
 #[tokio::test]

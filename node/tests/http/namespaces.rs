@@ -4,8 +4,9 @@
 
 use data_encoding::BASE64URL_NOPAD;
 use entity::digest::sha256;
-use rig::{Answer, Rig, ask, folder, quick, rig};
+use rig::{Answer, Rig, ask, quick, rig};
 use serde_json::{Value, json};
+use testkit::folder;
 use tokio_tungstenite::tungstenite::Message;
 
 use crate::socket::Socket;

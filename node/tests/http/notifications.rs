@@ -1,7 +1,5 @@
 //! Notifications over HTTP, with a service that `notifications` does not know.
 
-use std::time::Duration;
-
 use actors::accounts::api::{Secret, UserId};
 use actors::notifications::api::{
     AddTarget, Address, DispatcherId, Dispatchers, InboxId, Notice, Notify,
@@ -17,8 +15,7 @@ use entity::{
 };
 use rig::{Answer, Rig, User, ask, quick, rig};
 use serde_json::{Value, json};
-use testkit::TIMEOUT;
-use tokio::time::{Instant, sleep};
+use testkit::{matching, until};
 
 use crate::socket::Socket;
 
@@ -81,15 +78,10 @@ async fn get(rig: &Rig, user: &User, path: &str) -> Value {
 
 /// Waits until the user has so many unread notifications.
 async fn unread(rig: &Rig, user: &User, count: u64) -> Value {
-    let begun = Instant::now();
-    loop {
-        let page = get(rig, user, "").await;
-        if page["unread"] == count {
-            return page;
-        }
-        assert!(begun.elapsed() < TIMEOUT, "{page}");
-        sleep(Duration::from_millis(20)).await;
-    }
+    until(&format!("{count} are unread"), async || {
+        matching(get(rig, user, "").await, |it| it["unread"] == count)
+    })
+    .await
 }
 
 async fn add(rig: &Rig, user: &User, address: Value) -> Answer {
@@ -116,16 +108,12 @@ async fn any_service_notifies_users() {
     assert_eq!((&poll["category"], &poll["excerpt"]), (&json!("poll_closed"), &json!("Tea?")));
     assert_eq!(poll["link"], "/polls/7");
 
-    let begun = Instant::now();
-    loop {
+    until("the preferences have the category", async || {
         let preferences = get(&rig, &ann, "/preferences").await;
         let categories = preferences["categories"].as_array().expect("a list");
-        if categories.iter().any(|it| it["category"] == "poll_closed") {
-            break;
-        }
-        assert!(begun.elapsed() < TIMEOUT, "{preferences}");
-        sleep(Duration::from_millis(20)).await;
-    }
+        categories.iter().any(|it| it["category"] == "poll_closed")
+    })
+    .await;
 
     let one = poll["notification"].as_str().expect("an id");
     let read = ask(&format!("PUT /v1/me/notifications/{one}/read")).token(&ann.token);

@@ -15,10 +15,10 @@ use actors::objects::api::{
 };
 use entity::Id;
 use futures::future::join_all;
-use rig::{Rig, ask, folder, quick, rig};
+use rig::{Rig, ask, quick, rig};
 use runtime::calls::call;
 use serde_json::{Value, json};
-use testkit::tool;
+use testkit::{PYTHON_ENV, folder, tool};
 use tokio::task::spawn_blocking;
 
 use crate::files::{address, fetch, processed};
@@ -52,7 +52,8 @@ async fn boto3_uses_objects() {
     let scope = json!({"label": "reports", "is_read_only": true, "bucket": "photos"});
     let key = create_key(&rig, &token, scope).await;
     let mut command = Command::new(python);
-    command.arg(format!("{}/tests/http/clients/objects.py", env!("CARGO_MANIFEST_DIR")));
+    command.envs(PYTHON_ENV);
+    command.arg(format!("{}/clients/objects.py", env!("CARGO_MANIFEST_DIR")));
     command.args([rig.url(), token]).args(key);
     run(command).await;
 }
@@ -69,7 +70,7 @@ async fn what_boto3_asks_for_is_done_or_refused() {
     let rig = with_store(&store).await;
     let ann = rig.register("ann").await;
     let mut command = Command::new(python);
-    command.arg(format!("{}/tests/http/clients/objects_exact.py", env!("CARGO_MANIFEST_DIR")));
+    command.arg(format!("{}/clients/objects_exact.py", env!("CARGO_MANIFEST_DIR")));
     command.args([rig.url(), ann.token, ann.id]).arg(store);
     run(command).await;
 }

@@ -6,8 +6,9 @@ use axum::Router;
 use axum::response::Html;
 use axum::routing::get;
 use config::Config;
-use rig::{Ask, Rig, ask, browse, quick};
+use rig::{Ask, Rig, ask, quick};
 use serde_json::{Value, json};
+use testkit::browse;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 

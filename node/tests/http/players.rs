@@ -5,8 +5,7 @@
 use config::Config;
 use rig::{Rig, ask};
 use serde_json::json;
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use testkit::until;
 
 use crate::files::fetch;
 use crate::videos::{ended, with_worker};
@@ -75,9 +74,9 @@ async fn only_signed_addresses_show_a_video_and_none_when_it_is_deleted() {
 
     // The cache has it, and the address counts all the same.
     let key = address.rsplit('/').nth(1).expect("it has parts");
-    let (until, signature) = key.split_once('-').expect("both");
+    let (expiry, signature) = key.split_once('-').expect("both");
     let altered = [
-        line.replace(until, "9999999999"),
+        line.replace(expiry, "9999999999"),
         line.replace(signature, &"0".repeat(signature.len())),
         line.replace(&id(&video), &id(&other)),
         line.replace(key, "-"),
@@ -89,12 +88,7 @@ async fn only_signed_addresses_show_a_video_and_none_when_it_is_deleted() {
 
     let deleted = format!("DELETE /v1/me/files/{}", id(&video));
     assert_eq!(rig.send(ask(&deleted).token(&ann.token)).await.status, 204);
-    let mut polls = 0;
-    while fetch(&rig, &line, &[]).await.status != 404 {
-        polls += 1;
-        assert!(polls < POLLS_MAX, "a deleted video is still served");
-        sleep(POLL_INTERVAL).await;
-    }
+    until("the deleted video is gone", async || fetch(&rig, &line, &[]).await.status == 404).await;
     assert_eq!(other["state"], json!("ready"));
     rig.stop().await;
 }

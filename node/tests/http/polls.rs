@@ -3,16 +3,16 @@
 use std::path::Path;
 use std::process::Command;
 
-use rig::{ask, browse, rig};
+use rig::{ask, rig};
 use serde_json::{Value, json};
-use testkit::skip;
+use testkit::{ROOT, browse, skip};
 use tokio::task::spawn_blocking;
 
 use crate::socket::Socket;
 
 /// The commands of the tutorial, and what they print.
 fn lesson() -> (String, String) {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/write-a-service.md");
+    let file = Path::new(ROOT).join("docs/write-a-service.md");
     let page = std::fs::read_to_string(file).expect("the tutorial is there");
     let mut blocks = page.split("\n```").skip_while(|it| !it.starts_with("sh\nroost="));
     let typed = blocks.next().and_then(|it| it.strip_prefix("sh\n")).expect("it is there");

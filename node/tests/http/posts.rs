@@ -4,8 +4,7 @@
 
 use rig::{Answer, Rig, User, ask, rig};
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use testkit::{matching, until};
 
 use crate::socket::Socket;
 
@@ -38,15 +37,10 @@ pub(crate) async fn refused(rig: &Rig, user: &User, line: &str, body: &Value) ->
 
 /// Waits until a part of an answer is as expected: what one entity tells another takes a moment.
 pub(crate) async fn becomes(rig: &Rig, user: &User, path: &str, (part, expected): (&str, Value)) {
-    let mut last = Value::Null;
-    for _ in 0..POLLS_MAX {
-        last = get(rig, user, path).await;
-        if last.pointer(part) == Some(&expected) {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("{path}: {part} never is {expected}: {last}");
+    until(&format!("{path} has {expected} at {part}"), async || {
+        matching(get(rig, user, path).await, |it| it.pointer(part) == Some(&expected))
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -252,12 +246,8 @@ async fn a_post_refers_to_what_its_author_may_read() {
     done(&rig, &ann, &format!("PUT /v1/me/blocks/{}", bob.id), &json!({})).await;
     let blocked = (403, "user_blocked".to_owned());
     let line = format!("GET /v1/users/{}/posts/{public}", ann.id);
-    for _ in 0..POLLS_MAX {
-        if refused(&rig, &bob, &line, &Value::Null).await == blocked {
-            break;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
+    until("the block arrives", async || refused(&rig, &bob, &line, &Value::Null).await == blocked)
+        .await;
     for list in ["posts", "comments", "pins", &format!("posts/{public}/history")] {
         let line = format!("GET /v1/users/{}/{list}", ann.id);
         assert_eq!(refused(&rig, &bob, &line, &Value::Null).await, blocked, "{line}");

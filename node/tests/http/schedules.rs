@@ -5,8 +5,9 @@ use std::time::Duration;
 use entity::Time;
 use rig::{Answer, Rig, ask, rig};
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX, TIMEOUT};
-use tokio::time::sleep;
+use testkit::TIMEOUT;
+
+use crate::jobs::counts;
 
 const PATH: &str = "/v1/operator/schedules/probe";
 
@@ -34,19 +35,7 @@ async fn a_schedule_runs_a_job() {
         }
         assert!(answer.code() == "schedule_past" && lead < TIMEOUT, "{answer:?}");
     }
-    let mut queues = Value::Null;
-    let is_done = |queues: &Value| {
-        let mut all = queues["queues"].as_array().into_iter().flatten();
-        all.any(|it| it["queue"] == "jobs.probe" && it["counts"]["done"] == 1)
-    };
-    for _ in 0..POLLS_MAX {
-        queues = send(&rig, token, "GET /v1/operator/queues", &Value::Null).await.json();
-        if is_done(&queues) {
-            break;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    assert!(is_done(&queues), "{queues}");
+    counts(&rig, "jobs.probe", "done", 1).await;
     let read = send(&rig, token, &format!("GET {PATH}"), &Value::Null).await.json();
     assert_eq!((&read["next"], &read["last_error"]), (&json!([]), &Value::Null), "{read}");
     assert_eq!(send(&rig, token, &format!("DELETE {PATH}"), &Value::Null).await.status, 204);

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use rig::{Rig, ask, rig};
 use serde_json::json;
-use testkit::tool;
+use testkit::{PYTHON_ENV, tool};
 use tokio::task::spawn_blocking;
 
 /// Runs one of our programs for clients in Python. Skips, with a reason, where there are none.
@@ -14,7 +14,8 @@ async fn run(rig: &Rig, script: &str) {
     let Some(python) = tool("ROOST_TEST_SQS_PYTHON") else { return };
     let token = rig.register("ann").await.token;
     let mut command = Command::new(python);
-    command.arg(format!("{}/tests/http/clients/{script}", env!("CARGO_MANIFEST_DIR")));
+    command.envs(PYTHON_ENV);
+    command.arg(format!("{}/clients/{script}", env!("CARGO_MANIFEST_DIR")));
     command.args([rig.url(), token]).env("AWS_EC2_METADATA_DISABLED", "true");
     let ran = spawn_blocking(move || command.output()).await.expect("no panic");
     let output = ran.expect("it can be started");

@@ -10,10 +10,10 @@ use entity::{Channel, Id, Operating, Service, Stop, Stream};
 use gateway::part::{Mount, OpenError, Part};
 use rig::{Probes, Rig, ask, quick};
 use serde_json::json;
+use testkit::until;
 
 use crate::channels::{Reader, follow, publish};
 use crate::socket::Socket;
-use crate::videos::until;
 
 /// A channel that panics in the session that subscribes to it.
 enum Fuse {}

@@ -6,13 +6,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use config::Config;
-use rig::{Rig, ask, browse, folder, quick};
+use rig::{Rig, ask, quick};
 use serde_json::json;
-use testkit::{Scans, flat_jpeg, jpeg_segment};
+use testkit::{Scans, browse, flat_jpeg, folder, jpeg_segment, media_worker};
 use tokio::process::Command;
 
 use crate::files::{address, fetch, photo, processed};
-use crate::media_worker::media_worker;
 
 /// What browsers send for a picture.
 const ACCEPT: &str = "Accept: image/avif,image/webp,*/*;q=0.8";

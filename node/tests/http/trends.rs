@@ -2,8 +2,7 @@
 
 use rig::{Rig, User, ask, rig};
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use testkit::{matching, until};
 
 async fn send(rig: &Rig, user: &User, line: &str, body: &Value) -> Value {
     let answer = rig.send(ask(line).token(&user.token).json(body.to_string())).await;
@@ -22,16 +21,12 @@ struct Column {
 /// Waits until a list has these values of a field.
 async fn becomes(rig: &Rig, user: &User, column: Column, expected: &Value) {
     let Column { path, list, field } = column;
-    let mut found = Value::Null;
-    for _ in 0..POLLS_MAX {
-        found = rig.send(ask(&format!("GET {path}")).token(&user.token)).await.json();
+    until(&format!("{path} lists {expected}"), async || {
+        let found = rig.send(ask(&format!("GET {path}")).token(&user.token)).await.json();
         let items = found[list].as_array().unwrap_or_else(|| panic!("{path}: {found}"));
-        if items.iter().map(|it| it[field].clone()).collect::<Value>() == *expected {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("{path}: never {expected}: {found}");
+        matching(items.iter().map(|it| it[field].clone()).collect::<Value>(), |it| it == expected)
+    })
+    .await;
 }
 
 #[tokio::test]

@@ -10,11 +10,10 @@ use std::process::{Command, Stdio};
 use config::Config;
 use rig::{Answer, Ask, Rig, ask, quick};
 use serde_json::json;
-use testkit::{POLL_INTERVAL, TIMEOUT, tool};
+use testkit::{tool, until};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use tokio::task::{JoinHandle, spawn_blocking};
-use tokio::time::{sleep, timeout};
 
 /// Tests that contradict the standard or our rule for cookies, each with the reason.
 const CONTRADICTING: [(&str, &str); 15] = [
@@ -136,12 +135,8 @@ async fn operators_purge_responses() {
         assert!(status(&node.send(to_upstream("GET /a")).await).contains("hit"));
         let order = ask("POST /v1/operator/purges").json(order.to_string()).token(&node.operator);
         assert_eq!(node.send(order).await.status, 204);
-        let purged = async {
-            while !status(&node.send(to_upstream("GET /a")).await).contains("miss") {
-                sleep(POLL_INTERVAL).await;
-            }
-        };
-        timeout(TIMEOUT, purged).await.expect("the response is purged");
+        let is_missed = async || status(&node.send(to_upstream("GET /a")).await).contains("miss");
+        until("the response is purged", is_missed).await;
     }
     let list = node.send(ask("GET /v1/operator/purges").token(&node.operator)).await.json();
     assert_eq!(list["purges"][2]["target"], json!({"tag": "news"}));
@@ -166,7 +161,7 @@ async fn failures_of_upstreams_are_problems() {
 async fn http_cache_tests_pass() {
     let Some(modules) = tool("ROOST_TEST_HTTP_CACHE_TESTS") else { return };
     let mut command = Command::new("node");
-    command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/http/clients/http_cache.mjs"));
+    command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/clients/http_cache.mjs"));
     command.arg(modules).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut tests = command.spawn().expect("node starts");
     let mut lines = BufReader::new(tests.stdout.take().expect("it is piped")).lines();

@@ -14,16 +14,16 @@ use actors::objects::api::{
 use actors::videos::api::{TaskId, VideoId, VideoJob, Work, queue};
 use config::Config;
 use entity::Id;
-use rig::{Rig, User, ask, folder, quick};
+use rig::{Rig, User, ask, quick};
 use runtime::calls;
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, TIMEOUT};
-use tokio::time::{sleep, timeout};
+use testkit::{folder, matching, until};
 
 use crate::files::processed;
 
 /// The program; its first lines say what it does.
-const WORKER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/workers/video/tests/media-worker.sh");
+const WORKER: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../../workers/video/tests/media-worker.sh");
 
 async fn videos() -> Rig {
     Rig::start(&with_worker()).await
@@ -48,25 +48,12 @@ async fn begun(rig: &Rig, user: &User, behaviour: &str) -> String {
 
 async fn wait_for_end(rig: &Rig, user: &User, video: &str) -> Value {
     let line = format!("GET /v1/videos/{video}");
-    let wait = async {
-        loop {
-            let video = rig.send(ask(&line).token(&user.token)).await;
-            if video.status == 200 && !["waiting", "processing"].contains(&&*video.field("state")) {
-                return video.json();
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-    };
-    timeout(TIMEOUT, wait).await.expect("it ends")
-}
-
-pub(crate) async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
-    let wait = async {
-        while !is_so().await {
-            sleep(POLL_INTERVAL).await;
-        }
-    };
-    timeout(TIMEOUT, wait).await.expect(what);
+    let ended = until("processing ends", async || {
+        matching(rig.send(ask(&line).token(&user.token)).await, |it| {
+            it.status == 200 && !["waiting", "processing"].contains(&&*it.field("state"))
+        })
+    });
+    ended.await.json()
 }
 
 /// Cancels or retries a video.

@@ -5,13 +5,11 @@
 // The server has the people of `roost dev --demo`. With ROOST_TEST_OPERATOR_TOKEN it also opens the console.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { enter, launch, moduleAt, request } from './browser.mjs';
+import { enter, launch, moduleAt, rendered, request } from './browser.mjs';
 
 const [base, folder] = process.argv.slice(2);
 const only = process.env.ROOST_PAGES?.split(',');
 const WIDTHS = [390, 768, 1_280];
-/** For suggestions and results, which have no placeholder while they load. */
-const SEARCH_MS = 500;
 const GUEST = {
   welcome: '/',
   login: '/login',
@@ -153,7 +151,7 @@ async function threadPages(ann) {
   const address = `/u/ann/${posts[0]}`;
   return [
     ['thread', address, '.replies .replies .replies .replies .comment'],
-    ['search-suggestions', '/search?q=%40&typing=1', '[role=combobox]'],
+    ['search-suggestions', '/search?q=%40b&typing=1', '[role=combobox]'],
     ['history', address, '.times button'],
     ['likes', `${address}/likes`],
     ['unavailable', `/u/ben/${posts[0]}`],
@@ -185,10 +183,12 @@ async function tour(pages, isMember) {
       await page.waitForSelector('.state.live', { state: 'attached' });
       await page.waitForSelector('.ghosts', { state: 'detached' });
       if (button) await page.click(button);
-      if (name.includes('search')) await page.waitForTimeout(SEARCH_MS);
+      // Suggestions and results have no placeholder while they load.
+      if (name === 'search-suggestions') await page.waitForSelector('[role=option]');
+      else if (name.includes('search')) await page.waitForLoadState('networkidle');
       for (const width of WIDTHS) {
         await page.setViewportSize({ width, height: width === 390 ? 844 : 900 });
-        await page.waitForTimeout(150);
+        await rendered(page);
         await look(page, name, theme, width);
       }
     }

@@ -1,17 +1,18 @@
 // What tests in a browser share. ROOST_TEST_CHROMIUM names the browser; ROOST_TEST_CENTRIFUGE_JS may name the folder with the
 // modules, when they are not beside this file.
+import { randomUUID } from 'node:crypto';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { until, WAIT_MS } from './polling.mjs';
 
 const modules = process.env.ROOST_TEST_CENTRIFUGE_JS ?? fileURLToPath(new URL('../node_modules', import.meta.url));
 export const require = createRequire(pathToFileURL(join(modules, 'of-tests.cjs')));
 const { chromium } = require(join(modules, 'playwright-core'));
 export const moduleAt = (name) => require.resolve(join(modules, name));
 
-// Limits that only a failing test reaches, also on a busy machine: of one wait, and of a whole script. The latter is below
-// the limit of a test in .config/nextest.toml, so that the browser is closed.
-const WAIT_MS = 120_000;
+// Limit of a whole script, which only a failing test reaches. It is below the limit of a test in .config/nextest.toml, so
+// that the browser is closed.
 const SCRIPT_SECONDS = 540;
 
 /** Starts the browser, whose pages wait up to WAIT_MS for anything, and ends everything when it takes too long. */
@@ -58,22 +59,23 @@ export async function photo(page, name, colour, width, height) {
 }
 
 /** Calls a route as the account of a page, for what a test needs but does not look at. */
-export const request = (page, method, path, body) =>
-  page.evaluate(
-    async ([method, path, body, waitMs]) => {
-      const headers = {
-        ...(body && { 'content-type': 'application/json' }),
-        ...(method !== 'GET' && { 'idempotency-key': crypto.randomUUID() }),
-      };
-      const ask = () => fetch(`/v1${path}`, { method, headers, body });
-      let answer = await ask();
-      // Busy nodes ask for another attempt.
-      for (let left = waitMs / 1_000; left && [429, 503, 504].includes(answer.status); left--) {
-        await new Promise((resolve) => setTimeout(resolve, 1_000));
-        answer = await ask();
-      }
-      if (!answer.ok) throw new Error(`${method} ${path}: ${await answer.text()}`);
-      return answer.status === 204 ? null : answer.json();
-    },
-    [method, path, JSON.stringify(body), WAIT_MS],
-  );
+export async function request(page, method, path, body) {
+  const headers = {
+    ...(body !== undefined && { 'content-type': 'application/json' }),
+    ...(method !== 'GET' && { 'idempotency-key': randomUUID() }),
+  };
+  const ask = async ([path, options]) => {
+    const answer = await fetch(`/v1${path}`, options);
+    const { ok, status } = answer;
+    // Busy nodes ask for another attempt.
+    return ![429, 503, 504].includes(status) && { ok, status, text: await answer.text() };
+  };
+  const options = { method, headers, body: JSON.stringify(body) };
+  const { ok, status, text } = await until(() => page.evaluate(ask, [path, options]));
+  if (!ok) throw new Error(`${method} ${path}: ${text}`);
+  return status === 204 ? null : JSON.parse(text);
+}
+
+/** Waits until a page has drawn its pending changes. */
+export const rendered = (page) =>
+  page.evaluate(() => new Promise((resolve) => requestAnimationFrame(() => requestAnimationFrame(resolve))));

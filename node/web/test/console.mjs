@@ -4,6 +4,7 @@
 // node console.mjs MODULES BROWSER URL TOKEN
 
 import { launch } from './browser.mjs';
+import { until } from './polling.mjs';
 
 const [, , url, token] = process.argv.slice(2);
 const say = (what) => process.stdout.write(`${JSON.stringify(what)}\n`);
@@ -38,7 +39,6 @@ const look = async () => {
   }, token);
   if (JSON.stringify(shown) !== last) say(shown);
   last = JSON.stringify(shown);
-  await new Promise((resolve) => setTimeout(resolve, 50));
   return shown;
 };
 const enter = async (text) => {
@@ -53,9 +53,12 @@ await page.evaluate(() => {
   window.isSame = true;
 });
 await enter(`${token.slice(0, -1)}?`);
-while (!(await look()).problem);
+await until(async () => (await look()).problem);
 await enter(token);
-while (!isOver)
+// The limit of the script bounds this wait.
+await until(async () => {
   await look().catch((error) => {
     if (!isOver) throw error;
   });
+  return isOver;
+}, Infinity);

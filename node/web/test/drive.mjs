@@ -6,6 +6,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { photo, request } from './browser.mjs';
+import { until } from './polling.mjs';
 import { base, DESKTOP, device, finish, handleFor, PHONE, press, see, seeExactly, step, visitor } from './steps.mjs';
 
 const [WREN, LARK] = [handleFor('wren'), handleFor('lark')];
@@ -86,7 +87,7 @@ await step('a picture is moved, previewed, replaced and restored', async () => {
 });
 
 await step('search leads into the drive', async () => {
-  while (!(await request(wren, 'GET', '/search?kind=drive&typing=true&q=route')).total) await wren.waitForTimeout(200);
+  await until(async () => (await request(wren, 'GET', '/search?kind=drive&typing=true&q=route')).total);
   await wren.click('.rail [href="/search"]');
   await wren.fill('[name=q]', 'route');
   await wren.click('[data-kind=drive] .hit');

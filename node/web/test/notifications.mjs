@@ -3,6 +3,7 @@
 //
 // node notifications.mjs MODULES BROWSER URL
 import { enter, launch } from './browser.mjs';
+import { until } from './polling.mjs';
 
 const [, , base] = process.argv.slice(2);
 const PASSWORD = 'correct horse';
@@ -64,13 +65,9 @@ async function push(page, message) {
   const data = JSON.stringify(message);
   await protocol.send('ServiceWorker.deliverPushMessage', { origin: base, registrationId, data });
   const [worker] = page.context().serviceWorkers();
+  await until(() => worker.evaluate(async () => (await self.registration.getNotifications()).length));
   return worker.evaluate(async () => {
-    let shown = [];
-    while (!shown.length) {
-      await new Promise((resolve) => setTimeout(resolve, 50));
-      shown = await self.registration.getNotifications();
-    }
-    const [notification] = shown;
+    const [notification] = await self.registration.getNotifications();
     const event = new NotificationEvent('notificationclick', { notification });
     // Only the browser's own events can wait, and only they may bring a tab to the front.
     const work = new Promise((resolve) => Object.assign(event, { waitUntil: resolve }));

@@ -2,6 +2,7 @@
 //
 // node recommend.mjs MODULES BROWSER URL      of a node with the public feed
 import { enter, launch, request } from './browser.mjs';
+import { until } from './polling.mjs';
 
 const [, , base] = process.argv.slice(2);
 const browser = await launch();
@@ -10,26 +11,21 @@ const [wren, lark] = [await open(), await open()];
 const errors = [];
 lark.on('pageerror', (error) => errors.push(error.message));
 /** Reads a list of lark until it has so many items. */
-async function until(path, count) {
-  for (;;) {
-    if ((await request(lark, 'GET', path)).items.length === count) return;
-    await lark.waitForTimeout(100);
-  }
-}
+const listed = (path, count) => until(async () => (await request(lark, 'GET', path)).items.length === count);
 
 await enter(wren, base, 'join', 'wren', 'correct horse');
 await request(wren, 'POST', '/me/feed', { body: 'the cranes are back' });
 await enter(lark, base, 'join', 'lark', 'correct horse');
-await until('/me/recommendations', 1);
+await listed('/me/recommendations', 1);
 
 // The empty feed has the post, and what is on the screen is seen.
 await lark.reload();
 await lark.locator('.recommended .post').evaluate((it) => it.scrollIntoView({ block: 'center' }));
 const reason = await lark.innerText('.recommended .why > span');
-await until('/me/recommendations', 0);
+await listed('/me/recommendations', 0);
 
 await request(wren, 'POST', '/me/feed', { body: 'and the geese' });
-await until('/me/recommendations', 1);
+await listed('/me/recommendations', 1);
 await lark.click('[href="/for-you"]');
 await lark.click('.post:has-text("geese") [title="Not interested"]');
 await lark.waitForSelector('.recommended [title="Undo"]:focus');
@@ -40,9 +36,9 @@ const left = await lark.locator('.post').count();
 
 await lark.goto(`${base}/people`);
 await lark.click('main .suggested [title="Not interested"]');
-await until('/me/recommendations?kind=people', 0);
+await listed('/me/recommendations?kind=people', 0);
 await lark.click('main .suggested [title="Undo"]');
-await until('/me/recommendations?kind=people', 1);
+await listed('/me/recommendations?kind=people', 1);
 const { items } = await request(lark, 'GET', '/me/export?cursor=views');
 
 await browser.close();

@@ -2,7 +2,8 @@
 //
 //   node test/search.mjs URL      of an empty cluster; it makes its own accounts, posts and messages
 import assert from 'node:assert/strict';
-import { request } from './browser.mjs';
+import { rendered, request } from './browser.mjs';
+import { until } from './polling.mjs';
 import { base, DESKTOP, device, finish, handleFor, PHONE, press, see, seeExactly, step } from './steps.mjs';
 
 const [WREN, LARK] = [handleFor('wren'), handleFor('lark')];
@@ -21,7 +22,7 @@ const times = (count, work) => Promise.all(Array.from({ length: count }, (_, at)
 /** Waits until the index has what a route is asked for. It does not fill the browser's cache. */
 async function indexed(path, isThere) {
   const read = () => wren.evaluate((path) => fetch(`/v1${path}`, { cache: 'no-store' }).then((it) => it.json()), path);
-  while (!isThere(await read())) await wren.waitForTimeout(200);
+  await until(async () => isThere(await read()));
 }
 const found = (q, count) =>
   indexed(`/search?typing=true&matching=all&q=${encodeURIComponent(q)}`, (it) => it.total >= count);
@@ -140,7 +141,7 @@ await step('a late answer does not replace a newer one', async () => {
   await box.fill('두루미');
   await see(wren, MARK, '두루미');
   await Promise.all([wren.waitForEvent('requestfinished', (it) => it === route.request()), route.continue()]);
-  await wren.waitForTimeout(100);
+  await rendered(wren);
   assert.match(await wren.innerText('.hits'), /두루미/);
 });
 

@@ -11,8 +11,11 @@ pub const TIMEOUT: Duration = Duration::from_mins(1);
 /// Pause between two checks of a condition.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Checks of a condition within [`TIMEOUT`].
-pub const POLLS_MAX: u128 = TIMEOUT.as_millis() / POLL_INTERVAL.as_millis();
+/// The environment in which a Python script can import `polling.until`, and leaves no cache in the checkout.
+pub const PYTHON_ENV: [(&str, &str); 2] = [
+    ("PYTHONDONTWRITEBYTECODE", "1"),
+    ("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/python")),
+];
 
 /// The result of checking a condition: `true`, `Some` and `Ok` end the wait.
 pub trait Condition {
@@ -51,11 +54,29 @@ impl<T, E: Debug> Condition for Result<T, E> {
     }
 }
 
+/// Makes a [`Condition`] of a value and a test of it, so that the wait returns the value, or shows the last one.
+///
+/// # Errors
+///
+/// With the value, if it does not fit.
+pub fn matching<T>(value: T, fits: impl FnOnce(&T) -> bool) -> Result<T, T> {
+    if fits(&value) { Ok(value) } else { Err(value) }
+}
+
 /// Waits until a condition holds. Panics after [`TIMEOUT`], with `what` was expected and the last result.
-pub async fn until<C: Condition>(what: &str, mut check: impl AsyncFnMut() -> C) -> C::Value {
+pub async fn until<C: Condition>(what: &str, check: impl AsyncFnMut() -> C) -> C::Value {
+    until_within(TIMEOUT, what, check).await
+}
+
+/// [`until`] with another timeout, for work that takes minutes. Only the pauses between checks count.
+pub async fn until_within<C: Condition>(
+    timeout: Duration,
+    what: &str,
+    mut check: impl AsyncFnMut() -> C,
+) -> C::Value {
     let mut polls = 0;
     loop {
-        if let Some(value) = poll(what, &mut polls, check().await) {
+        if let Some(value) = poll(timeout, what, &mut polls, check().await) {
             return value;
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -67,7 +88,7 @@ pub async fn until<C: Condition>(what: &str, mut check: impl AsyncFnMut() -> C) 
 pub fn wait_until<C: Condition>(what: &str, mut check: impl FnMut() -> C) -> C::Value {
     let mut polls = 0;
     loop {
-        if let Some(value) = poll(what, &mut polls, check()) {
+        if let Some(value) = poll(TIMEOUT, what, &mut polls, check()) {
             return value;
         }
         thread::sleep(POLL_INTERVAL);
@@ -75,11 +96,16 @@ pub fn wait_until<C: Condition>(what: &str, mut check: impl FnMut() -> C) -> C::
 }
 
 #[track_caller]
-fn poll<C: Condition>(what: &str, polls: &mut u128, result: C) -> Option<C::Value> {
+fn poll<C: Condition>(
+    timeout: Duration,
+    what: &str,
+    polls: &mut u32,
+    result: C,
+) -> Option<C::Value> {
     *polls += 1;
     match result.value() {
         Ok(value) => Some(value),
-        Err(_) if *polls < POLLS_MAX => None,
-        Err(last) => panic!("not within {TIMEOUT:?}: {what}; the last result was {last:?}"),
+        Err(_) if POLL_INTERVAL * *polls < timeout => None,
+        Err(last) => panic!("not within {timeout:?}: {what}; the last result was {last:?}"),
     }
 }

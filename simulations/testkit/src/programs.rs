@@ -1,8 +1,8 @@
-//! The checkout, and the programs that cargo has built from it together with the tests.
+//! The checkout, the programs that cargo has built from it, and folders for tests.
 
-use std::env;
 use std::path::PathBuf;
 use std::process::Command;
+use std::{env, fs};
 
 use crate::skips::skip;
 
@@ -22,6 +22,18 @@ pub fn media_worker() -> Option<PathBuf> {
         skip("media-worker is not built, or there is no ffmpeg");
     }
     worker
+}
+
+/// An empty folder of this name, for one test.
+pub fn folder(name: &str) -> PathBuf {
+    // Cargo names its folder for tests only to them, not to their libraries: `tmp`, beside `debug/deps`.
+    let program = env::current_exe().expect("a test is a file");
+    let folder =
+        program.ancestors().nth(3).expect("it is in a target folder").join("tmp").join(name);
+    // What an earlier run left is of no use.
+    fs::remove_dir_all(&folder).ok();
+    fs::create_dir_all(&folder).expect("the folder for tests can be written");
+    folder
 }
 
 /// Cargo puts tests into the folder `deps`, and programs beside that.

@@ -9,6 +9,7 @@
 //! - [`lex`], [`functions`], [`paths`], [`manifest`]: reading Rust and `Cargo.toml`, well enough
 //! - [`contents`], [`size`]: tables of contents hold no code; files and functions are short
 //! - [`layers`], [`purity`]: allowed dependencies; calls that pure code must not make
+//! - [`sleeps`]: tests of whole nodes wait for conditions
 //! - [`gates`]: versions of others below which a known defect comes back
 //! - [`names`], [`wording`], [`comments`], [`leftovers`]: names, comments, leftovers
 //! - [`services`], [`limits`]: what every service brings; what its contract states
@@ -38,5 +39,6 @@ pub mod quotes;
 pub mod run;
 pub mod services;
 pub mod size;
+pub mod sleeps;
 pub mod twins;
 pub mod wording;

@@ -4,7 +4,7 @@ use crate::fault::Fault;
 use crate::file::File;
 use crate::{
     comments, contents, documents, gates, layers, leftovers, limits, names, orphans, prose, purity,
-    quotes, services, size, twins, wording,
+    quotes, services, size, sleeps, twins, wording,
 };
 
 type OfFile = fn(&File) -> Vec<Fault>;
@@ -12,7 +12,7 @@ type OfFile = fn(&File) -> Vec<Fault>;
 type OfTree = fn(&[File]) -> Vec<Fault>;
 
 /// Checks of one file.
-const OF_FILE: [OfFile; 23] = [
+const OF_FILE: [OfFile; 24] = [
     comments::comment_ratio,
     comments::commented_out_code,
     contents::code_in_contents,
@@ -32,6 +32,7 @@ const OF_FILE: [OfFile; 23] = [
     purity::unordered_waits,
     size::long_file,
     size::long_functions,
+    sleeps::fixed_sleeps,
     wording::banned_openings,
     wording::banned_words,
     wording::module_pronouns,

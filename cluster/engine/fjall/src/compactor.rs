@@ -80,9 +80,9 @@ impl Tables {
 mod tests {
     use std::fs;
     use std::path::PathBuf;
-    use std::thread::sleep;
 
     use engine::{Applied, Engine as _, Pressure};
+    use testkit::wait_until;
 
     use super::*;
     use crate::FjallEngine;
@@ -101,13 +101,6 @@ mod tests {
         engine.flush().unwrap();
     }
 
-    fn soon(mut is_true: impl FnMut() -> bool) -> bool {
-        (0..1_000).any(|_| {
-            sleep(Duration::from_millis(5));
-            is_true()
-        })
-    }
-
     #[test]
     fn runs_are_merged_although_nothing_is_flushed() {
         let (folder, mut engine) = opened("merged");
@@ -116,7 +109,7 @@ mod tests {
         assert_eq!(engine.pressure(), Pressure::Rising, "fjall itself merges nothing");
         drop(engine);
         let (_, engine) = opened("merged");
-        assert!(soon(|| engine.pressure() == Pressure::None));
+        wait_until("the runs are merged", || engine.pressure() == Pressure::None);
         drop(engine);
         fs::remove_dir_all(folder).unwrap();
     }

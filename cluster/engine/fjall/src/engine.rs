@@ -190,12 +190,11 @@ impl Drop for FjallEngine {
 #[cfg(test)]
 mod tests {
     use std::fs;
-    use std::thread::sleep;
-    use std::time::Duration;
 
     use engine::Change;
     use entity::transaction::Order;
     use fjall::AbstractTree;
+    use testkit::{TIMEOUT, matching, wait_until};
 
     use super::*;
     use crate::found::generations;
@@ -216,14 +215,10 @@ mod tests {
     /// Waits until both keyspaces have rows of these generations only.
     fn wait_for(engine: &FjallEngine, expected: &[u32]) {
         let store = &engine.shared.store;
-        for _ in 0..1_000 {
+        wait_until(&format!("the generations are {expected:?}"), || {
             let found = [&store.state, &store.streams].map(|it| generations(it).unwrap());
-            if found.iter().all(|it| it.keys().copied().eq(expected.iter().copied())) {
-                return;
-            }
-            sleep(Duration::from_millis(5));
-        }
-        panic!("there are {:?}", generations(&store.state));
+            matching(found, |both| both.iter().all(|it| it.keys().eq(expected)))
+        });
     }
 
     #[test]
@@ -320,14 +315,12 @@ mod tests {
         let value = Some(Bytes::from(vec![7; 1 << 20]));
         let changes = vec![Change { key: Bytes::from_static(b"much"), value }];
         let much = Applied { changes, applied: 1, ..Applied::default() };
+        let (sender, applied) = std::sync::mpsc::channel();
         std::thread::scope(|scope| {
-            let applies = scope.spawn(|| engine.apply(vec![(1, much)]));
-            sleep(Duration::from_millis(50));
+            scope.spawn(|| sender.send(engine.apply(vec![(1, much)]).is_ok()));
+            wait_until("the rows are in memory", || engine.shared.visible().bytes() >= 1 << 20);
             engine.shared.is_flushing.store(false, Relaxed);
-            let is_done = (0..1_000).any(|_| {
-                sleep(Duration::from_millis(5));
-                applies.is_finished()
-            });
+            let is_done = applied.recv_timeout(TIMEOUT) == Ok(true);
             // So that a failure ends, too.
             engine.flush().unwrap();
             assert!(is_done);

@@ -4,13 +4,13 @@ mod folder;
 
 use std::fs;
 use std::thread;
-use std::time::Duration;
 
 use bytes::Bytes;
 use engine::{Applied, Change, Engine, EngineError, GroupId, Pressure, State};
 use engine_fjall::{FjallEngine, Options, set_aside};
 use entity::transaction::{Order, Range};
 use folder::Folder;
+use testkit::wait_until;
 
 const OPTIONS: Options =
     Options { memory_bytes: 1 << 20, free_bytes_min: 0, files_max: 100, turn: 0 };
@@ -128,11 +128,7 @@ fn a_flush_that_fails_is_noticed_although_nobody_writes() {
     }
     // The flush may fail while there is still something to apply, which is refused then.
     (1..=20).try_for_each(|index| engine.apply(vec![(1, many(index, 10_000))])).ok();
-    let is_noticed = (0..1_200).any(|_| {
-        thread::sleep(Duration::from_millis(50));
-        engine.failure().is_some()
-    });
-    assert!(is_noticed, "pressure is {:?}", engine.pressure());
+    wait_until("the failure is noticed", || engine.failure().is_some());
 }
 
 #[test]

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use cluster::transport::{Class, Lane, MESSAGE_BYTES_MAX, NodeId, Transport};
 use quinn::{Connection, ConnectionError, Endpoint};
 use tasks::{Drift, NodeContext, Shared};
-use testkit::{POLL_INTERVAL, TIMEOUT, skip};
+use testkit::{TIMEOUT, skip, until};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::time::timeout;
 
@@ -85,22 +85,19 @@ impl Node {
 
     /// Says something until it arrives: what is sent before the peer is there does not. Leaves nothing under way.
     async fn reaches(&self, to: u32, other: &mut Self) {
-        for _ in 0..200 {
+        until(&format!("node {to} is reached"), async || {
             self.say(to, "are you there?");
-            let heard = timeout(Duration::from_millis(100), other.arrived.recv()).await;
-            if heard.is_ok_and(|it| it.is_some()) {
-                self.say(to, "that is all");
-                while other.hear().await.1 != "that is all" {}
-                return;
-            }
-        }
-        panic!("node {to} is not reached");
+            other.arrived.try_recv()
+        })
+        .await;
+        self.say(to, "that is all");
+        while other.hear().await.1 != "that is all" {}
     }
 
-    /// Nothing arrives for a while.
-    async fn hears_nothing(&mut self) {
-        let heard = timeout(Duration::from_millis(500), self.arrived.recv()).await;
-        assert!(heard.is_err(), "{heard:?}");
+    /// Sends a marker, and checks that nothing has arrived before it.
+    async fn is_heard_next(&self, to: u32, other: &mut Self) {
+        self.say(to, "marker");
+        assert_eq!(other.hear().await.1, "marker");
     }
 
     /// Ends without a word.
@@ -129,12 +126,7 @@ async fn messages_arrive_in_order_both_ways() {
     assert!(one.context.tasks() > 3);
     let context = one.context.clone();
     one.kill();
-    let ended = async {
-        while context.tasks() > 0 {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-    };
-    timeout(TIMEOUT, ended).await.expect("no task of it is left");
+    until("no task of it is left", async || context.tasks() == 0).await;
 }
 
 #[tokio::test]
@@ -158,7 +150,7 @@ async fn long_messages_do_not_hold_up_short_ones() {
     for _ in long..8 {
         assert!(timeout(TIMEOUT, two.arrived.recv()).await.is_ok());
     }
-    two.hears_nothing().await;
+    one.is_heard_next(2, &mut two).await;
 }
 
 #[tokio::test]
@@ -205,8 +197,9 @@ async fn a_restarted_node_is_found_again() {
     let port = two.quic.address().unwrap().port();
     two.kill();
     one.say(2, "to nobody");
-    tokio::time::sleep(Duration::from_millis(300)).await;
-    let mut again = Node::start_at(&places, 2, identity(2), socket(port));
+    let freed =
+        until("the port is free", async || UdpSocket::bind((Ipv4Addr::LOCALHOST, port))).await;
+    let mut again = Node::start_at(&places, 2, identity(2), freed);
     one.reaches(2, &mut again).await;
     let mut elsewhere = Node::start(&places, 2, identity(2));
     again.quic.close().await;
@@ -219,7 +212,7 @@ async fn a_connected_peer_is_answered_without_a_known_address() {
     let (nobody, mut one) = (Places::default(), Node::start(&places, 1, identity(1)));
     let mut two = Node::start(&nobody, 2, identity(2));
     two.say(1, "to nobody");
-    one.hears_nothing().await;
+    Node::start(&places, 3, identity(3)).is_heard_next(1, &mut one).await;
     places.with(|it| it.insert(NodeId(2), two.address()));
     one.reaches(2, &mut two).await;
     two.reaches(1, &mut one).await;
@@ -227,7 +220,7 @@ async fn a_connected_peer_is_answered_without_a_known_address() {
 
 #[tokio::test]
 async fn newcomers_ask_and_say_nothing_else() {
-    let (places, mut one, _two) = two();
+    let (places, mut one, two) = two();
     let newcomer = Node::start(&places, 3, identity(UNASSIGNED.0));
     let address = one.quic.address().unwrap().to_string();
     for question in ["", "who are you?", &"x".repeat(60_000)] {
@@ -240,7 +233,8 @@ async fn newcomers_ask_and_say_nothing_else() {
     let nobody = newcomer.quic.ask("127.0.0.1:1", Bytes::new(), Duration::from_secs(1)).await;
     assert!(nobody.is_err(), "{nobody:?}");
     newcomer.say(1, "a message");
-    one.hears_nothing().await;
+    newcomer.quic.ask(&address, Bytes::new(), TIMEOUT).await.unwrap();
+    two.is_heard_next(1, &mut one).await;
 }
 
 #[tokio::test]
@@ -292,8 +286,7 @@ async fn peers_without_a_certificate_are_refused() {
         spoken.await;
         assert_eq!(ended(&connection).await, None, "refused by TLS, not by us");
     }
-    one.hears_nothing().await;
-    two.reaches(1, &mut one).await;
+    two.is_heard_next(1, &mut one).await;
     one.reaches(2, &mut two).await;
 }
 
@@ -320,8 +313,7 @@ async fn what_makes_no_sense_ends_its_connection_only() {
     send.write_all(&[0xff; 19]).await.unwrap();
     assert_eq!(ended(&connection).await, Some(CloseReason::Malformed as u64), "no hello");
 
-    one.hears_nothing().await;
-    two.reaches(1, &mut one).await;
+    two.is_heard_next(1, &mut one).await;
 }
 
 #[tokio::test]

@@ -81,13 +81,17 @@ mod tests {
 
     use cluster::transport::{Lane, Transport};
     use tasks::{Drift, NodeContext};
+    use testkit::until;
     use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
-    use tokio::time::{sleep, timeout};
+    use tokio::time::sleep;
 
     use super::*;
 
     /// Short, and still so long that a busy machine renews in time. Certificates are good to the second.
     const TTL: Duration = Duration::from_secs(3);
+
+    /// Age of a node whose first certificate has expired.
+    const OLD_AGE: Duration = TTL.saturating_mul(2);
 
     /// Where each node is: the first one has the number 1.
     type Places = [SocketAddr; 2];
@@ -123,14 +127,11 @@ mod tests {
 
         /// Sends a message until it arrives: messages are lost while the peer is not up.
         async fn reaches(&self, number: u32, other: &mut Self) {
-            for _ in 0..600 {
+            until(&format!("node {number} is reached"), async || {
                 self.transport.send(NodeId(number), Lane::usual(0), Bytes::from_static(b"there?"));
-                let heard = timeout(Duration::from_millis(100), other.arrived.recv()).await;
-                if heard.is_ok_and(|it| it.is_some()) {
-                    return;
-                }
-            }
-            panic!("node {number} is not reached");
+                other.arrived.try_recv()
+            })
+            .await;
         }
     }
 
@@ -140,7 +141,7 @@ mod tests {
         let places = sockets.each_ref().map(|it| it.local_addr().unwrap());
         let [one, two] = sockets;
         let mut old = Node::start(1, one, places, TTL);
-        sleep(2 * TTL).await;
+        sleep(OLD_AGE).await;
         let mut late = Node::start(2, two, places, CERTIFICATE_TTL);
         late.reaches(1, &mut old).await;
         old.reaches(2, &mut late).await;

@@ -16,6 +16,9 @@ use testkit::skip;
 use super::rig::{NODES, Nodes, ROOM};
 use super::tally::Clear;
 
+/// Pace of the writer: a real disk, too, fills more slowly than nodes check it.
+const FILL_INTERVAL: Duration = Duration::from_millis(10);
+
 /// Bytes of the disk that all nodes share.
 const DISK: &str = "size=160m";
 
@@ -99,8 +102,7 @@ fn until_it_is_refused() {
     (1..=NODES).for_each(|node| nodes.start(node).unwrap());
     nodes.found();
     let refused = (1..COMMANDS_MAX).find_map(|tally| {
-        // Slower than nodes look at their disks, as disks are.
-        sleep(Duration::from_millis(10));
+        sleep(FILL_INTERVAL);
         nodes.fill(tally, FILLER_BYTES).err()
     });
     assert_eq!(refused, Some(Failure::StorageFull), "after {}", nodes.added().len());

@@ -5,6 +5,9 @@ use std::time::Duration;
 
 use super::rig::{NODES, Nodes};
 
+/// How long a node runs before it is stopped again, so that a snapshot is cut at different points.
+const UPTIMES_MILLIS: [u64; 6] = [5, 20, 50, 100, 200, 400];
+
 #[test]
 fn whichever_node_is_away_nothing_is_lost() {
     let mut nodes = Nodes::new("away");
@@ -30,9 +33,9 @@ fn a_snapshot_that_is_cut_short_is_taken_again() {
     nodes.stop(3);
     // Far more than the log of a leader keeps.
     nodes.add(8_000);
-    for millis in [5, 20, 50, 100, 200, 400] {
+    for uptime in UPTIMES_MILLIS.map(Duration::from_millis) {
         nodes.start(3).unwrap();
-        sleep(Duration::from_millis(millis));
+        sleep(uptime);
         nodes.stop(3);
     }
     nodes.start(3).unwrap();

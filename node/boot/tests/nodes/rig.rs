@@ -6,7 +6,6 @@ use std::net::UdpSocket;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::thread::sleep;
 use std::time::Duration;
 
 use boot::assembly::{Connect, Line, Plan, Room, Running, StartError, over_quic, say_nothing};
@@ -32,7 +31,7 @@ use runtime::clock::Clock;
 use runtime::meta;
 use runtime::reads::{Consistency, Reads};
 use tasks::Shared;
-use testkit::TIMEOUT;
+use testkit::{TIMEOUT, wait_until};
 use wal::disk::DiskFolder;
 
 use super::tally::{Add, Look, Tallies, Tally};
@@ -45,9 +44,6 @@ const SHARDS: u32 = 3;
 
 /// Tallies that commands go to.
 const TALLIES: u64 = 40;
-
-/// Poll interval.
-const PAUSE: Duration = Duration::from_millis(50);
 
 /// Small, so that a test fills it.
 pub(crate) const ROOM: Room = Room { log_bytes_max: 200_000, free_bytes_min: 1 << 20 };
@@ -190,16 +186,8 @@ impl Nodes {
         });
     }
 
-    fn until(&self, what: &str, mut holds: impl FnMut() -> Result<(), String>) {
-        let mut why = String::new();
-        for _ in 0..TIMEOUT.as_millis() / PAUSE.as_millis() {
-            match holds() {
-                Ok(()) => return,
-                Err(error) => why = error,
-            }
-            sleep(PAUSE);
-        }
-        panic!("{what}: not within {TIMEOUT:?}: {why} in {}", self.folder.display());
+    fn until(&self, what: &str, holds: impl FnMut() -> Result<(), String>) {
+        wait_until(&format!("{what} in {}", self.folder.display()), holds);
     }
 
     /// Adds to tallys, so many times, through any node. Every command is acknowledged in the end.
@@ -310,14 +298,10 @@ impl Nodes {
     /// Waits until all nodes have a copy of every shard that is caught up, and compares them.
     pub(crate) fn agree(&mut self) {
         for shard in (0..SHARDS).map(ShardId).chain([META]) {
-            let mut why = String::new();
-            let is_equal = (0..TIMEOUT.as_millis() / PAUSE.as_millis()).any(|_| {
+            wait_until("the copies are equal", || {
                 self.restart_failed();
-                why = self.compare(shard).err().unwrap_or_default();
-                sleep(if why.is_empty() { Duration::ZERO } else { PAUSE });
-                why.is_empty()
+                self.compare(shard)
             });
-            assert!(is_equal, "copies are not equal: {why}");
         }
     }
 

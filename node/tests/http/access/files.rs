@@ -9,13 +9,17 @@ use actors::media::api::{FileId, LibraryId, RestoreFile, TakeDownFile};
 use rig::{Answer, Rig, User, ask, rig};
 use runtime::calls::call;
 use serde_json::{Value, json};
+use testkit::until;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::sleep;
 
 use crate::files::{Served, fetch, photo, processed};
 use crate::socket::Socket;
-use crate::videos::{ended, until, with_worker};
+use crate::videos::{ended, with_worker};
+
+/// Delay of a late body. One that follows its head sooner is not authenticated again.
+const BODY_DELAY: Duration = Duration::from_millis(100);
 
 pub(super) const PUBLIC: Option<&str> = Some("public, max-age=31536000, immutable");
 pub(super) const PRIVATE: Option<&str> = Some("private, no-cache");
@@ -275,8 +279,7 @@ async fn a_streamed_request_does_not_outlast_its_session() {
         let is_over =
             async || send(&rig, &user, "GET /v1/me/files", Value::Null).await.status == 401;
         until("the session ends", is_over).await;
-        // A body that follows its head at once is not authenticated again.
-        sleep(Duration::from_millis(100)).await;
+        sleep(BODY_DELAY).await;
         stream.write_all(body.as_bytes()).await.unwrap();
         let mut answer = String::new();
         stream.read_to_string(&mut answer).await.unwrap();

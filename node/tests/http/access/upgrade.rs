@@ -15,11 +15,12 @@ use entity::{Caller, Id, Key, Release};
 use rig::{Rig, User, ask, quick};
 use runtime::calls::{self, call, call_as};
 use serde_json::{Value, json};
+use testkit::until;
 
 use super::files::{PRIVATE, PUBLIC, addresses, becomes, does, get, picture, publish, send};
 use super::files::{three, video};
 use crate::files::{address, fetch, processed};
-use crate::videos::{until, with_worker};
+use crate::videos::with_worker;
 
 /// As many posts or messages as the backfill examines at once.
 const PAGE: usize = 100;

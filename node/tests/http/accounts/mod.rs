@@ -2,6 +2,6 @@
 
 mod reset_by_mail;
 mod second_factor;
-mod sessions;
+pub(crate) mod sessions;
 mod standing;
 mod tokens;

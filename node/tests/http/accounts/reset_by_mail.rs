@@ -5,9 +5,9 @@
 use std::process::Stdio;
 
 use actors::accounts::api::Standing;
-use rig::{Answer, Rig, User, browse, quick, rig};
+use rig::{Answer, Rig, User, quick, rig};
 use serde_json::{Value, json};
-use testkit::{TIMEOUT, tool};
+use testkit::{ROOT, TIMEOUT, browse, tool};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
@@ -33,7 +33,7 @@ impl Site {
     async fn start() -> Option<Self> {
         let script = "workers/senders/tests/channels/clients/mail_server.py";
         let mut command = Command::new(tool("ROOST_TEST_SENDERS_PYTHON")?);
-        command.arg(format!("{}/{script}", env!("CARGO_MANIFEST_DIR")));
+        command.arg(format!("{ROOT}/node/{script}"));
         command.kill_on_drop(true).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut server = command.spawn().expect("it can be started");
         let mut mails = BufReader::new(server.stdout.take().expect("it is piped")).lines();

@@ -17,8 +17,7 @@ use entity::registry::Outcome;
 use entity::{Address, Caller, Command, Data, Key, Kind, Query, Release};
 use rig::{Answer, Rig, User, ask, rig};
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use testkit::{matching, until};
 
 use crate::posts::{becomes, done, get, publish};
 
@@ -34,13 +33,10 @@ pub(crate) async fn log_in(rig: &Rig, handle: &str, password: &str) -> Answer {
 
 /// Waits until a request is answered with this status: sessions end within a second.
 pub(crate) async fn answered(rig: &Rig, line: &str, token: &str, status: u16) {
-    for _ in 0..POLLS_MAX {
-        if rig.send(ask(line).token(token)).await.status == status {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("{line} is never answered with {status}");
+    until(&format!("{line} has status {status}"), async || {
+        matching(rig.send(ask(line).token(token)).await, |it| it.status == status)
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -142,19 +138,14 @@ fn list<Q: Query>(key: &<Q::Kind as Kind>::Key, query: &Q) -> List {
 
 /// Waits until a list has so many items.
 async fn counts(rig: &Rig, list: &List, count: usize) {
-    let mut found = Value::Null;
-    for _ in 0..POLLS_MAX {
+    until(&format!("{:?} has {count}", list.request), async || {
         let answers = rig.client.ask(Caller::Operator, vec![list.request.clone()]).await;
         let [Answered::Outcome(Outcome::Reply(reply))] = &answers[..] else {
             panic!("{answers:?}")
         };
-        found = (list.items)(reply);
-        if found.as_array().map(Vec::len) == Some(count) {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("{:?} never has {count}: {found}", list.request);
+        matching((list.items)(reply), |it| it.as_array().map(Vec::len) == Some(count))
+    })
+    .await;
 }
 
 /// Everything that a user has, one of each.

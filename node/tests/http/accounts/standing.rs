@@ -3,11 +3,10 @@
 //! Covers: `accounts`, `gateway`, `links`, `objects`.
 
 use actors::accounts::api::{SetStanding, Standing, UserId};
-use rig::{Answer, Rig, User, curl_signed, rig};
+use rig::{Answer, Rig, User, rig};
 use runtime::calls::call;
 use serde_json::json;
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use testkit::{curl_signed, matching, until};
 
 use crate::accounts::sessions::{answered, log_in, send};
 use crate::objects::create_key;
@@ -20,15 +19,11 @@ const REFUSED: &str = "InvalidAccessKeyId";
 
 /// Waits until S3 answers a request with this key as expected.
 async fn key_is(rig: &Rig, [id, secret]: &[String; 2], expected: &str) {
-    let mut answer = String::new();
-    for _ in 0..POLLS_MAX {
-        answer = curl_signed("s3", [id, secret], &[&format!("{}/", rig.url())]).await;
-        if answer.contains(expected) {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("never {expected}: {answer}");
+    until(expected, async || {
+        let answer = curl_signed("s3", [id, secret], &[&format!("{}/", rig.url())]).await;
+        matching(answer, |it| it.contains(expected))
+    })
+    .await;
 }
 
 pub(crate) async fn set(rig: &Rig, user: &User, standing: Standing) {

@@ -2,8 +2,7 @@
 
 use rig::{Answer, Rig, ask};
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use testkit::{matching, until};
 
 use crate::socket::Socket;
 
@@ -58,12 +57,8 @@ impl<'a> Person<'a> {
 
     /// Asks until the request is refused with a code.
     pub(crate) async fn is_refused_soon(&self, line: &str, code: &str) {
-        for _ in 0..POLLS_MAX {
-            if self.send(line, NONE).await.status >= 300 {
-                break;
-            }
-            sleep(POLL_INTERVAL).await;
-        }
+        until(&format!("{line} is refused"), async || self.send(line, NONE).await.status >= 300)
+            .await;
         self.cannot(line, NONE, code).await;
     }
 
@@ -73,14 +68,10 @@ impl<'a> Person<'a> {
 
     /// Asks until the answer has a value at a JSON pointer.
     pub(crate) async fn finds(&self, path: &str, pointer: &str, expected: Value) -> Value {
-        for _ in 0..POLLS_MAX {
-            let found = self.get(path).await;
-            if found.pointer(pointer) == Some(&expected) {
-                return found;
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        panic!("{path} should have {expected} at {pointer}: {}", self.get(path).await);
+        until(&format!("{path} has {expected} at {pointer}"), async || {
+            matching(self.get(path).await, |it| it.pointer(pointer) == Some(&expected))
+        })
+        .await
     }
 
     /// Begins a conversation, and yields its path.

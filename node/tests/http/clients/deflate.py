@@ -12,6 +12,7 @@ import zlib
 from centrifuge.protocol.client_pb2 import Command
 from websockets.asyncio.client import connect
 from websockets.extensions.permessage_deflate import ClientPerMessageDeflateFactory
+from polling import until
 
 URL, TOKEN = sys.argv[1:]
 LIMIT = 65536
@@ -118,8 +119,7 @@ async def accepted():
             # The pong proves that the node has read a part of the header by itself.
             _, received = record(socket)
             socket.transport.write(frame(FIN | PING, b"") + data[:3])
-            while not received:
-                await asyncio.sleep(0.001)
+            await asyncio.to_thread(until, lambda: received)
             socket.transport.write(data[3:])
             assert "connect" in json.loads(await socket.recv()), data
 

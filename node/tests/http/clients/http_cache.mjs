@@ -31,11 +31,12 @@ console.log = console.error
 const [url] = await once(createInterface({ input: process.stdin }), 'line')
 const suites = await load('http-cache-tests/tests/index.mjs')
 const { runTests, getResults } = await import(new URL('http-cache-tests/client/runner.mjs', modules))
-await runTests(suites, await load('node-fetch/lib/index.mjs'), false, url)
-
-const results = getResults()
 const isRequired = test => !test.browser_only && (test.kind ?? 'required') === 'required'
 const required = suites.flatMap(suite => suite.tests).filter(isRequired)
+// Each batch of 100 tests waits for seconds, so only those run whose results count.
+await runTests([{ tests: required }], await load('node-fetch/lib/index.mjs'), false, url)
+
+const results = getResults()
 const told = ({ id }) => [id, results[id] === true ? null : String(results[id])]
 print(JSON.stringify(Object.fromEntries(required.map(told))))
 process.exit()

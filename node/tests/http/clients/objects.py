@@ -5,7 +5,6 @@ import hashlib
 import json
 import socket
 import sys
-import time
 import urllib.error
 import urllib.parse
 import urllib.request
@@ -15,6 +14,7 @@ import boto3
 from boto3.s3.transfer import TransferConfig
 from botocore.client import Config
 from botocore.exceptions import ClientError
+from polling import until
 
 URL, TOKEN, KEY, SECRET = sys.argv[1:]
 MIB = 1 << 20
@@ -258,10 +258,7 @@ def deleted_key(s3: Any) -> None:
         assert answers.read(25) == b"HTTP/1.1 100 Continue\r\n\r\n"
         deletion = f"{URL}/v1/me/access-keys/{key['access_key_id']}"
         urllib.request.urlopen(urllib.request.Request(deletion, headers=headers, method="DELETE")).close()
-        for _ in range(600):
-            if refused(writer.get_object, **name) == "InvalidAccessKeyId":
-                break
-            time.sleep(0.1)
+        until(lambda: refused(writer.get_object, **name) == "InvalidAccessKeyId")
         connection.sendall(b"late")
         assert answers.readline().split()[1] == b"403"
     assert refused(s3.get_object, **name) == "NoSuchKey"

@@ -5,13 +5,14 @@ python queues.py URL TOKEN
 
 import json
 import sys
-import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from hashlib import md5
 
 import boto3
 from botocore.config import Config
 from botocore.exceptions import ClientError
+from polling import until
 
 url, token = sys.argv[1:]
 
@@ -43,13 +44,6 @@ def bodies(queue, **parameters):
 
 def attributes(queue):
     return sqs.get_queue_attributes(QueueUrl=queue, AttributeNames=["All"])["Attributes"]
-
-
-def until(is_there):
-    deadline = time.monotonic() + 60
-    while not is_there():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
 
 
 def credentials():
@@ -144,16 +138,15 @@ def long_messages():
 
 
 def long_poll(queue):
-    sender = threading.Timer(0.5, lambda: client().send_message(QueueUrl=queue, MessageBody="late"))
-    begun = time.monotonic()
-    sender.start()
-    assert bodies(queue, WaitTimeSeconds=20) == ["late"]
-    took = time.monotonic() - begun
-    assert 0.4 < took < 20, took
-    sender.join()
-    begun = time.monotonic()
-    assert bodies(queue, WaitTimeSeconds=1) == []
-    assert time.monotonic() - begun >= 1
+    with ThreadPoolExecutor() as pool:
+        begun = time.monotonic()
+        waiting = pool.submit(bodies, queue, WaitTimeSeconds=20)
+        # A shorter wait ends empty, while the longer one goes on.
+        assert bodies(queue, WaitTimeSeconds=1) == []
+        assert time.monotonic() - begun >= 1
+        sqs.send_message(QueueUrl=queue, MessageBody="late")
+        assert waiting.result() == ["late"]
+        assert time.monotonic() - begun < 20, "the message did not end the wait"
 
 
 def batches(queue):

@@ -7,14 +7,11 @@ import os
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 from urllib.parse import urlparse
 
 from celery import Celery
-
-# How long all of it may take, in seconds.
-PATIENCE = 60
+from polling import until
 
 app = Celery("retried", broker=os.environ.get("BROKER"))
 app.conf.broker_transport_options = {"region": "eu-west-1", "is_secure": False, "wait_time_seconds": 1, "polling_interval": 0.05}
@@ -45,11 +42,9 @@ def main(url, token):
     command += ["--without-gossip", "--without-heartbeat", "--without-mingle"]
     worker = subprocess.Popen(command, cwd=Path(__file__).parent)
     try:
-        deadline = time.monotonic() + PATIENCE
-        while not log.exists() or log.read_text() != "0 1 2 ":
-            assert worker.poll() is None, "the worker ended"
-            assert time.monotonic() < deadline, log.read_text() if log.exists() else "it never ran"
-            time.sleep(0.05)
+        until(lambda: worker.poll() is not None or log.exists() and log.read_text().count(" ") >= 3)
+        assert worker.poll() is None, "the worker ended"
+        assert log.read_text() == "0 1 2 ", log.read_text()
     finally:
         worker.terminate()
         worker.wait()

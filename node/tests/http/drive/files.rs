@@ -1,13 +1,12 @@
 //! Files, revisions, trash, changes and quota of one's own drive.
 
 use std::fs;
-use std::time::Duration;
 
 use actors::drive::api::BlockHash;
 use config::Config;
-use rig::{Answer, Rig, ask, folder, quick, rig};
+use rig::{Answer, Rig, ask, quick, rig};
 use serde_json::{Value, json};
-use tokio::time::sleep;
+use testkit::folder;
 
 use crate::chat::person::{NONE, Person, column};
 use crate::cold_storage::{age, files_in, run};
@@ -109,12 +108,13 @@ async fn changes_are_awaited_and_a_moved_folder_is_one() {
     let begin = ann.get("/v1/drive/entries").await["changes"].take();
     let mut live = ann.follows(&format!("drive:{}", ann.id)).await.expect("it is her own");
     let (first, _) = tokio::join!(changes(&begin, "&wait_seconds=50"), async {
-        sleep(Duration::from_millis(200)).await;
+        // A shorter wait ends empty, while the longer one goes on.
+        assert_eq!(changes(&begin, "&wait_seconds=1").await["changes"], json!([]));
         put(&rig, &ann, "path=/a/b", "one").await
     });
     assert_eq!(column(&first["changes"], "/entry/path"), json!(["/a", "/a/b"]));
     live.gets("/name", json!("b")).await;
-    assert_eq!(changes(&first["next"], "&wait_seconds=1").await["changes"], json!([]));
+    assert_eq!(changes(&first["next"], "").await["changes"], json!([]));
 
     put(&rig, &ann, "path=/a/c", "two").await;
     ann.cannot(

@@ -5,7 +5,7 @@ use std::time::Duration;
 use boot::world;
 use rig::{Rig, ask, rig};
 use serde_json::json;
-use tokio::time::sleep;
+use testkit::until;
 
 use super::files::{put, read, text};
 use crate::chat::person::{NONE, Person, column, three};
@@ -162,7 +162,7 @@ async fn links_need_their_password_and_end() {
     let (lasting, began) = (Duration::from_secs(3), world::now());
     let short = create(json!({ "path": "/d/a", "expires_at": began + lasting })).await;
     assert!(visit(&short, "").await.text() == "final" || world::now() > began + lasting);
-    sleep((began + lasting).since(world::now()) + Duration::from_millis(100)).await;
+    until("the link is refused", async || visit(&short, "").await.status != 200).await;
     assert_eq!(visit(&short, "").await.code(), "drive_link_expired");
 }
 

@@ -7,9 +7,9 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use axum::Router;
 use config::Config;
-use rig::{Rig, ask, folder, quick, rig};
+use rig::{Rig, ask, quick, rig};
 use serde_json::json;
-use testkit::{POLL_INTERVAL, POLLS_MAX};
+use testkit::{folder, matching, program, until};
 use tokio::net::TcpListener;
 use tokio::process::Command;
 use tokio::time::sleep;
@@ -17,6 +17,9 @@ use tokio::time::sleep;
 use super::files::{noise, paths, put, read};
 use crate::chat::person::{NONE, Person};
 use crate::cold_storage::files_in;
+
+/// Pace of a program that keeps rewriting a file.
+const WRITE_INTERVAL: Duration = Duration::from_millis(10);
 
 struct Device {
     folder: PathBuf,
@@ -32,7 +35,7 @@ impl Device {
     }
 
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_roost"));
+        let mut command = Command::new(program("roost"));
         command
             .current_dir(self.folder.with_file_name(""))
             .args(["sync", "files", "--to", &self.url]);
@@ -248,25 +251,16 @@ async fn watching_follows_both_sides_and_stores_no_torn_file() {
     let ann = Person::new(&rig, "ann").await;
     let device = Device::new("watch", &rig, &ann);
     let _watching = device.command(&["--watch"]).spawn().expect("it starts");
-    let until = async |holds: &dyn Fn() -> bool| {
-        for _ in 0..POLLS_MAX {
-            if holds() {
-                return;
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        panic!("{:?}", device.files());
-    };
     put(&rig, &ann, "path=/d/a", "1").await;
-    until(&|| device.files() == ["d/a=1"]).await;
+    until("the file arrives", async || matching(device.files(), |it| *it == ["d/a=1"])).await;
     assert!(device.run(&[], false).await.contains("in use by another"));
     ann.does("DELETE /v1/drive/entry?path=/d", NONE).await;
-    until(&|| !device.folder.join("d").exists()).await;
+    until("the folder is removed", async || !device.folder.join("d").exists()).await;
 
     // Each version is one letter, written in place. A revision may be cut short as the file was, but never has two letters.
     for letter in ('a'..='z').cycle().take(26 * 4) {
         device.write("busy", &letter.to_string().repeat(5 << 20));
-        sleep(Duration::from_millis(10)).await;
+        sleep(WRITE_INTERVAL).await;
     }
     device.write("busy", "done");
     ann.finds("/v1/drive/entries", "/entries/0/file/size", json!(4)).await;

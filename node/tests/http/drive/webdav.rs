@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use data_encoding::BASE64;
-use rig::{ask, folder, rig};
+use rig::{ask, rig};
 use serde_json::{Value, json};
-use testkit::tool;
+use testkit::{folder, tool};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::process::Command;

@@ -2,18 +2,17 @@
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
-use std::time::Duration;
 
-use rig::{Rig, ask, folder, quick};
+use rig::{Rig, ask, quick};
 use serde_json::json;
-use testkit::{POLL_INTERVAL, POLLS_MAX, tool};
+use testkit::{folder, matching, tool, until};
 use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
-use tokio::time::sleep;
 
 use crate::chat::person::{NONE, Person};
 use crate::drive::put;
 use crate::files::{processed, upload};
+use crate::jobs::counts;
 
 /// MD5, length and name. Source: the format of `.hdb` files.
 const SIGNATURE: &str = "44d88612fea8a8f36de82e1278abb02f:68:Test-File\n";
@@ -30,13 +29,8 @@ async fn start(program: &str, folder: &Path, address: SocketAddr) -> Child {
     let mut command = Command::new(program);
     command.arg("--config-file").arg(file).kill_on_drop(true);
     let clamd = command.spawn().expect("it is a program");
-    for _ in 0..POLLS_MAX {
-        if TcpStream::connect(address).await.is_ok() {
-            return clamd;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("clamd does not listen");
+    until("clamd listens", async || TcpStream::connect(address).await).await;
+    clamd
 }
 
 /// Packs bytes into a compressed archive, that into another one, and so on. For clamd each is two levels.
@@ -113,17 +107,13 @@ async fn files_with_a_virus_are_not_shown() {
     let refused = rig.send(ask("GET /v1/drive/content?path=/new").token(&ann.token)).await;
     assert_eq!((unscanned.status, &*refused.code()), (201, "drive_scan_failed"));
     let waiting = upload(&rig, &ann, "later.txt", b"later").await;
-    sleep(Duration::from_millis(500)).await;
+    // The first attempt has failed once its job waits for the next.
+    counts(&rig, "media.process", "delayed", 1).await;
     let line = format!("GET /v1/me/files/{}", waiting.field("file"));
     let found = rig.send(ask(&line).token(&ann.token)).await.json();
     assert_eq!(found["state"], json!("waiting"), "{found}");
     let _clamd = start(&program, &folder, address).await;
-    for _ in 0..POLLS_MAX {
-        let found = rig.send(ask(&line).token(&ann.token)).await;
-        if found.field("state") == "ready" {
-            return rig.stop().await;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("it still waits");
+    let state = async || rig.send(ask(&line).token(&ann.token)).await.field("state");
+    until("the file is scanned", async || matching(state().await, |it| it == "ready")).await;
+    rig.stop().await;
 }

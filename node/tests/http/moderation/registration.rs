@@ -3,8 +3,9 @@
 //! Covers: `accounts`, `gateway`, `moderation`.
 
 use futures::future::join_all;
-use rig::{Rig, ask, browse, quick};
+use rig::{Rig, ask, quick};
 use serde_json::{Value, json};
+use testkit::browse;
 
 use crate::moderation::reports::{action, done, lists, refused, send};
 use crate::socket::Socket;

@@ -7,8 +7,7 @@ use cluster::slots::ShardId;
 use rig::{Answer, Rig, User, ask, quick, rig};
 use runtime::calls::call;
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use testkit::{matching, until};
 
 use crate::files::{fetch, photo, processed};
 
@@ -37,9 +36,8 @@ pub(crate) async fn refused(rig: &Rig, token: &str, line: &str, body: &Value) ->
 
 /// Waits until a list, read one item per page, has these values of a field.
 pub(crate) async fn lists(rig: &Rig, address: &str, [items, field]: [&str; 2], expected: &Value) {
-    let mut found = Vec::new();
-    for _ in 0..POLLS_MAX {
-        found.clear();
+    until(&format!("{address} lists {expected}"), async || {
+        let mut found = Vec::new();
         let mut cursor = Some(String::new());
         while let Some(query) = cursor {
             let page =
@@ -48,24 +46,18 @@ pub(crate) async fn lists(rig: &Rig, address: &str, [items, field]: [&str; 2], e
             found.extend(all.map(|it| it.pointer(field).cloned().unwrap_or_default()));
             cursor = page["next"].as_str().map(|it| format!("&cursor={it}"));
         }
-        if json!(found) == *expected {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("{address} lists {found:?}, not {expected}");
+        matching(json!(found), |it| it == expected)
+    })
+    .await;
 }
 
 /// Waits until a user gets this status for an address: caches follow within a second.
 async fn becomes(rig: &Rig, user: &User, address: &str, status: u16) {
     let (line, token) = (format!("GET {address}"), format!("Authorization: Bearer {}", user.token));
-    for _ in 0..POLLS_MAX {
-        if fetch(rig, &line, &[&token]).await.status == status {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("{address} never has status {status}");
+    until(&format!("{address} has status {status}"), async || {
+        matching(fetch(rig, &line, &[&token]).await.status, |it| *it == status)
+    })
+    .await;
 }
 
 /// A site with the users ann and ben, and the moderator mia.

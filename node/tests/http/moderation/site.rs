@@ -7,6 +7,7 @@ use std::path::Path;
 use gateway::site::Site;
 use rig::{Rig, ask, quick};
 use serde_json::json;
+use testkit::ROOT;
 
 #[tokio::test]
 async fn site_is_described_without_an_account() {
@@ -26,7 +27,7 @@ async fn site_is_described_without_an_account() {
 
 #[test]
 fn sample_file_has_the_default_site() {
-    let file = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../config/roost.toml"));
+    let file = &Path::new(ROOT).join("config/roost.toml");
     let config = config::load(Some(file), &server::parts::sections()).expect("it is valid");
     assert_eq!(Site::read(&config), Ok(Site::default()));
 }

@@ -4,8 +4,7 @@ use actors::accounts::api::UserId;
 use actors::objects::api::{ListParts, StorageId};
 use rig::{Answer, Rig, User, ask, rig};
 use runtime::calls;
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use testkit::{matching, until};
 
 use crate::files::fetch;
 
@@ -43,19 +42,14 @@ impl Tus {
     /// The content of the file that an upload has become.
     async fn content(&self, upload: &str) -> String {
         let file = upload.rsplit('/').next().expect("it ends with the id");
-        for _ in 0..POLLS_MAX {
-            if self.send(&format!("GET /v1/me/files/{file}"), &[], "").await.field("state")
-                == "ready"
-            {
-                let line = format!("GET /media/{}/{file}/original", self.user.id);
-                let token = format!("Authorization: Bearer {}", self.user.token);
-                let served = fetch(&self.rig, &line, &[&token]).await;
-                assert_eq!(served.status, 200, "{}", served.head);
-                return String::from_utf8(served.body).expect("a text");
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        panic!("{upload} does not become a file");
+        let state =
+            async || self.send(&format!("GET /v1/me/files/{file}"), &[], "").await.field("state");
+        until("the upload is a file", async || matching(state().await, |it| it == "ready")).await;
+        let line = format!("GET /media/{}/{file}/original", self.user.id);
+        let token = format!("Authorization: Bearer {}", self.user.token);
+        let served = fetch(&self.rig, &line, &[&token]).await;
+        assert_eq!(served.status, 200, "{}", served.head);
+        String::from_utf8(served.body).expect("a text")
     }
 }
 

@@ -1,8 +1,7 @@
 //! Posting and searching, as a user.
 
 use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use testkit::{matching, until};
 
 use crate::chat::person::Person;
 
@@ -35,16 +34,13 @@ impl Person<'_> {
 
     /// Searches until exactly these snippets are found, in this order, and counted.
     pub(super) async fn searches(&self, search: &str, expected: &[&str]) -> Value {
-        let mut page = Value::Null;
-        for _ in 0..POLLS_MAX {
+        until(&format!("{search} finds {expected:?}"), async || {
             let answer = self.send(&format!("GET {}", path(search)), Value::Null).await;
-            page = answer.json();
-            let is_whole = answer.status == 200 && page["is_partial"] == false;
-            if is_whole && snippets(&page) == expected && page["total"] == expected.len() {
-                return page;
-            }
-            sleep(POLL_INTERVAL).await;
-        }
-        panic!("{search} should find {expected:?}: {page}");
+            matching(answer.json(), |page| {
+                let is_whole = answer.status == 200 && page["is_partial"] == false;
+                is_whole && snippets(page) == expected && page["total"] == expected.len()
+            })
+        })
+        .await
     }
 }

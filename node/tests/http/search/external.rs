@@ -8,17 +8,15 @@ use std::{env, fs, process};
 
 use rig::{Rig, ask, quick};
 use serde_json::json;
-use testkit::tool;
+use testkit::{tool, until, until_within};
 use tokio::net::TcpStream;
-use tokio::time::sleep;
 
 use super::asking::path;
 use super::{access, queries, suggestions};
 use crate::chat::person::{NONE, Person};
-use crate::videos::until;
 
-/// Seconds that it may take to start.
-const START_SECONDS_MAX: u32 = 300;
+/// Time that it may take to start.
+const START_TIMEOUT: Duration = Duration::from_mins(5);
 
 struct OpenSearch {
     prefix: String,
@@ -30,17 +28,12 @@ struct OpenSearch {
 
 impl OpenSearch {
     async fn start(&mut self) {
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/http/search/opensearch");
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/search/opensearch");
         let mut command = Command::new(script);
         command.arg(&self.prefix).arg(&self.folder).arg(self.address.port().to_string());
         self.process = Some(command.stdout(Stdio::null()).spawn().expect("the script runs"));
-        for _ in 0..START_SECONDS_MAX {
-            if TcpStream::connect(self.address).await.is_ok() {
-                return;
-            }
-            sleep(Duration::from_secs(1)).await;
-        }
-        panic!("OpenSearch does not start");
+        let connect = async || TcpStream::connect(self.address).await;
+        until_within(START_TIMEOUT, "OpenSearch listens", connect).await;
     }
 
     fn kill(&mut self) {

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use rig::{Rig, ask, quick, rig};
 use serde_json::{Value, json};
+use testkit::until;
 
 use super::asking::{path, snippets};
 use crate::chat::person::{NONE, Person, column, three};
-use crate::videos::until;
 
 const POSTS: [&str; 9] = [
     "The dog runs to the restaurant at 12:30",

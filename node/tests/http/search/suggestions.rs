@@ -1,25 +1,18 @@
 //! Suggestions: popular searches, one's own, people and hashtags.
 
-use std::time::Duration;
-
 use rig::{Rig, ask, rig};
-use serde_json::{Value, json};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
-use tokio::time::sleep;
+use serde_json::json;
+use testkit::{matching, until};
 
 use super::asking::{encoded, path};
 use crate::chat::person::{NONE, Person, column, three};
 
 async fn suggests(user: &Person<'_>, typed: &str, expected: &[&str]) {
-    let mut found = Value::Null;
-    for _ in 0..POLLS_MAX {
-        found = user.get(&format!("/v1/suggestions?q={}", encoded(typed))).await;
-        if column(&found["suggestions"], "/text") == json!(expected) {
-            return;
-        }
-        sleep(POLL_INTERVAL).await;
-    }
-    panic!("{typed} should suggest {expected:?}: {found}");
+    until(&format!("{typed} suggests {expected:?}"), async || {
+        let found = user.get(&format!("/v1/suggestions?q={}", encoded(typed))).await;
+        matching(column(&found["suggestions"], "/text"), |it| *it == json!(expected))
+    })
+    .await;
 }
 
 pub(super) async fn searches_of_many_are_suggested(rig: &Rig) {
@@ -69,7 +62,8 @@ pub(super) async fn searches_of_many_are_suggested(rig: &Rig) {
     // Nor does a search come back that was on its way to the history.
     last.get(&path("안 부")).await;
     last.does("DELETE /v1/me/searches", NONE).await;
-    sleep(Duration::from_millis(1_500)).await;
+    ann.get(&path("later")).await;
+    ann.finds("/v1/me/searches", "/searches/0/q", json!("later")).await;
     let block = format!("/v1/operator/blocked-suggestions/{}", encoded("안녕"));
     assert!(rig.send(ask(&format!("PUT {block}")).token(&rig.operator)).await.status < 300);
     suggests(last, "안", &["안경"]).await;

@@ -5,7 +5,7 @@
 use std::process::Command;
 
 use rig::{Rig, quick, rig};
-use testkit::tool;
+use testkit::{PYTHON_ENV, tool};
 use tokio::task::spawn_blocking;
 use tokio_tungstenite::connect_async;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
@@ -63,7 +63,8 @@ async fn messages_are_compressed_both_ways_within_the_limit() {
     let Some(python) = tool("ROOST_TEST_CENTRIFUGE_PYTHON") else { return };
     let rig = start().await;
     let mut command = Command::new(python);
-    command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/http/clients/deflate.py"));
+    command.envs(PYTHON_ENV);
+    command.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/clients/deflate.py"));
     command.args([address(&rig), rig.register("ann").await.token]);
     let output = spawn_blocking(move || command.output()).await.unwrap().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -19,6 +19,9 @@ use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
 
 use crate::socket::Socket;
 
+/// Pace of the client that talks during a flood.
+const PING_INTERVAL: Duration = Duration::from_millis(10);
+
 /// How long a client may take to send `connect`.
 const CONNECT_MAX: Duration = Duration::from_secs(10);
 
@@ -99,7 +102,7 @@ async fn unfinished_frames_do_not_block_other_clients() {
         for id in 2..=50 {
             other.say(&json!({ "id": id, "ping": {} })).await;
             assert_eq!(other.hear().await["id"], id);
-            sleep(Duration::from_millis(10)).await;
+            sleep(PING_INTERVAL).await;
         }
     };
     tokio::select! {

@@ -2,8 +2,6 @@
 //!
 //! Covers: `centrifugo`.
 
-use std::time::Duration;
-
 use futures::{SinkExt, StreamExt};
 use rig::{Rig, ask, quick, rig};
 use serde_json::{Value, json};
@@ -13,6 +11,8 @@ use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, client_async, connect_async_with_config};
+
+use crate::accounts::sessions::answered;
 
 /// What the system keeps for a narrow connection that does not read, in bytes: next to nothing.
 const NARROW_BYTES: u32 = 16 * 1024;
@@ -177,7 +177,7 @@ async fn a_revoked_token_closes_its_connection() {
     let out = ask(&format!("DELETE /v1/me/sessions/{session}")).token(&alice.token);
     let out = rig.send(out).await;
     assert!(out.status < 300, "{out:?}");
-    tokio::time::sleep(Duration::from_millis(1_100)).await;
+    answered(&rig, "GET /v1/me/files", &alice.token, 401).await;
     let publish = json!({ "id": 3, "rpc": { "method": "Publish", "data": { "body": "b" } } });
     socket.say(&publish).await;
     assert_eq!(socket.ended().await, Some(3500));
@@ -249,9 +249,19 @@ async fn a_node_that_stops_answers_what_was_asked_and_says_goodbye() {
 #[tokio::test]
 async fn sockets_count_as_connections() {
     let rig = Rig::start(&config::Config { connections_max: 1, ..quick() }).await;
-    let socket = Socket::connected(&rig, "").await;
+    let mut socket = Socket::connected(&rig, "").await;
     let livez = || rig.send(ask("GET /livez"));
-    timeout(Duration::from_millis(300), livez()).await.expect_err("it waits for the socket");
+    let pings = async {
+        for id in 2..=50 {
+            socket.say(&json!({ "id": id, "ping": {} })).await;
+            assert_eq!(socket.hear().await["id"], id);
+        }
+    };
+    tokio::select! {
+        biased;
+        answer = livez() => panic!("it does not wait for the socket: {answer:?}"),
+        () = pings => {}
+    }
     drop(socket);
     let answer = timeout(TIMEOUT, livez()).await.expect("there is room");
     assert_eq!(answer.status, 200, "{answer:?}");

@@ -1,9 +1,6 @@
 //! Bad input on the Redis port gets an error, changes nothing, and leaves others alone.
 
-use std::time::Duration;
-
 use serde_json::json;
-use tokio::time::sleep;
 
 use super::site::{CLOSED, Site, encode};
 
@@ -29,8 +26,9 @@ async fn broken_and_oversized_requests_are_refused() {
 
     let key: Vec<u8> = (0..=255).cycle().take(2_000).collect();
     let call = encode(&[b"INCR", &key[..]]);
-    client.send(&call[..900]).await;
-    sleep(Duration::from_millis(20)).await;
+    // The reply shows that the node has read the first part by itself.
+    client.send([b"DBSIZE\r\n", &call[..900]].concat()).await;
+    assert_eq!(client.read().await, "0");
     client.send(&call[900..]).await;
     assert_eq!([client.read().await, client.call(&[b"INCR", &key[..1_999]]).await], ["1", "1"]);
     assert!(

@@ -3,8 +3,8 @@
 use std::process::Stdio;
 
 use chance::Chance;
-use rig::folder;
 use serde_json::json;
+use testkit::folder;
 use tokio::net::UnixStream;
 use tokio::process::Command;
 

@@ -1,15 +1,14 @@
 //! A node with the Redis port, and a client that shows replies as text.
 
 use std::pin::Pin;
-use std::time::Duration;
 
 use gateway::own_port::Stream;
 use rig::{Answer, Rig, ask, quick};
 use serde_json::{Value, json};
-use testkit::TIMEOUT;
+use testkit::{TIMEOUT, matching, until};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 /// What [`Client::read`] yields when the server has closed the connection.
 pub(super) const CLOSED: &str = "closed";
@@ -74,16 +73,11 @@ impl Site {
 
     /// Waits until a figure of that store is as wanted.
     pub(super) async fn await_usage(&self, name: &str, is_wanted: impl Fn(u64) -> bool) {
-        let waiting = async {
-            loop {
-                let store = self.operate("GET /v1/stores/a", &Value::Null).await.json();
-                if store["usage"][name].as_u64().is_some_and(&is_wanted) {
-                    return;
-                }
-                sleep(Duration::from_millis(50)).await;
-            }
-        };
-        assert!(timeout(TIMEOUT, waiting).await.is_ok(), "{name} stays another");
+        until(&format!("{name} is as wanted"), async || {
+            let store = self.operate("GET /v1/stores/a", &Value::Null).await.json();
+            matching(store["usage"][name].as_u64(), |it| it.is_some_and(&is_wanted))
+        })
+        .await;
     }
 }
 

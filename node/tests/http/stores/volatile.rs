@@ -7,6 +7,9 @@ use tokio::time::sleep;
 
 use super::site::{Client, Site};
 
+/// How much older the last use of cold keys is than that of hot ones. Eviction counts in ticks of 100 ms.
+const COLD_AGE: Duration = Duration::from_millis(110);
+
 const MEMORY_BYTES: u64 = 1 << 20;
 
 async fn cache(eviction: &str) -> (Site, Client) {
@@ -30,7 +33,7 @@ async fn keys_that_are_used_stay() {
         fill(&mut client, "hot", 10, "").await;
         for round in 0..6 {
             fill(&mut client, &format!("cold{round}-"), 25, "").await;
-            sleep(Duration::from_millis(110)).await;
+            sleep(COLD_AGE).await;
             client.pipeline((0..300).map(|it| format!("STRLEN hot{}", it % 10))).await;
         }
         let hot = client.line("KEYS hot*").await.matches("hot").count();

@@ -15,14 +15,12 @@ use gateway::Server;
 use serde_json::json;
 use server::launch::Serving;
 use server::parts::PARTS;
-use testkit::TIMEOUT;
 use testkit::http::{Answer, Ask, ask, exchange};
+use testkit::{folder, matching, until, wait_until};
 use tokio::runtime;
 use tokio::sync::{oneshot, watch};
 use tokio::task::spawn_blocking;
-use tokio::time::timeout;
 
-use super::machine::folder;
 use super::probe;
 
 /// The codes of a request that took too long.
@@ -151,15 +149,11 @@ impl Rig {
 
     /// Sends a request until it ends with none of these codes.
     pub async fn retry(&self, request: Ask, codes: &[&str]) -> Answer {
-        let attempts = async {
-            loop {
-                let answer = self.send(request.clone()).await;
-                if answer.status < 400 || !codes.contains(&&*answer.code()) {
-                    return answer;
-                }
-            }
-        };
-        timeout(TIMEOUT, attempts).await.expect("an attempt is answered in time")
+        until("an attempt is answered", async || {
+            let answer = self.send(request.clone()).await;
+            matching(answer, |it| it.status < 400 || !codes.contains(&&*it.code()))
+        })
+        .await
     }
 
     /// Registers somebody.
@@ -239,7 +233,8 @@ fn run(
     serving.stop();
     // Work that is safe to lose, such as a commit of the search index, ends only with the process, and may still add a file.
     let is_late = |it: &std::io::Error| it.kind() == std::io::ErrorKind::DirectoryNotEmpty;
-    let mut attempts = (0..testkit::POLLS_MAX).map(|_| std::fs::remove_dir_all(&config.data));
-    let removed = attempts.find(|it| !it.as_ref().is_err_and(is_late));
-    removed.expect("writing ends").expect("it is ours");
+    let removed = wait_until("writing ends", || {
+        matching(std::fs::remove_dir_all(&config.data), |it| !it.as_ref().is_err_and(is_late))
+    });
+    removed.expect("it is ours");
 }

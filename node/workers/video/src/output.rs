@@ -114,7 +114,7 @@ mod tests {
     use std::time::Duration;
 
     use futures::StreamExt;
-    use tokio::time::sleep;
+    use testkit::until;
 
     use super::*;
 
@@ -178,8 +178,6 @@ mod tests {
         let runs = || fs::read_to_string(&child).is_ok_and(|it| !it.contains(") Z "));
         assert!(runs());
         drop(output);
-        while runs() {
-            sleep(Duration::from_millis(10)).await;
-        }
+        until("the child ends", async || !runs()).await;
     }
 }

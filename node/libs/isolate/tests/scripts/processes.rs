@@ -6,9 +6,12 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use isolate::{Failure, Pool, Script, WORKER_ARGUMENT};
-use testkit::{POLL_INTERVAL, POLLS_MAX};
+use testkit::{matching, until};
 
 use crate::rig::{evaluator, pool, run};
+
+/// After this time a caller gives up on a script that never ends.
+const CALLER_TIMEOUT: Duration = Duration::from_millis(20);
 
 /// Returns the folders in `/proc` of the running children of this thread.
 fn children() -> Vec<String> {
@@ -20,13 +23,7 @@ fn children() -> Vec<String> {
 }
 
 async fn wait_for_no_children() {
-    for _ in 0..POLLS_MAX {
-        if children().is_empty() {
-            return;
-        }
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-    panic!("still running: {:?}", children());
+    until("no child runs", async || matching(children(), Vec::is_empty)).await;
 }
 
 #[tokio::test]
@@ -50,7 +47,7 @@ async fn processes_start_on_demand_and_end_when_unused() {
     wait_for_no_children().await;
 
     pool.check().await.unwrap();
-    let cancelled = tokio::time::timeout(Duration::from_millis(20), run(&pool, "for (;;);"));
+    let cancelled = tokio::time::timeout(CALLER_TIMEOUT, run(&pool, "for (;;);"));
     cancelled.await.unwrap_err();
     wait_for_no_children().await;
 

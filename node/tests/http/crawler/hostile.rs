@@ -1,0 +1,74 @@
+//! Sites that never end, lie, or lead inside.
+
+use std::io::Write;
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use serde_json::json;
+use testkit::Site;
+
+use super::operator::{crawler, done, links, outcomes, start, until};
+
+const CALENDAR: &str = "There are no events in this month. Choose another month, or subscribe to our letter, which tells \
+    of concerts, readings and markets in the town and in all villages around it, every second week and free of charge.";
+
+#[tokio::test]
+async fn traps_circles_and_endless_bodies_end() {
+    let inside = Site::start(200, |mut visit| visit.html("inside"));
+    let (to, mut bomb) = (inside.url.clone(), GzEncoder::new(Vec::new(), Compression::fast()));
+    bomb.write_all(&vec![0; 20 << 20]).unwrap();
+    let bomb = bomb.finish().unwrap();
+    let site = Site::start(10, move |mut visit| match &*visit.path.clone() {
+        "/" => visit.html(&links("/month/1 /circle /endless /bomb /short /inside /nested /again/")),
+        "/robots.txt" | "/endless" => {
+            visit.respond(200, "Content-Type: image/png\r\nContent-Length: 10000000000\r\n", "");
+            (0..10_000)
+                .try_for_each(|_| visit.stream.write_all(&vec![b'#'; 1_000_000]))
+                .unwrap_err();
+        }
+        "/circle" => visit.respond(302, "Location: /round\r\n", ""),
+        "/round" => visit.respond(302, "Location: /circle\r\n", ""),
+        "/bomb" => {
+            visit.respond(200, "Content-Type: image/png\r\nContent-Encoding: gzip\r\n", &bomb);
+        }
+        "/short" => visit.respond(200, "Content-Length: 100\r\n", "less"),
+        "/inside" => visit.respond(302, &format!("Location: {to}/\r\n"), ""),
+        "/nested" => visit.html(&"<div>".repeat(4_000)),
+        path => match path.strip_prefix("/month/").and_then(|it| it.parse::<u32>().ok()) {
+            Some(month) => visit
+                .html(&format!("{}<p>Month {month}. {CALENDAR}", links(&(month + 1).to_string()))),
+            None => visit.html(&format!("{}{path}", links("again/"))),
+        },
+    });
+    let rig = crawler().await;
+    let crawl =
+        start(&rig, json!({ "seeds": [site.url], "scope": "any", "depth_max": 100_000 })).await;
+    done(&rig, &crawl).await;
+    let all = outcomes(&rig, &crawl, 10).await;
+    assert!(all.len() < 50, "{all:?}");
+    for (path, expected) in [
+        ("month/2", "duplicate"),
+        ("month/27", "trap"),
+        ("round", "redirect"),
+        ("endless", "stored"),
+        ("bomb", "stored"),
+    ] {
+        assert_eq!(all[path], expected, "{path}");
+    }
+    assert!(all["short"]["failed"].is_string() && inside.requests().is_empty());
+    let refused = |it: &serde_json::Value| {
+        it["hosts"][1]["error"].as_str().is_some_and(|it| it.contains("private"))
+    };
+    until(&rig, &format!("{crawl}/hosts"), refused).await;
+}
+
+#[tokio::test]
+async fn nothing_is_fetched_while_robots_txt_fails() {
+    let site =
+        Site::start(11, |mut visit| visit.respond([503, 500, 404][visit.earlier.min(2)], "", ""));
+    let rig = crawler().await;
+    let crawl = start(&rig, json!({ "seeds": [site.url] })).await;
+    until(&rig, &crawl, |it| it["counts"]["failed"] == 1).await;
+    let paths: Vec<_> = site.requests().into_iter().map(|it| it.1).collect();
+    assert_eq!(paths[..4], ["/robots.txt", "/robots.txt", "/robots.txt", "/"]);
+}

@@ -1,0 +1,63 @@
+//! Previews of links.
+
+use std::io::Cursor;
+
+use image::{ImageFormat, RgbImage};
+use rig::{Answer, Rig, ask, rig};
+use serde_json::json;
+use testkit::{Site, curl, folder, matching, until};
+
+use super::operator::crawler;
+
+async fn preview(rig: &Rig, token: &str, url: &str) -> Answer {
+    let request = ask("POST /v1/previews").token(token).json(json!({ "url": url }).to_string());
+    until(&format!("{url} is fetched"), async || {
+        matching(rig.send(request.clone()).await, |it| it.field("state") != "fetching")
+    })
+    .await
+}
+
+#[tokio::test]
+async fn a_link_is_fetched_once_and_its_picture_served_by_the_node() {
+    let (inside, mut png) = (
+        Site::start(201, |mut visit| visit.html("<title>Inside</title>")),
+        Cursor::new(Vec::new()),
+    );
+    RgbImage::new(900, 300).write_to(&mut png, ImageFormat::Png).unwrap();
+    let to = inside.url.clone();
+    let site = Site::start(20, move |mut visit| {
+        match &*visit.path {
+        "/short" => visit.respond(301, "Location: /bird\r\n", ""),
+        "/bird" => visit.html("<title>까치 &amp; co</title><meta name=description content='A <b>bird'><meta property=og:image content=/a.png>"),
+        "/a.png" => visit.respond(200, "", png.get_ref()),
+        _ => visit.respond(302, &format!("Location: {to}/\r\n"), ""),
+    }
+    });
+    let (rig, url) = (crawler().await, format!("{}/short", site.url));
+    let (ann, show) =
+        (rig.register("ann").await.token, || ask(&format!("GET /v1/previews?url={url}")));
+    assert_eq!(rig.send(show()).await.code(), "preview_unknown");
+    let shown = preview(&rig, &ann, &url).await;
+    assert_eq!((&*shown.field("title"), &*shown.field("description")), ("까치 & co", "A <b>bird"));
+    assert_eq!(preview(&rig, &ann, &format!("{url}#top")).await.json(), shown.json());
+    let file = folder("preview").join("picture").display().to_string();
+    curl(&["--no-include", "--output", &file, &format!("{}{}", rig.url(), shown.field("picture"))])
+        .await;
+    assert_eq!(image::load_from_memory(&std::fs::read(file).unwrap()).unwrap().width(), 640);
+    assert_eq!(site.requests().len(), 3);
+
+    for url in [format!("{}/in", site.url), inside.url.clone()] {
+        assert_eq!(preview(&rig, &ann, &url).await.field("state"), "empty");
+    }
+    assert!(inside.requests().is_empty());
+    assert_eq!(preview(&rig, &ann, "file:///etc/passwd").await.code(), "preview_url");
+}
+
+#[tokio::test]
+async fn a_setting_turns_them_off() {
+    let rig = rig().await;
+    assert_eq!(
+        preview(&rig, &rig.register("ann").await.token, "http://127.0.0.1:1/").await.code(),
+        "previews_off"
+    );
+}

@@ -1,0 +1,83 @@
+//! A node that evaluates every second, the requests of its operator, and a webhook.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU16, Ordering};
+
+use config::Config;
+use rig::{Answer, Rig, ask, quick};
+use senders::sink::{Received, Reply, Sink};
+use serde_json::Value;
+use tasks::{Drift, NodeContext};
+use testkit::{TIMEOUT, folder, matching};
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::time::timeout;
+
+/// A server on this machine that takes any request.
+pub(super) struct Webhook {
+    pub(super) sink: Sink,
+    /// What it answers.
+    pub(super) status: Arc<AtomicU16>,
+    pub(super) requests: UnboundedReceiver<(u16, Received)>,
+}
+
+impl Webhook {
+    pub(super) async fn start() -> Self {
+        let ((sender, requests), status) = (unbounded_channel(), Arc::new(AtomicU16::new(200)));
+        let answered = Arc::clone(&status);
+        let answer = move |request| {
+            let status = answered.load(Ordering::SeqCst);
+            sender.send((status, request)).ok().map(|()| Reply::status(status))
+        };
+        let sink = Sink::start(&NodeContext::new(0, Drift::default()), answer).await;
+        Self { sink: sink.expect("a port is free"), status, requests }
+    }
+
+    /// Writes its certificate to a file, and yields the path.
+    pub(super) fn root(&self) -> String {
+        let file = folder(&format!("webhook-{}", std::process::id())).join("root.pem");
+        std::fs::write(&file, &self.sink.certificate).expect("the folder is ours");
+        file.display().to_string()
+    }
+
+    /// A webhook, and a node that trusts it.
+    pub(super) async fn with_node() -> (Rig, Self) {
+        let hook = Self::start().await;
+        (Rig::start(&eager().with("gateway", "root_cert_file", hook.root())).await, hook)
+    }
+
+    /// The next request, and the status that it has got.
+    pub(super) async fn next(&mut self) -> (u16, Received) {
+        timeout(TIMEOUT, self.requests.recv()).await.expect("a request comes").expect("it listens")
+    }
+
+    pub(super) async fn next_json(&mut self) -> Value {
+        serde_json::from_slice(&self.next().await.1.body).expect("it is JSON")
+    }
+}
+
+pub(super) fn eager() -> Config {
+    quick().with("monitoring", "interval_seconds", 1)
+}
+
+/// Sends a request such as `GET alerts`.
+pub(super) async fn operate(rig: &Rig, line: &str, body: Value) -> Answer {
+    let request = ask(&line.replacen(' ', " /v1/operator/", 1)).token(&rig.operator);
+    rig.send(if body.is_null() { request } else { request.json(body.to_string()) }).await
+}
+
+/// Sends a request that has to succeed.
+pub(super) async fn done(rig: &Rig, line: &str, body: Value) -> Value {
+    let answer = operate(rig, line, body).await;
+    assert_eq!(answer.status, 200, "{line}: {answer:?}");
+    answer.json()
+}
+
+/// Waits until the answer of a path fits.
+pub(super) async fn until(rig: &Rig, path: &str, fits: impl Fn(&Value) -> bool) -> Value {
+    let line = format!("GET {path}");
+    testkit::until(path, async || matching(done(rig, &line, Value::Null).await, &fits)).await
+}
+
+pub(super) fn items(list: &Value) -> &[Value] {
+    list.as_array().unwrap_or_else(|| panic!("no list: {list}"))
+}

@@ -1,0 +1,102 @@
+//! Routes that need an API key or the JWT of an outside issuer.
+
+use rig::{Rig, rig};
+use serde_json::{Value, json};
+use testkit::{matching, until};
+
+use super::programs::{Script, manage};
+use super::servers::{Server, set, visit};
+
+const FORGED: &str = "Roost-Api-Key: x\r\nRoost_Scopes: x\r\nRoost-Subject: x\r\nRoost-User: x\r\n";
+
+/// The headers that name the client to the server, or the code of the refusal.
+async fn seen(rig: &Rig, credentials: &str) -> Value {
+    let answer = visit(rig, "GET /", &format!("{FORGED}{credentials}\r\n")).await;
+    let Value::Object(mut headers) = answer.json()["headers"].take() else {
+        return answer.code().into();
+    };
+    headers.retain(|name, _| name.starts_with("roost") || name == "x-api-key");
+    headers.into()
+}
+
+#[tokio::test]
+async fn an_api_key_passes_with_its_scopes_until_it_is_deleted() {
+    let (rig, server) = (rig().await, Server::start("a"));
+    let route =
+        json!({ "host": "shop.example", "api_key": { "scopes": ["read"] }, "needs_session": true });
+    let preflight = json!({ "host": "shop.example", "methods": ["OPTIONS"] });
+    set(&rig, json!({ "routes": [route, preflight], "servers": [{ "url": server.url }] })).await;
+    assert_eq!(visit(&rig, "OPTIONS /", "").await.status, 200);
+    let create =
+        |scopes| manage(&rig, "POST", "api-keys", json!({ "name": "erp", "scopes": scopes }));
+    let (reader, writer) = (create(json!(["read", "b"])).await, create(json!(["write"])).await);
+    let (secret, ann) = (reader.field("secret"), rig.register("ann").await);
+    let holder = json!({ "roost-api-key": "erp", "roost-scopes": "read b" });
+    for (credentials, expected) in [
+        (format!("X-Api-Key: {secret}"), holder.clone()),
+        (format!("Authorization: Bearer {secret}"), holder),
+        (format!("Authorization: Bearer {}", ann.token), json!({ "roost-user": ann.id })),
+        (format!("X-Api-Key: {}", writer.field("secret")), json!("scope_missing")),
+        (format!("X-Api-Key: {secret}0"), json!("api_key_invalid")),
+        ("A: b".to_owned(), json!("unauthenticated")),
+    ] {
+        assert_eq!(seen(&rig, &credentials).await, expected, "{credentials}");
+    }
+
+    let page = manage(&rig, "GET", "api-keys?limit=1", Value::Null).await;
+    assert!(!page.text().contains(&secret) && page.json()["next"] == writer.json()["key"]["id"]);
+    let id = reader.json()["key"]["id"].as_str().unwrap().to_owned();
+    manage(&rig, "DELETE", &format!("api-keys/{id}"), Value::Null).await;
+    until("the deleted key is refused", async || {
+        matching(seen(&rig, &format!("X-Api-Key: {secret}")).await, |it| it == "api_key_invalid")
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_jwt_passes_if_its_issuer_has_signed_it_for_this_audience() {
+    let Some(mut script) = Script::start("issuer.mjs") else { return };
+    let (rig, server) = (rig().await, Server::start("a"));
+    let algorithms = ["RS256", "PS384", "ES256", "ES384", "EdDSA"];
+    let issuer = script.ask(json!({ "run": "keys", "algorithms": algorithms })).await;
+    let jwt = json!({ "issuer": issuer, "audience": "shop", "scopes": ["read"] });
+    let routes = json!([{ "host": "shop.example", "jwt": jwt }]);
+    set(&rig, json!({ "routes": routes, "servers": [{ "url": server.url }] })).await;
+    let mut present = async |mut order: Value| {
+        order["run"] = "sign".into();
+        order["claims"]["scope"] = order["claims"].get("scope").cloned().unwrap_or("read".into());
+        let token = script.ask(order).await;
+        seen(&rig, &format!("Authorization: Bearer {}", token.as_str().unwrap())).await
+    };
+    let ann = json!({ "roost-subject": "ann", "roost-issuer": issuer, "roost-scopes": "read" });
+    for alg in algorithms {
+        assert_eq!(present(json!({ "alg": alg, "claims": { "aud": ["a", "shop"] } })).await, ann);
+    }
+    for (claims, expected) in [
+        (json!({ "exp": 1 }), "token_expired"),
+        (json!({ "exp": null }), "token_invalid"),
+        (json!({ "nbf": 9e9 }), "token_invalid"),
+        (json!({ "aud": "other" }), "token_invalid"),
+        (json!({ "iss": "http://127.0.0.1:1" }), "token_invalid"),
+        (json!({ "sub": "a\r\nb: c" }), "token_invalid"),
+        (json!({ "scope": ["x read"] }), "scope_missing"),
+        (json!({ "scope": "reader" }), "scope_missing"),
+    ] {
+        assert_eq!(
+            present(json!({ "alg": "ES256", "claims": claims })).await,
+            expected,
+            "{claims}"
+        );
+    }
+    for forged in [
+        json!({ "alg": "none" }),
+        json!({ "alg": "HS256", "kid": "RS256" }),
+        json!({ "alg": "ES256", "kid": "own", "isPublished": false }),
+    ] {
+        assert_eq!(present(forged).await, "token_invalid");
+    }
+    until("the issuer's keys are read again", async || {
+        matching(present(json!({ "alg": "ES256", "kid": "rotated" })).await, |it| *it == ann)
+    })
+    .await;
+}

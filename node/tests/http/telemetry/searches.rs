@@ -1,0 +1,136 @@
+//! Searches by the operator's routes, and by Jaeger's.
+
+use rig::{Rig, ask, quick, rig};
+use serde_json::{Value, json};
+use testkit::browse;
+
+use super::operator::{attribute, each, export, get, line, span};
+
+#[tokio::test]
+async fn logs_are_searched_in_pages_and_followed() {
+    let rig = rig().await;
+    let mut lines: Vec<_> =
+        (0..5).map(|it| line(&format!("Order {it} 새주문이 shipped"))).collect();
+    lines[3]["severityNumber"] = 17.into();
+    lines[1]["attributes"] = json!([attribute("shelf", "a b")]);
+    assert_eq!(export(&rig, "logs", &lines.into()).await.text(), "{}");
+    let orders = |page: &Value| -> String {
+        each(&page["records"], "text").iter().map(|it| &it.as_str().unwrap()[6..7]).collect()
+    };
+    let cases = [
+        ("text=SHIPPED+%EC%A3%BC%EB%AC%B8", "43210"),
+        ("text=order+2", "2"),
+        ("level=warn", "3"),
+        ("fields=shelf%3Da+b&service=shop", "1"),
+        ("service=other", ""),
+        ("until=2020-01-01T00:00:00Z", ""),
+    ];
+    for (query, expected) in cases {
+        assert_eq!(orders(&get(&rig, &format!("logs?{query}")).await.json()), expected, "{query}");
+    }
+    let first = get(&rig, "logs?limit=3").await;
+    let rest = get(&rig, &format!("logs?limit=3&cursor={}", first.field("next"))).await.json();
+    assert_eq!(
+        (&*orders(&first.json()), &*orders(&rest), &rest["next"]),
+        ("432", "10", &Value::Null)
+    );
+
+    export(&rig, "logs", &json!([line("Order 5"), line("Order 6")])).await;
+    let mut end = first.field("end");
+    for expected in ["5", "6", ""] {
+        let page = get(&rig, &format!("logs?limit=1&after={end}")).await;
+        assert_eq!(orders(&page.json()), expected);
+        end = page.field("end");
+    }
+}
+
+#[tokio::test]
+async fn a_failed_request_is_kept_without_sampling_and_found_by_its_id() {
+    let rig = Rig::start(&quick().with("telemetry", "traces_per_second", 0)).await;
+    let ann = rig.register("ann").await;
+    let fine = rig.send(ask("GET /v1/me").token(&ann.token)).await;
+    let failed = rig.send(ask("POST /v1/test/break").token(&ann.token)).await;
+    assert_eq!((fine.status, failed.status), (200, 500), "{failed:?}");
+    let path = |answer: &rig::Answer| format!("traces/{}", answer.header("x-request-id").unwrap());
+    assert_eq!(get(&rig, &path(&fine)).await.code(), "not_found");
+    let spans = get(&rig, &path(&failed)).await.json()["spans"].take();
+    assert_eq!(each(&spans, "level"), ["error", "error"], "{spans}");
+    assert_eq!(each(&spans, "text"), ["POST /v1/test/break", "test.probe.Break"]);
+    assert_eq!(spans[1]["parent"], spans[0]["span"]);
+}
+
+#[tokio::test]
+async fn a_trace_is_found_at_once_while_others_search() {
+    let rig = Rig::start(&quick().with("telemetry", "traces_per_second", 100_000)).await;
+    let ann = rig.register("ann").await;
+    let search = async || {
+        for _ in 0..100 {
+            let answer = rig.send(ask("GET /v1/me").token(&ann.token)).await;
+            let path = format!("traces/{}", answer.header("x-request-id").unwrap());
+            let trace = get(&rig, &path).await;
+            assert_eq!(trace.status, 200, "{trace:?}");
+            assert!(each(&trace.json()["spans"], "text").contains(&json!("GET /v1/me")));
+        }
+    };
+    tokio::join!(search(), search(), search());
+}
+
+#[tokio::test]
+async fn jaegers_api_lists_searches_and_shows_traces() {
+    let rig = rig().await;
+    let (mut pay, twice) = (span(&rig, 7, 2, "pay"), span(&rig, 7, 1, "check out"));
+    pay["parentSpanId"] = twice["spanId"].clone();
+    pay["status"] = json!({ "code": 2, "message": "declined" });
+    pay["attributes"] = json!([attribute("card", "blue")]);
+    export(&rig, "traces", &json!([twice, pay, twice, span(&rig, 8, 3, "browse")])).await;
+    let data =
+        async |path: &str| get(&rig, &format!("jaeger/api/{path}")).await.json()["data"].take();
+    assert!(data("services").await.as_array().unwrap().contains(&"shop".into()));
+    assert_eq!(data("services/shop/operations").await, json!(["browse", "check out", "pay"]));
+    let operations = get(&rig, "jaeger/api/v3/operations?service=shop").await.json();
+    assert_eq!(each(&operations["operations"], "name").len(), 3);
+    let cases = [
+        ("", 2),
+        ("&operation=browse", 1),
+        ("&tags=%7B%22error%22:%22true%22,%22card%22:%22blue%22%7D", 1),
+        ("&minDuration=4.5ms&limit=1", 1),
+        ("&maxDuration=4ms", 0),
+        ("&end=1000", 0),
+    ];
+    for (query, traces) in cases {
+        assert_eq!(
+            each(&data(&format!("traces?service=shop{query}")).await, "traceID").len(),
+            traces,
+            "{query}"
+        );
+    }
+    let trace = data("traces/7").await[0].take();
+    assert_eq!(trace["processes"]["p0"]["serviceName"], "shop");
+    let spans = trace["spans"].as_array().unwrap();
+    let pay = spans.iter().find(|it| it["operationName"] == "pay").unwrap();
+    assert_eq!((spans.len(), &pay["duration"]), (2, &json!(5_000)));
+    assert_eq!(pay["references"][0]["spanID"], twice["spanId"]);
+    assert!(
+        pay["tags"]
+            .as_array()
+            .unwrap()
+            .contains(&json!({ "key": "error", "type": "bool", "value": true }))
+    );
+    assert_eq!(get(&rig, "jaeger/api/traces/9").await.status, 404);
+}
+
+#[tokio::test]
+async fn the_console_leads_from_a_request_id_to_its_cause() {
+    let rig = rig().await;
+    let (ann, markup) = (rig.register("ann").await, "markup <img src=x onerror=undefined()>");
+    let failed = rig.send(ask("POST /v1/test/break").token(&ann.token)).await;
+    export(&rig, "logs", &json!([line(markup)])).await;
+    let arguments = [&rig.url(), &rig.operator, failed.header("x-request-id").unwrap()];
+    let Some(found) = browse("traces.mjs", &arguments).await else { return };
+    assert_eq!((&found["errors"], &found["tooWide"]), (&json!([]), &json!(0)), "{found}");
+    assert_eq!(
+        (&found["failed"][1], &found["lines"]),
+        (&json!("test.probe.Break"), &json!([markup]))
+    );
+    assert!(found["callers"].as_array().unwrap().contains(&"roost/gateway".into()), "{found}");
+}

@@ -1,0 +1,10 @@
+//! The warehouse of a whole node, with the clients of `PostHog` and Segment, `pyarrow`, `DuckDB` and Spark.
+//!
+//! Covers: `columns`, `warehouse`, `warehouse-part`.
+
+mod capture;
+mod clients;
+mod facts;
+mod lake;
+mod queries;
+mod services;
