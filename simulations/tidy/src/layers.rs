@@ -67,7 +67,7 @@ const LAYERS: [(&str, &[&str]); 39] = [
         &[RUNTIME, "actors boot centrifugo cluster/* gateway search-view simulations/*"],
     ),
     // It sees no node from within: processes are asked as their clients ask them.
-    ("simulations/chaos", &["chance cluster entity"]),
+    ("simulations/chaos", &["chance cluster entity local-cluster"]),
     ("simulations/*", &[]),
     ("cluster/*", &[]),
     ("config", &[]),
