@@ -6,7 +6,5 @@ pub mod flags;
 pub mod functions;
 pub mod identities;
 pub mod json;
-#[cfg(feature = "simulated")]
-mod random_calls;
 mod syntax;
 pub mod upstreams;

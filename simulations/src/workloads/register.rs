@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use entity::{Answer, Context, Entity, Handle, Never, contract, data, refusals};
+use workload::oracles::history::{History, Observed, Place};
+use workload::oracles::linear::{self, OPERATIONS_MAX};
+use workload::oracles::register::{Asked, Register as Model, Said};
 use workload::{Call, Done, PendingOperations, Under, View, Workload, Wrong};
 
 use crate::chance::{Chance, Odds};
-use crate::oracles::history::{History, Observed, Place};
-use crate::oracles::linear::{self, OPERATIONS_MAX};
-use crate::oracles::register::{Asked, Register as Model, Said};
 
 contract! {
     /// The family of registers.

@@ -8,8 +8,12 @@
 //! - [`call`]: a request of a client, and what it learns
 //! - [`view`]: what a check may ask in the end
 //! - [`wrong`]: what a check finds
+//! - [`model`]: a workload that compares a service with a sequential model
+//! - [`oracles`]: the linearizability checker
 
 pub mod call;
+pub mod model;
+pub mod oracles;
 pub mod view;
 pub mod work;
 pub mod wrong;

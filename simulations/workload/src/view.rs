@@ -78,6 +78,14 @@ impl<'a> View<'a> {
         }
     }
 
+    /// Asks an encoded query.
+    pub(crate) fn answer(&mut self, query: Call) -> Result<crate::Done, String> {
+        Ok(match self.world.answer(query)? {
+            Outcome::Reply(bytes) => crate::Done::Reply(bytes),
+            Outcome::Refusal(bytes) => crate::Done::Refusal(bytes),
+        })
+    }
+
     /// Performs an operation that only asks, as the gateway does.
     ///
     /// # Errors

@@ -22,11 +22,10 @@ const CLIENTS: usize = 3;
 /// The workload of crawls.
 pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
     let (pages, pages_max) = (chance.within(1..=20), if chance.below(3) == 0 { 7 } else { 100 });
-    let (steps, ended, is_seeded) = (Default::default(), BTreeSet::new(), false);
-    Box::new(Crawling { pages, pages_max, calls_left: 40 + 12 * pages, steps, ended, is_seeded })
+    Box::new(Crawling { pages, pages_max, calls_left: 40 + 12 * pages, ..Crawling::default() })
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Crawling {
     /// Page `n` links to `2n + 1`, `2n + 2` and the first one.
     pages: u64,
@@ -35,6 +34,9 @@ struct Crawling {
     /// What each client has yet to do; the first step is under way.
     steps: [VecDeque<Step>; CLIENTS],
     ended: BTreeSet<Id>,
+    /// Pages of the batches whose end was acknowledged.
+    acknowledged: usize,
+    is_open: bool,
     is_seeded: bool,
 }
 
@@ -143,14 +145,21 @@ impl Workload for Crawling {
                 self.steps[client] = self.fetch(host, &batch);
             }
             Some(Step::Want(want)) => self.is_seeded |= want.ends_seeding,
-            Some(Step::End(_, end)) => drop(self.ended.insert(end.batch)),
-            Some(Step::Open | Step::Link(_)) => {}
+            Some(Step::End(_, end)) => {
+                if self.ended.insert(end.batch) {
+                    self.acknowledged += end.results.len();
+                }
+            }
+            Some(Step::Open) => self.is_open = true,
+            Some(Step::Link(_)) => {}
         }
         Ok(())
     }
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
-        let Ok(crawl) = view.ask_or_refusal(&CRAWL, &ReadCrawl {})? else { return Ok(()) };
+        let Ok(crawl) = view.ask_or_refusal(&CRAWL, &ReadCrawl {})? else {
+            return Ok(holds(!self.is_open, || "the crawl is lost".to_owned())?);
+        };
         let mut stored = 0;
         for host in (0..HOSTS).map(host) {
             let list = ListCrawledPages { crawl: CRAWL, limit: PageLimit::MAX, cursor: None };
@@ -158,6 +167,10 @@ impl Workload for Crawling {
             stored +=
                 pages.iter().filter(|it| it.outcome == Some(PageOutcome::Stored)).count() as u64;
         }
+        let acknowledged = self.acknowledged as u64;
+        holds(stored >= acknowledged, || {
+            format!("{stored} of {acknowledged} acknowledged pages are stored")
+        })?;
         let wanted = self.pages.min(self.pages_max.into());
         let is_sound = crawl.counts.fetched() <= stored && stored <= wanted;
         let is_whole = crawl.state == CrawlState::Running || crawl.counts.stored == wanted;

@@ -17,7 +17,7 @@ type Cx<'a> = Context<'a, Preview>;
 pub(super) const READY_TTL: Duration = Duration::from_hours(3 * 24);
 
 /// After this time a page without a preview is tried again.
-const EMPTY_TTL: Duration = Duration::from_hours(1);
+pub(super) const EMPTY_TTL: Duration = Duration::from_hours(1);
 
 /// A preview with its expiry.
 #[data]

@@ -1,56 +1,71 @@
-//! Simulation workload: readers and workers race for one preview. Its picture is the one that came with its title.
+//! Simulation workload: readers and workers race for one preview. It has the title and the picture of the first report
+//! after it was wanted.
 
+use std::convert::identity;
 use std::time::Duration;
 
 use entity::Id;
 use entity::setting::Settings;
-use workload::{Call, Chance, Done, View, Workload, Wrong, holds};
+use workload::model::{Model, Step, Transition, workload_of};
+use workload::{Chance, Workload};
 
 use crate::previews::api::{
-    PreviewId, PreviewPicture, ReadPreview, ReadPreviewPicture, StorePreview, WantPreview,
+    LinkPreview, PreviewId, PreviewPicture, ReadPreview, ReadPreviewPicture, StorePreview,
+    WantPreview,
 };
-use crate::previews::preview::READY_TTL;
+use crate::previews::preview::{EMPTY_TTL, READY_TTL};
 
 const PREVIEW: PreviewId = PreviewId(Id(61_000_001));
 
 /// The workload of previews.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Racing { calls_left: chance.within(1..=12) })
+pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    workload_of::<Title>()
 }
 
-#[derive(Debug)]
-struct Racing {
-    calls_left: u64,
+/// The title of the preview, if there is a preview. It is empty while the page is fetched.
+#[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+struct Title(Option<String>);
+
+impl Model for Title {
+    const RETENTION: Duration = READY_TTL;
+
+    fn command(&self, chance: &mut Chance) -> Step<Self> {
+        if chance.flips() { want() } else { store(chance.below(1_000).to_string()) }
+    }
+
+    fn queries() -> Vec<Step<Self>> {
+        let title = |it: &Self| it.0.clone();
+        let picture = |it: &Self| picture_of(it.0.as_ref()?);
+        vec![
+            Step::query(&PREVIEW, &ReadPreview {}, |it: LinkPreview| it.title, title),
+            Step::query(&PREVIEW, &ReadPreviewPicture {}, identity, picture),
+        ]
+    }
+
+    fn wake_ups() -> Vec<(Duration, Transition<Self>)> {
+        vec![(EMPTY_TTL, Transition::wake_up(|it: &mut Self| it.0 = None))]
+    }
 }
 
-impl Workload for Racing {
-    fn clients(&self) -> usize {
-        2
-    }
+fn picture_of(title: &str) -> Option<PreviewPicture> {
+    (!title.is_empty()).then(|| PreviewPicture(title.into()))
+}
 
-    fn retention(&self) -> Duration {
-        READY_TTL
-    }
+fn want() -> Step<Title> {
+    let want = WantPreview { url: "http://a.example/".into() };
+    Step::command(&PREVIEW, &want, identity, |Title(stored)| {
+        stored.get_or_insert_default();
+        Some(())
+    })
+}
 
-    fn next(&mut self, client: usize, _: &mut Chance) -> Option<Call> {
-        self.calls_left = self.calls_left.checked_sub(1)?;
-        if client == 0 {
-            return Some(Call::command(&PREVIEW, &WantPreview { url: "http://a.example/".into() }));
+fn store(title: String) -> Step<Title> {
+    let (description, picture) = (String::new(), picture_of(&title));
+    let store = StorePreview { title: title.clone(), description, picture };
+    Step::command(&PREVIEW, &store, identity, move |Title(stored)| {
+        if stored.as_deref() == Some("") {
+            *stored = Some(title.clone());
         }
-        let (title, description) = (self.calls_left.to_string(), String::new());
-        let picture = Some(PreviewPicture(title.clone().into()));
-        Some(Call::command(&PREVIEW, &StorePreview { title, description, picture }))
-    }
-
-    fn learn(&mut self, _: usize, _: &Done) -> Result<(), String> {
-        Ok(())
-    }
-
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
-        let Ok(picture) = view.ask_or_refusal(&PREVIEW, &ReadPreviewPicture {})? else {
-            return Ok(());
-        };
-        let title = view.ask(&PREVIEW, &ReadPreview {})?.title;
-        Ok(holds(picture.0 == title.as_bytes(), || format!("{title} has {picture:?}"))?)
-    }
+        Some(())
+    })
 }

@@ -38,8 +38,11 @@ const PASSES_MAX: u32 = 60;
 /// The workload of the drive.
 pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
     let device = |_| Device { edits: chance.magnitude(1..=40), ..Device::default() };
-    let devices = (0..3).map(device).collect();
-    Box::new(Syncing { devices, world: World::default() })
+    let mut devices: Vec<_> = (0..3).map(device).collect();
+    let mut world = World::default();
+    // A file may be refused for any time, while its blocks are on their way. A folder has to be stored.
+    devices[0].put(&DrivePath::default().child("first"), None, &mut world);
+    Box::new(Syncing { devices, world })
 }
 
 #[derive(Debug)]
@@ -67,6 +70,8 @@ struct Device {
     remote: Tree,
     base: Base,
     cursor: Option<ChangeCursor>,
+    /// The cursor from before its last acknowledged file or folder: the changes of the drive must go beyond it.
+    outdated: Option<ChangeCursor>,
     /// The first is under way.
     tasks: VecDeque<Task>,
     /// Whether `remote` has been read since the last actions.
@@ -249,6 +254,9 @@ impl Device {
 
     /// Takes in the reply to a task.
     fn learn(&mut self, task: Task, done: &Done) {
+        if matches!(task, Task::Act(Action { step: Step::Write | Step::MakeFolder, .. }, _)) {
+            self.outdated = self.cursor;
+        }
         match task {
             Task::List(path, _, first) => {
                 let page: DriveEntries = done.reply().expect("it is a reply");
@@ -363,6 +371,9 @@ impl Workload for Syncing {
         let page = view.ask(&OWNER, &list(DrivePath::default(), None, None))?;
         let drive: Tree = page.entries.into_iter().map(|it| (key(&it.path), item(it))).collect();
         for (at, it) in self.devices.iter().enumerate() {
+            holds(it.outdated != page.changes, || {
+                format!("an acknowledged change of device {at} is lost: {it:?} {drive:?}")
+            })?;
             let is_current =
                 it.cursor == page.changes && !matches!(it.tasks.front(), Some(Task::List(..)));
             holds(!is_current || it.remote == drive, || {

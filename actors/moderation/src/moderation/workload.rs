@@ -121,7 +121,7 @@ impl Moderating {
                 (subject == wanted && action != ModerationAction::Dismiss).then_some(action)
             })
         };
-        for &user in &self.open {
+        for user in users() {
             let logged = match last(ReportSubject::Account(user)) {
                 Some(ModerationAction::Suspend) => Standing::Suspended,
                 Some(_) | None => Standing::Active,

@@ -9,11 +9,16 @@ use entity::setting::Settings;
 use workload::{Call, Chance, Done, Fate, PendingOperations, View, Workload, Wrong, holds};
 
 use crate::search::api::{
-    ForgetSearches, IsSuggested, NoteSearches, QueryCounterId, Searched, SearcherId, SearchersMin,
+    ForgetSearches, IsSuggested, ListSearches, NoteSearches, QueryCounterId, Searched, SearcherId,
+    SearchersMin,
 };
 
 /// The first user of this workload.
 const USERS_FROM: u128 = 58_000_000;
+
+/// An account that searches once, for [`KEPT`], and never clears its history.
+const KEEPER: SearcherId = SearcherId(UserId(Id(USERS_FROM + 100)));
+const KEPT: &str = "kept";
 
 /// The workload of search.
 pub fn workload(chance: &mut Chance, settings: &Settings) -> Box<dyn Workload> {
@@ -49,6 +54,11 @@ impl Workload for Searching {
         self.clients
     }
 
+    fn ground(&mut self, _: &mut Chance) -> Vec<Call> {
+        let searches = vec![Searched { q: KEPT.to_owned(), is_counted: false, is_missed: false }];
+        vec![Call::command(&KEEPER, &NoteSearches { searches })]
+    }
+
     fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
         let user = UserId(Id(USERS_FROM + u128::from(chance.below(self.users))));
         if chance.below(3) == 0 {
@@ -70,6 +80,10 @@ impl Workload for Searching {
     }
 
     fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
+        let history = view.ask(&KEEPER, &ListSearches {})?.searches;
+        holds(history.iter().map(|it| it.q.as_str()).eq([KEPT]), || {
+            format!("an acknowledged search has left the history {history:?}")
+        })?;
         for (q, accounts) in &self.searched {
             let is_suggested = view.ask(&QueryCounterId::of(q), &IsSuggested { q: q.clone() })?;
             let is_enough = |it: &BTreeSet<UserId>| it.len() as u64 >= self.searchers_min;

@@ -66,7 +66,9 @@ impl Handle<DeleteApiKey> for Keyring {
     fn handle(&mut self, delete: DeleteApiKey, cx: &mut Cx<'_>) -> Result<(), Never> {
         if let Some(row) = cx.get::<Keys>(&delete.id) {
             cx.remove::<Keys>(&delete.id);
-            cx.remove::<Digests>(&row.digest.to_string());
+            if !probe::mutant!(DeletedApiKeyWorks) {
+                cx.remove::<Digests>(&row.digest.to_string());
+            }
         }
         Ok(())
     }

@@ -17,7 +17,7 @@ use crate::syntax::is_host;
 type Cx<'a> = Context<'a, CertificateCatalog>;
 
 /// Pause after the first failure. Let's Encrypt allows five failures in an hour.
-const RETRY_MIN: Duration = Duration::from_mins(5);
+pub(super) const RETRY_MIN: Duration = Duration::from_mins(5);
 
 /// How often the pause doubles: up to about five hours.
 const DOUBLINGS_MAX: u32 = 6;
@@ -92,7 +92,9 @@ impl Handle<ReportOrder> for CertificateCatalog {
         {
             return Err(CertificateError::Size);
         }
-        let Some(mut row) = find(&host, cx).filter(|it| it.view.renews_at.is_none()) else {
+        let is_under_way =
+            |it: &HostKeys| it.view.renews_at.is_none() || probe::mutant!(LateOrderReportCounts);
+        let Some(mut row) = find(&host, cx).filter(is_under_way) else {
             return Ok(());
         };
 

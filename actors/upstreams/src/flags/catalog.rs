@@ -53,7 +53,9 @@ impl Handle<SetFlag> for FlagCatalog {
         }
 
         *self = Self { count, bytes };
-        cx.put::<Flags>(&flag.key, &flag);
+        if before.is_none() || !probe::mutant!(FlagChangeUnstored) {
+            cx.put::<Flags>(&flag.key, &flag);
+        }
         Ok(flag)
     }
 }

@@ -18,7 +18,7 @@ use crate::syntax::{is_name, need};
 type Cx<'a> = Context<'a, FunctionCatalog>;
 
 /// How long an upload waits for its version.
-const UPLOAD_TTL: Duration = Duration::from_mins(10);
+pub(super) const UPLOAD_TTL: Duration = Duration::from_mins(10);
 
 /// Most chunks of an upload: those of the longest source code, cut between characters.
 const CHUNKS_MAX: u32 = 51;
@@ -136,6 +136,7 @@ impl Handle<AddFunctionVersion> for FunctionCatalog {
         cx.remove::<Uploads>(&upload);
         cx.put::<Versions>(&(name.clone(), version), &row);
         function.versions.push(version);
+        let is_staged = is_staged && !probe::mutant!(StagedVersionActivated);
         let active = if is_staged { function.active } else { version };
         if function.versions.len() > VERSIONS_MAX {
             let oldest = usize::from(function.versions[0] == active);

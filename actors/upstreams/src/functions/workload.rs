@@ -1,50 +1,148 @@
-//! Simulation workload: uploads, versions, rollbacks and deletions in any order. Each version keeps its source code.
+//! Simulation workload: uploads, versions, rollbacks and deletions in any order. A function has the versions that were
+//! added, the right one is active, and source code is kept as long as its version.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::convert::identity;
+use std::time::Duration;
 
 use entity::Id;
 use entity::setting::Settings;
-use workload::{Call, Chance, View, Workload, Wrong, holds};
+use workload::model::{Model, Step, Transition, workload_of};
+use workload::{Chance, Workload};
 
 use crate::functions::api::{
-    ActivateFunction, AddFunctionVersion, DeleteFunction, FunctionSettings, ListFunctionVersions,
-    ListFunctions, ReadSourceChunk, StoreSourceChunk,
+    ActivateFunction, AddFunctionVersion, DeleteFunction, FunctionList, FunctionSettings,
+    FunctionVersions, FunctionView, ListFunctionVersions, ListFunctions, ReadSourceChunk,
+    StoreSourceChunk, VERSIONS_MAX,
 };
-use crate::random_calls::random_calls;
+use crate::functions::catalog::UPLOAD_TTL;
 use crate::upstreams::api::CatalogId;
 
+const NAMES: [&str; 2] = ["a", "b"];
+
+/// Ids of uploads: more than a function keeps versions.
+const UPLOADS: u64 = 20;
+
 /// The workload of functions.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
-    random_calls(chance, next, check)
+pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    workload_of::<Catalog>()
 }
 
-fn next(chance: &mut Chance) -> Call {
-    let (name, only) = (chance.below(2).to_string(), &CatalogId::ONLY);
-    let (upload, settings) = (Id(chance.below(4).into()), FunctionSettings::default());
-    match chance.below(8) {
-        0 => Call::command(only, &DeleteFunction { name }),
-        1 => Call::command(only, &ActivateFunction { name, version: 2 }),
-        2..5 => {
-            Call::command(only, &StoreSourceChunk { upload, index: 0, text: upload.to_string() })
+#[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+struct Catalog {
+    functions: BTreeMap<&'static str, Function>,
+    /// The uploads that no version has taken.
+    waiting: BTreeSet<Id>,
+}
+
+#[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+struct Function {
+    active: u32,
+    last: u32,
+    /// The upload of each version that is kept.
+    versions: BTreeMap<u32, Id>,
+}
+
+impl Model for Catalog {
+    fn command(&self, chance: &mut Chance) -> Step<Self> {
+        let name = NAMES[usize::from(chance.below(5) == 0)];
+        let any = Id(chance.below(UPLOADS).into());
+        match (chance.below(20), self.waiting.first()) {
+            (0, _) => delete(name),
+            (1..4, _) => activate(name, chance.within(1..=4).try_into().expect("small")),
+            (4, _) => add(name, any, chance),
+            (7.., Some(upload)) => add(name, *upload, chance),
+            _ => store(any),
         }
-        kind => {
-            let is_staged = kind == 5;
-            Call::command(
-                only,
-                &AddFunctionVersion { name, upload, chunks: 1, settings, is_staged },
-            )
-        }
+    }
+
+    fn queries() -> Vec<Step<Self>> {
+        let sources = (0..UPLOADS).map(|it| read_source(Id(it.into())));
+        sources.chain(NAMES.map(list_versions)).chain([list()]).collect()
+    }
+
+    fn wake_ups() -> Vec<(Duration, Transition<Self>)> {
+        vec![(UPLOAD_TTL, Transition::wake_up(|it: &mut Self| it.waiting.clear()))]
     }
 }
 
-fn check(view: &mut View<'_>) -> Result<(), Wrong> {
-    for function in view.ask(&CatalogId::ONLY, &ListFunctions {})?.functions {
-        let name = function.name.clone();
-        let versions = view.ask(&CatalogId::ONLY, &ListFunctionVersions { name })?.versions;
-        let is_kept = versions.iter().any(|it| it.version == function.active_version);
-        holds(is_kept, || format!("{function:?} lacks its active version"))?;
-        for upload in versions.iter().map(|it| it.upload) {
-            let text = view.ask(&CatalogId::ONLY, &ReadSourceChunk { upload, index: 0 })?;
-            holds(text == upload.to_string(), || format!("{upload} holds {text}"))?;
-        }
+impl Catalog {
+    fn has_source(&self, upload: Id) -> bool {
+        let taken = self.functions.values().flat_map(|it| it.versions.values());
+        taken.chain(&self.waiting).any(|it| *it == upload)
     }
-    Ok(())
+}
+
+impl Function {
+    fn view(&self, name: &str) -> FunctionView {
+        let (active_version, last_version) = (self.active, self.last);
+        let (secrets, events) = Default::default();
+        FunctionView { name: name.into(), active_version, last_version, secrets, events }
+    }
+}
+
+fn store(upload: Id) -> Step<Catalog> {
+    let store = StoreSourceChunk { upload, index: 0, text: upload.to_string() };
+    Step::command(&CatalogId::ONLY, &store, identity, move |catalog: &mut Catalog| {
+        (!catalog.has_source(upload) && catalog.waiting.insert(upload)).then_some(())
+    })
+}
+
+fn add(name: &'static str, upload: Id, chance: &mut Chance) -> Step<Catalog> {
+    let (settings, is_staged) = (FunctionSettings::default(), chance.flips());
+    let add = AddFunctionVersion { name: name.into(), upload, chunks: 1, settings, is_staged };
+    Step::command(&CatalogId::ONLY, &add, identity, move |catalog: &mut Catalog| {
+        let function = catalog.functions.entry(name).or_default();
+        function.last += 1;
+        function.versions.insert(function.last, catalog.waiting.take(&upload)?);
+        if !is_staged || function.last == 1 {
+            function.active = function.last;
+        }
+        if function.versions.len() > VERSIONS_MAX {
+            let oldest = function.versions.keys().copied().find(|it| *it != function.active);
+            function.versions.remove(&oldest.expect("only one is active"));
+        }
+        Some(function.view(name))
+    })
+}
+
+fn activate(name: &'static str, version: u32) -> Step<Catalog> {
+    let activate = ActivateFunction { name: name.into(), version };
+    Step::command(&CatalogId::ONLY, &activate, identity, move |catalog: &mut Catalog| {
+        let function = catalog.functions.get_mut(name)?;
+        function.active = version;
+        function.versions.contains_key(&version).then(|| function.view(name))
+    })
+}
+
+fn delete(name: &'static str) -> Step<Catalog> {
+    let delete = DeleteFunction { name: name.into() };
+    Step::command(&CatalogId::ONLY, &delete, identity, move |catalog: &mut Catalog| {
+        catalog.functions.remove(name);
+        Some(())
+    })
+}
+
+fn read_source(upload: Id) -> Step<Catalog> {
+    let read = ReadSourceChunk { upload, index: 0 };
+    Step::query(&CatalogId::ONLY, &read, identity, move |catalog: &Catalog| {
+        catalog.has_source(upload).then(|| upload.to_string())
+    })
+}
+
+fn list_versions(name: &'static str) -> Step<Catalog> {
+    let list = ListFunctionVersions { name: name.into() };
+    let uploads = |it: FunctionVersions| -> Vec<_> {
+        it.versions.iter().map(|it| (it.version, it.upload)).collect()
+    };
+    Step::query(&CatalogId::ONLY, &list, uploads, move |catalog: &Catalog| {
+        Some(Vec::from_iter(catalog.functions.get(name)?.versions.clone()))
+    })
+}
+
+fn list() -> Step<Catalog> {
+    Step::query(&CatalogId::ONLY, &ListFunctions {}, identity, |catalog: &Catalog| {
+        let functions = catalog.functions.iter().map(|(name, it)| it.view(name)).collect();
+        Some(FunctionList { functions })
+    })
 }

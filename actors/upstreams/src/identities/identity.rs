@@ -36,7 +36,10 @@ impl Handle<IssueTicket> for Identity {
 impl Handle<UseTicket> for Identity {
     fn handle(&mut self, it: UseTicket, cx: &mut Cx<'_>) -> Result<Ticket, IdentityError> {
         let ticket = self.answer(ReadTicket(it.digest), cx)?;
-        *self = Self { user: Some(it.user), ticket: None };
+        self.user = Some(it.user);
+        if !probe::mutant!(TicketReusable) {
+            self.ticket = None;
+        }
         Ok(ticket)
     }
 }

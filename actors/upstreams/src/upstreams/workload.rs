@@ -1,65 +1,84 @@
-//! Simulation workload: operators set, delete and roll back upstreams that compete for few hosts. No host ever has two, and
-//! none falls behind an acknowledged change.
+//! Simulation workload: operators set, delete and roll back upstreams that compete for few hosts. No host ever has two,
+//! and each upstream is as its last change has left it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::convert::identity;
 
 use entity::setting::Settings;
-use workload::{Call, Chance, Done, View, Workload, Wrong, holds};
+use workload::model::{Model, Step, workload_of};
+use workload::{Chance, Workload};
 
 use crate::upstreams::api::{
     CatalogId, DeleteUpstream, ListUpstreams, RollBackUpstream, SetUpstream, StoredUpstream,
+    UpstreamList,
 };
 
 /// The workload of upstreams.
-pub fn workload(chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
-    Box::new(Configuring { changes: chance.magnitude(1..=100), acknowledged: BTreeMap::new() })
+pub fn workload(_chance: &mut Chance, _settings: &Settings) -> Box<dyn Workload> {
+    workload_of::<Catalog>()
 }
 
-#[derive(Debug)]
-struct Configuring {
-    /// Changes that are yet to be made.
-    changes: u64,
-    /// By client, if its latest change has set its upstream and was acknowledged.
-    acknowledged: BTreeMap<usize, StoredUpstream>,
+#[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+struct Catalog {
+    /// The host and the revision of each upstream.
+    current: BTreeMap<&'static str, (&'static str, u64)>,
+    /// The host of each upstream before its last change.
+    previous: BTreeMap<&'static str, Option<&'static str>>,
+    revision: u64,
 }
 
-impl Workload for Configuring {
-    fn clients(&self) -> usize {
-        3
-    }
-
-    fn next(&mut self, client: usize, chance: &mut Chance) -> Option<Call> {
-        self.changes = self.changes.checked_sub(1)?;
-        self.acknowledged.remove(&client);
-        let (name, only) = (client.to_string(), &CatalogId::ONLY);
-        Some(match chance.below(5) {
-            0 => Call::command(only, &DeleteUpstream { name }),
-            1 => Call::command(only, &RollBackUpstream { name }),
-            host => {
-                Call::command(only, &SetUpstream::new(&name, &format!("host{host}"), "http://a"))
+impl Model for Catalog {
+    fn command(&self, chance: &mut Chance) -> Step<Self> {
+        let (name, only) = (*chance.pick(&["a", "b", "c"]), &CatalogId::ONLY);
+        let host = *chance.pick(&["host1", "host2", "host3"]);
+        match chance.below(5) {
+            0 => {
+                let delete = move |it: &mut Self| it.change(name, None);
+                Step::command(only, &DeleteUpstream { name: name.into() }, identity, delete)
             }
-        })
+            1 => {
+                let roll_back = move |it: &mut Self| it.change(name, *it.previous.get(name)?);
+                Step::command(only, &RollBackUpstream { name: name.into() }, identity, roll_back)
+            }
+            _ => {
+                let set =
+                    move |it: &mut Self| it.change(name, Some(host)).map(|()| it.summary(name));
+                Step::command(only, &SetUpstream::new(name, host, "http://a"), summary, set)
+            }
+        }
     }
 
-    fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
-        if let Done::Reply(bytes) = done
-            && let Ok(stored) = entity::Data::decode(bytes)
-        {
-            self.acknowledged.insert(client, stored);
+    fn queries() -> Vec<Step<Self>> {
+        let listed = |it: UpstreamList| it.upstreams.into_iter().map(summary).collect::<Vec<_>>();
+        let all = |it: &Self| Some(it.current.keys().map(|name| it.summary(name)).collect());
+        vec![Step::query(&CatalogId::ONLY, &ListUpstreams {}, listed, all)]
+    }
+}
+
+impl Catalog {
+    /// Sets the host of an upstream, or deletes the upstream. Yields `None` if the host is taken.
+    fn change(&mut self, name: &'static str, host: Option<&'static str>) -> Option<()> {
+        let before = self.current.get(name).map(|it| it.0);
+        if before == host {
+            return Some(());
         }
-        Ok(())
+        if self.current.values().any(|it| Some(it.0) == host) {
+            return None;
+        }
+        self.revision += 1;
+        self.previous.insert(name, before);
+        self.current.remove(name);
+        self.current.extend(host.map(|host| (name, (host, self.revision))));
+        Some(())
     }
 
-    fn check(&mut self, view: &mut View<'_>) -> Result<(), Wrong> {
-        let all = view.ask(&CatalogId::ONLY, &ListUpstreams {})?.upstreams;
-        let hosts: BTreeSet<_> = all.iter().map(|it| &it.upstream.routes[0].host).collect();
-        holds(hosts.len() == all.len(), || format!("a host has two upstreams: {all:?}"))?;
-        for known in self.acknowledged.values() {
-            // A change whose outcome was unknown may arrive later, and delete it too.
-            let found = all.iter().find(|it| it.upstream.name == known.upstream.name);
-            let is_kept = found.is_none_or(|it| it == known || it.revision > known.revision);
-            holds(is_kept, || format!("{known:?} has become {found:?}"))?;
-        }
-        Ok(())
+    fn summary(&self, name: &str) -> (String, String, u64) {
+        let (host, revision) = self.current[name];
+        (name.into(), host.into(), revision)
     }
+}
+
+/// The name, the host and the revision.
+fn summary(stored: StoredUpstream) -> (String, String, u64) {
+    (stored.upstream.name, stored.upstream.routes[0].host.clone(), stored.revision.0)
 }

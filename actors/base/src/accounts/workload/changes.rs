@@ -23,11 +23,13 @@ const CLOSED: Odds = Odds(50_000);
 const OPENED: Odds = Odds(300_000);
 
 /// Changes handles within a small pool, so that most are wanted by several accounts.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Changes {
     clients: usize,
     handles: u64,
     opened: Vec<UserId>,
+    /// Accounts whose opening was acknowledged.
+    acknowledged: BTreeSet<UserId>,
     closed: BTreeMap<UserId, Fate>,
     sagas: BTreeSet<SagaId>,
     pending: PendingOperations<Operation>,
@@ -35,7 +37,7 @@ pub(crate) struct Changes {
 
 #[derive(Clone, Debug)]
 enum Operation {
-    Open,
+    Open(UserId),
     Change,
     Close(UserId),
 }
@@ -50,10 +52,7 @@ impl Changes {
         Self {
             clients: chance.within(2..=8).try_into().expect("a few"),
             handles: chance.within(3..=40),
-            opened: Vec::new(),
-            closed: BTreeMap::new(),
-            sagas: BTreeSet::new(),
-            pending: PendingOperations::default(),
+            ..Self::default()
         }
     }
 
@@ -70,7 +69,8 @@ impl Changes {
             let closed = self.closed.get(user);
             let is_allowed = match status {
                 AccountStatus::Active => closed != Some(&Fate::Done),
-                AccountStatus::Nobody | AccountStatus::Refused => true,
+                AccountStatus::Nobody => closed.is_some() || !self.acknowledged.contains(user),
+                AccountStatus::Refused => true,
                 AccountStatus::Opening => false,
             };
             holds(is_allowed, || format!("{user} is {status:?}, closed {closed:?}")).under(user)?;
@@ -101,7 +101,7 @@ impl Workload for Changes {
         if self.opened.is_empty() || chance.hits(OPENED) {
             let user = UserId(Id(USERS_FROM + self.opened.len() as u128));
             self.opened.push(user);
-            self.pending.begin(client, Operation::Open);
+            self.pending.begin(client, Operation::Open(user));
             let open = Open { handle, password_hash: password_hash() };
             return Some(Call::command(&user, &open));
         }
@@ -118,7 +118,9 @@ impl Workload for Changes {
 
     fn learn(&mut self, client: usize, done: &Done) -> Result<(), String> {
         match self.pending.end(client) {
-            Operation::Open => {}
+            Operation::Open(user) => {
+                self.acknowledged.extend((Fate::of(done) == Fate::Done).then_some(user));
+            }
             Operation::Change => {
                 if let Some(HandleChange::Begun(saga)) = done.reply() {
                     holds(self.sagas.insert(saga), || format!("saga {saga} began twice"))?;

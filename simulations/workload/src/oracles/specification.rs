@@ -11,6 +11,9 @@ pub trait Specification {
     /// Its replies.
     type Reply: Clone + Debug + Eq;
 
+    /// Most guesses that are followed to find out what may be left out of an explanation.
+    const WINDOW_GUESSES_MAX: usize = 300_000;
+
     /// Whether an operation changes nothing, whatever the state.
     fn is_read(operation: &Self::Operation) -> bool;
 

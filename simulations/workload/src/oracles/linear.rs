@@ -21,9 +21,6 @@ pub const CONCURRENT_MAX: usize = 12;
 /// Most guesses that are followed for one history. One of a register needs thousands.
 const GUESSES_MAX: usize = 1_000_000;
 
-/// Most guesses that are followed to find out what may be left out of an explanation.
-const WINDOW_GUESSES_MAX: usize = 300_000;
-
 /// Why a history is not found to be in order.
 #[derive(Debug)]
 pub enum Fault<S: Specification> {
@@ -87,7 +84,7 @@ fn window<S: Specification>(
     for it in &mut all {
         it.told.take_if(|(at, _)| *at > end);
     }
-    let (mut left, mut count) = (WINDOW_GUESSES_MAX, all.len());
+    let (mut left, mut count) = (S::WINDOW_GUESSES_MAX, all.len());
     while count > 1 {
         count = count.div_ceil(2);
         for from in (0..all.len()).step_by(count) {

@@ -1,0 +1,103 @@
+//! Workloads against entities that reply as usual and store nothing: each workload has to notice.
+
+use bytes::Bytes;
+use entity::registry::{Outcome, Ran, Registry};
+use entity::transaction::{Effects, Range, Read, Scope, State};
+use entity::{Release, Time};
+use simulations::scenario::Scenario;
+use simulations::workloads::catalogue::{self, Shape};
+use simulations::workloads::crew::Crew;
+use workload::{Asked, Call, Done, View, Wrong};
+
+const SHAPE: Shape =
+    Shape { shards: 2, pull_above_followers: 256, has_public_feed: false, guest: None };
+
+const SEEDS: u64 = 10;
+const CALLS: usize = 100;
+
+/// Runs each call on a new entity, and drops its effects.
+struct Amnesia {
+    registry: Registry,
+    now: Time,
+}
+
+impl State for Amnesia {
+    fn get(&self, _: &[u8]) -> Read<Option<Bytes>> {
+        Read::Ready(None)
+    }
+
+    fn scan(&self, _: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        Read::Ready(Vec::new())
+    }
+}
+
+impl Asked for Amnesia {
+    fn answer(&mut self, call: Call) -> Result<Outcome, String> {
+        self.now.0 += 100;
+        let family = self.registry.kind(call.to.kind).expect("the kind is registered");
+        let mut live = (family.load)(None).expect("there is nothing to decode");
+        let scope = Scope {
+            key: &call.to.key,
+            durability: family.durability(&call.to.key),
+            caller: &call.caller,
+            now: self.now,
+            shard: 0,
+            release: Release::NEWEST,
+            settings: &self.registry.settings,
+            events: &self.registry.events,
+            state: &*self,
+        };
+        let ran = if call.is_command {
+            live.run(
+                &scope,
+                &mut Effects { chance: self.now.0, ..Effects::default() },
+                call.tag,
+                &call.body,
+            )
+        } else {
+            live.ask(&scope, call.tag, &call.body)
+        };
+        let Ran::Done { outcome, .. } = ran else { panic!("{} fails on {call}", family.name) };
+        Ok(outcome)
+    }
+
+    fn is_at_rest(&self) -> bool {
+        true
+    }
+
+    fn now(&self) -> Time {
+        self.now
+    }
+}
+
+fn run(mut crew: Crew, world: &mut Amnesia) -> Result<(), Wrong> {
+    // These calls count as acknowledged.
+    crew.ground();
+    for client in (0..crew.clients).cycle().take(CALLS) {
+        let Some(call) = crew.next(client) else { continue };
+        let done = match world.answer(call)? {
+            Outcome::Reply(bytes) => Done::Reply(bytes),
+            Outcome::Refusal(bytes) => Done::Refusal(bytes),
+        };
+        crew.workload.learn(client, &done)?;
+    }
+    crew.workload.check(&mut View::of(world))
+}
+
+#[test]
+fn every_workload_fails_if_nothing_is_stored() {
+    let mut world =
+        Amnesia { registry: catalogue::registry(&SHAPE), now: Time(1_767_225_600_000_000) };
+    let mut blind = Vec::new();
+    // The counters of rate limits are ephemeral: they may be forgotten after any call.
+    for name in actors::workloads().into_iter().map(|it| it.name).filter(|it| *it != "limits") {
+        let crews = (0..SEEDS)
+            .flat_map(|seed| catalogue::crews(seed, &[name], &SHAPE, &Scenario::default()));
+        let passed: u64 = crews.map(|crew| u64::from(run(crew, &mut world).is_ok())).sum();
+        // A seed may do too little for any promise to apply.
+        if 2 * passed >= SEEDS {
+            blind.push((name, passed));
+        }
+    }
+    assert!(blind.is_empty(), "of {SEEDS} seeds so many pass: {blind:?}");
+}
