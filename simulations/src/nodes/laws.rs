@@ -14,6 +14,8 @@
 //! State machine safety, and that what is committed never changes, is seen entry by entry in
 //! [`super::watch`]; that equal histories make equal rows, in [`super::ending`].
 
+mod lost;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -27,6 +29,7 @@ use raft::proposal::Member;
 use tasks::Moment;
 use wal::{Appender, GroupLog};
 
+use self::lost::LostEntries;
 use super::cluster::World;
 use super::machine::Weak;
 use super::matching::Matching;
@@ -62,8 +65,9 @@ pub struct Laws {
     /// The last vote that each member has stored.
     votes: BTreeMap<(u32, Member), Ballot>,
     matching: Matching,
-    /// Nodes whose log was broken where it ends, and where it had ended in each group.
-    forgetful: BTreeMap<NodeId, BTreeMap<u32, u64>>,
+    /// Nodes whose log was broken where it ends.
+    forgetful: BTreeSet<NodeId>,
+    lost: LostEntries,
     /// How far each member was, in this life of its node.
     members: BTreeMap<(NodeId, u32), Progress>,
     /// The voters of each group, as applied, by the entry from which on they are: two sets in the middle of
@@ -140,9 +144,12 @@ impl Laws {
     pub fn forgets(&mut self, node: NodeId) {
         self.said.retain(|(_, member), _| member.node != node.0);
         self.votes.retain(|(_, member), _| member.node != node.0);
-        let log = self.logs.get(&node);
-        let end = |group: &u32| Some((*group, log?.0.group(*group).last_index()?));
-        self.forgetful.insert(node, self.fronts.keys().filter_map(end).collect());
+        self.forgetful.insert(node);
+        let Some((log, _)) = self.logs.get(&node) else { return };
+        for group in self.fronts.keys() {
+            let checked = self.committed.get(group).map_or(0, |it| it.index);
+            self.lost.record(*group, &log.group(*group), checked);
+        }
     }
 
     /// What leaders believe of a node that has forgotten may be from before: only what it has counts.
@@ -152,7 +159,7 @@ impl Laws {
             let log = log.group(group);
             log.last_index().max(log.purged().map(|(index, _)| index)) >= Some(index)
         };
-        !self.forgetful.contains_key(&node) || self.logs.get(&node).is_some_and(has)
+        !self.forgetful.contains(&node) || self.logs.get(&node).is_some_and(has)
     }
 
     fn remember(
@@ -290,6 +297,7 @@ impl Laws {
         }
         if status.leads {
             let reign = (term, member.id());
+            self.lost.see_leader(reign, status);
             let is_new = self.reigns.insert((group, reign));
             let last = self.committed.get(&group).filter(|it| is_new && it.reign <= reign);
             let is_whole = last.is_none_or(|it| self.may_have(member, group, *it));
@@ -332,13 +340,20 @@ impl Laws {
         self.entries.insert((group, index), bytes);
         self.committed.insert(group, entry);
         let Some(voters) = self.voters_at(group, index) else { return Ok(()) };
-        // The leader may count an acknowledgement after the disk has lost what it was for.
-        let had = |it: &Member| self.forgetful.get(&NodeId(it.node))?.get(&group).copied();
-        let has = |it: &&Member| self.may_have(**it, group, entry) || had(it) >= Some(index);
+        let has =
+            |it: &&Member| self.may_have(**it, group, entry) || self.has_lost(**it, group, entry);
         let is_quorum = |set: &BTreeSet<Member>| 2 * set.iter().filter(has).count() > set.len();
         Oracle::Raft.checks(voters.iter().any(is_quorum), || {
             format!("entry {index} of group {group} is applied, and no quorum of {voters:?} has it")
         })
+    }
+
+    /// Whether a member has lost an entry whose acknowledgement still counts. It does not once a later leader has filled
+    /// the place: that one was elected without the entry.
+    fn has_lost(&self, member: Member, group: u32, entry: Entry) -> bool {
+        let log = self.logs.get(&NodeId(member.node));
+        let present = log.and_then(|(log, _)| reign_of(&bytes_of(&log.group(group), entry.index)?));
+        self.lost.contains(group, member, entry) && present < Some(entry.reign)
     }
 
     /// Whether a member has an entry, as far as can be seen.
@@ -419,75 +434,4 @@ impl World {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use tasks::{Drift, NodeContext};
-    use wal::folder::Folder;
-    use wal::memory::MemoryFolder;
-    use wal::{Options, Write};
-
-    use super::*;
-
-    const NODE: NodeId = NodeId(1);
-    const MEMBER: Member = Member { node: 1, life: 1 };
-
-    /// A log of group 0 that holds a vote for member 1 in a term, if any.
-    fn log(term: Option<u64>) -> Appender {
-        let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::default());
-        let (log, _, _) = wal::open(&folder, &Options::new(0), || {}).unwrap();
-        if let Some(term) = term {
-            let vote = [&term.to_le_bytes()[..], &MEMBER.id().to_le_bytes(), &[1]].concat();
-            log.submit(vec![(0, Write::Vote(vote.into()))], Box::new(drop)).unwrap();
-        }
-        log
-    }
-
-    /// What a member says; nothing yet in term 0.
-    fn status(term: u64) -> Status {
-        let voters = BTreeSet::from_iter((term > 0).then_some(MEMBER));
-        Status {
-            group: 0,
-            member: MEMBER,
-            leads: false,
-            leader: None,
-            term,
-            vote: (term, MEMBER.id(), term > 0),
-            last: term,
-            committed: term,
-            applied: term,
-            snapshot: 0,
-            purged: 0,
-            goal: voters.clone(),
-            voters,
-            learners: BTreeSet::new(),
-            is_changing: false,
-            matched: Vec::new(),
-            failure: None,
-        }
-    }
-
-    #[tokio::test]
-    async fn a_member_that_begins_again_has_the_vote_that_it_gave() {
-        let now = NodeContext::new(0, Drift::default()).now();
-        // The term of the vote in its log, what it says, and whether that is right after a vote in term 2.
-        let cases = [
-            (Some(2), 0, true),
-            (Some(3), 0, true),
-            (Some(1), 0, false),
-            (None, 0, false),
-            (Some(2), 2, true),
-            (Some(2), 1, false),
-        ];
-        for (stored, said, is_right) in cases {
-            let mut laws = Laws::default();
-            laws.logs.insert(NODE, (log(Some(2)), 1));
-            laws.see(NODE, now, &status(2)).unwrap();
-            laws.logs.insert(NODE, (log(stored), 1));
-            let judged = laws.see(NODE, now, &status(said));
-            assert_eq!(judged.is_ok(), is_right, "{stored:?} {said}: {judged:?}");
-            // Saying nothing excuses nothing that comes later.
-            assert!(laws.see(NODE, now, &status(1)).is_err(), "{stored:?} {said}");
-        }
-    }
-}
+mod tests;

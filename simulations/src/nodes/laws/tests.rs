@@ -1,0 +1,166 @@
+//! Tests of the laws of votes and of quorums.
+
+use std::sync::Arc;
+
+use tasks::{Drift, NodeContext};
+use wal::folder::Folder;
+use wal::memory::MemoryFolder;
+use wal::{Options, Write};
+
+use super::*;
+
+const NODE: NodeId = NodeId(1);
+const MEMBER: Member = Member { node: 1, life: 1 };
+
+/// A log of group 0 that holds a vote for member 1 in a term, if any.
+fn log(term: Option<u64>) -> Appender {
+    let folder: Arc<dyn Folder> = Arc::new(MemoryFolder::default());
+    let (log, _, _) = wal::open(&folder, &Options::new(0), || {}).unwrap();
+    if let Some(term) = term {
+        let vote = [&term.to_le_bytes()[..], &MEMBER.id().to_le_bytes(), &[1]].concat();
+        log.submit(vec![(0, Write::Vote(vote.into()))], Box::new(drop)).unwrap();
+    }
+    log
+}
+
+/// What a member says; nothing yet in term 0.
+fn status(term: u64) -> Status {
+    let voters = BTreeSet::from_iter((term > 0).then_some(MEMBER));
+    Status {
+        group: 0,
+        member: MEMBER,
+        leads: false,
+        leader: None,
+        term,
+        vote: (term, MEMBER.id(), term > 0),
+        last: term,
+        committed: term,
+        applied: term,
+        snapshot: 0,
+        purged: 0,
+        goal: voters.clone(),
+        voters,
+        learners: BTreeSet::new(),
+        is_changing: false,
+        matched: Vec::new(),
+        failure: None,
+    }
+}
+
+#[tokio::test]
+async fn a_member_that_begins_again_has_the_vote_that_it_gave() {
+    let now = NodeContext::new(0, Drift::default()).now();
+    // The term of the vote in its log, what it says, and whether that is right after a vote in term 2.
+    let cases = [
+        (Some(2), 0, true),
+        (Some(3), 0, true),
+        (Some(1), 0, false),
+        (None, 0, false),
+        (Some(2), 2, true),
+        (Some(2), 1, false),
+    ];
+    for (stored, said, is_right) in cases {
+        let mut laws = Laws::default();
+        laws.logs.insert(NODE, (log(Some(2)), 1));
+        laws.see(NODE, now, &status(2)).unwrap();
+        laws.logs.insert(NODE, (log(stored), 1));
+        let judged = laws.see(NODE, now, &status(said));
+        assert_eq!(judged.is_ok(), is_right, "{stored:?} {said}: {judged:?}");
+        // Saying nothing excuses nothing that comes later.
+        assert!(laws.see(NODE, now, &status(1)).is_err(), "{stored:?} {said}");
+    }
+}
+
+const FOLLOWER: Member = Member { node: 2, life: 1 };
+const THIRD: Member = Member { node: 3, life: 1 };
+
+/// The proposer of the entry whose quorum is checked.
+fn reign() -> Reign {
+    (2, MEMBER.id())
+}
+
+/// Starts a member with a log that has an entry of this reign at index 1, or none.
+fn start(laws: &mut Laws, member: Member, entry: Option<Reign>) {
+    let append = entry.map(|(term, leader)| {
+        let entry = [term.to_le_bytes(), leader.to_le_bytes()].concat();
+        (0, Write::Append { first: 1, entries: vec![entry.into()] })
+    });
+    let (log, label) = (log(None), (0, Write::Label(member.id().to_bytes().into())));
+    log.submit([label].into_iter().chain(append).collect(), Box::new(drop)).unwrap();
+    laws.began(NodeId(member.node), log, |_| 0).unwrap();
+}
+
+/// Three voters: the leader has its entry, the third member lacks it, and the follower has this one.
+fn three_voters(of_follower: Option<Reign>) -> Laws {
+    let mut laws = Laws::default();
+    laws.changed(0, 0, &[]).unwrap();
+    laws.change(0, 0, &[BTreeSet::from([MEMBER, FOLLOWER, THIRD])]).unwrap();
+    for (member, entry) in [(MEMBER, Some(reign())), (FOLLOWER, of_follower), (THIRD, None)] {
+        start(&mut laws, member, entry);
+    }
+    laws
+}
+
+/// The follower loses the end of its log, and has this entry afterwards.
+fn lose_tail(laws: &mut Laws, then: Option<Reign>) {
+    laws.forgets(NodeId(FOLLOWER.node));
+    start(laws, FOLLOWER, then);
+}
+
+fn has_quorum(mut laws: Laws) -> bool {
+    laws.applied(Applied { node: NODE, group: 0, index: 1, reign: Some(reign()) }).is_ok()
+}
+
+#[test]
+fn an_acknowledgement_counts_although_the_disk_loses_it_later() {
+    // The follower's entry after each loss. An older one is back if its truncation was lost too.
+    for losses in [vec![None], vec![None, None], vec![Some((1, THIRD.id()))]] {
+        let mut laws = three_voters(Some(reign()));
+        for then in &losses {
+            lose_tail(&mut laws, *then);
+        }
+        assert!(has_quorum(laws), "{losses:?}");
+    }
+}
+
+#[test]
+fn a_loss_excuses_no_other_commit_without_a_quorum() {
+    let cases = [
+        ("it never had the entry", None, None),
+        ("it lost one of another term", Some((1, MEMBER.id())), None),
+        ("it lost one of another leader", Some((2, THIRD.id())), None),
+        ("a later leader has filled the place", Some(reign()), Some((3, THIRD.id()))),
+    ];
+    for (case, before, after) in cases {
+        let mut laws = three_voters(before);
+        lose_tail(&mut laws, after);
+        assert!(!has_quorum(laws), "{case}");
+    }
+}
+
+#[test]
+fn an_entry_that_was_truncated_before_the_loss_does_not_count() {
+    let mut laws = three_voters(Some(reign()));
+    let (log, _) = &laws.logs[&NodeId(FOLLOWER.node)];
+    log.submit(vec![(0, Write::Truncate { after: None })], Box::new(drop)).unwrap();
+    lose_tail(&mut laws, None);
+    assert!(!has_quorum(laws));
+}
+
+#[tokio::test]
+async fn a_withdrawn_acknowledgement_counts_only_for_what_had_committed() {
+    let now = NodeContext::new(0, Drift::default()).now();
+    // The follower's match index at two moments, the commit index, and whether the entry may be applied.
+    let cases = [([1, 1], 0, true), ([0, 0], 0, true), ([1, 0], 1, true), ([1, 0], 0, false)];
+    for (indexes, committed, is_right) in cases {
+        let mut laws = three_voters(Some(reign()));
+        lose_tail(&mut laws, None);
+        for index in indexes {
+            let matched = vec![(FOLLOWER, index)];
+            let leader =
+                Status { leads: true, last: 1, committed, applied: 0, matched, ..status(2) };
+            laws.see(NODE, now, &leader).unwrap();
+        }
+        assert_eq!(has_quorum(laws), is_right, "{indexes:?} {committed}");
+    }
+}
