@@ -35,7 +35,7 @@ impl Asked for Amnesia {
     fn answer(&mut self, call: Call) -> Result<Outcome, String> {
         self.now.0 += 100;
         let family = self.registry.kind(call.to.kind).expect("the kind is registered");
-        let mut live = (family.load)(None).expect("there is nothing to decode");
+        let live = (family.load)(None).expect("there is nothing to decode");
         let scope = Scope {
             key: &call.to.key,
             durability: family.durability(&call.to.key),
