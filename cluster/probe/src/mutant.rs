@@ -1,4 +1,4 @@
-//! Mutants: deliberate defects, each of which the simulations have to detect.
+//! Mutants: deliberate defects, each of which a simulation or a scripted test has to detect.
 
 use crate::named::named;
 
@@ -28,6 +28,40 @@ named! {
         LifeKept,
         /// A copy that has lost the end of its log votes at once, and is sent it again.
         LossForgiven,
+        /// A log segment is deleted before the purge of its entries is durable.
+        SegmentFreedEarly,
+        /// A follower acknowledges a snapshot of entries that it has applied but not synced.
+        SnapshotAckEarly,
+        /// A leader does not resend lost entries to a follower that it needs for its quorum.
+        LostTailNotResent,
+        /// A restarted replica forgets a longer log as soon as its owner misses one request.
+        LongerLogForgotten,
+        /// The log check of a restarted replica goes on after the replica has been removed.
+        LogCheckOutlivesReplica,
+        /// A failed replica is replaced while its Raft instance is still running.
+        ReplicaStopUnawaited,
+        /// A replica that loses data twice gets the same new member id both times.
+        MemberIdRepeated,
+        /// A damaged replica of a shard that has moved away keeps asking for a member id.
+        DamagedReplicaStays,
+        /// A damaged replica gets no member id if its shard has moved away and back.
+        ReassignedReplicaRefused,
+        /// A replica of the meta group does not learn of a member id that it was given before a crash.
+        MetaMemberIdUnlearned,
+        /// A node publishes old rosters while its replica of the meta group is rebuilt.
+        RosterRewinds,
+        /// An outgoing voter is not restarted if a crash has left its log but no rows.
+        LogWithoutRowsIgnored,
+        /// A learner that has never answered counts as caught up while the log is short.
+        SilentLearnerPromoted,
+        /// A membership change begins although no quorum of the new voters is up.
+        NewVotersUnprobed,
+        /// A node that answers probes but does not replicate counts for the quorum of new voters.
+        StalledVoterCounted,
+        /// A membership change begins before an interrupted one has been completed.
+        JointConfigUnfinished,
+        /// A leader keeps leading although its node has been assigned a newer member id.
+        SupersededLeaderStays,
         /// The effects of a command that is refused stay.
         RefusalKept,
         /// A refusal is sent before the state that it saw has committed.
@@ -60,6 +94,24 @@ named! {
         ResendHasty,
         /// A full outbox lets nothing through, however long it stays so.
         FullForEver,
+        /// An idle activation goes on after its term has ended.
+        ActivationOutlastsTerm,
+        /// An activation serves although another one has begun while it was loading.
+        LoadUnconfirmed,
+        /// A command waits for its id beyond its deadline.
+        CommandIdWaitUnbounded,
+        /// A node that subscribes to a shard again trusts what it cached during its last subscription.
+        CacheSessionReused,
+        /// Subscribers are not told that their node has lost contact with a shard.
+        SilenceUnreported,
+        /// A node that no other one answers keeps its clients.
+        IsolationUnnoticed,
+        /// An author who has lost followers delivers posts directly again, past the fan-out.
+        FanOutOvertaken,
+        /// The scan for due revisits of a crawl ends at the current time.
+        ScanBoundedByClock,
+        /// The workload of objects counts an acknowledged part for whichever upload began last.
+        PartCountedForOtherUpload,
         /// A node believes its own clock, whatever the others say.
         ClockTrusted,
         /// A message that is refused is dropped, and does not become a dead letter.
@@ -189,6 +241,16 @@ named! {
         LockOutlivesExpiry,
         /// A key that a transaction has prepared is read and written by others.
         PreparedKeyUnlocked,
+        /// The secret of a deleted API key still works.
+        DeletedApiKeyWorks,
+        /// A report about the order of a certificate counts although the order has ended.
+        LateOrderReportCounts,
+        /// A change of an existing feature flag is acknowledged, but not stored.
+        FlagChangeUnstored,
+        /// A staged version of a function becomes the active one.
+        StagedVersionActivated,
+        /// The ticket of an identity stays valid after its use.
+        TicketReusable,
         /// A commit to `FoundationDB` that may have landed is reported as lost.
         DoubtCountedAsLost,
         /// A commit reads the fence without a conflict range.
@@ -220,10 +282,4 @@ named! {
         /// A block of a blob is served although its checksum is wrong.
         BlobUnverified,
     }
-}
-
-impl Mutant {
-    /// Those that the simulation of the blob store hunts, in the tests of the crate `replicas`.
-    pub const OF_BLOBS: [Self; 3] =
-        [Self::BlobAckEarly, Self::BlobRemovedEarly, Self::BlobUnverified];
 }

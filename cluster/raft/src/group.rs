@@ -260,7 +260,9 @@ impl Group {
                 let installed = installed.map_err(|it| fatal(&it))?;
                 // openraft answers at once when as much was applied here, from entries that may not be
                 // durable yet: the asking leader counts them.
-                self.0.storage.settle().await.map_err(stored)?;
+                if !probe::mutant!(SnapshotAckEarly) {
+                    self.0.storage.settle().await.map_err(stored)?;
+                }
                 Answer::Snapshot(installed.vote)
             }
         })
@@ -324,7 +326,9 @@ impl Group {
 
     /// Ends. Returns when its tasks have.
     pub async fn stop(&self) {
-        self.0.gate.stop();
+        if !probe::mutant!(LogCheckOutlivesReplica) {
+            self.0.gate.stop();
+        }
         self.log_end(self.0.raft.shutdown().await.map_err(|it| it.to_string()));
         self.0.machine.close().await;
     }

@@ -139,7 +139,7 @@ impl Group {
             let (me, last) = (self.member().id(), self.last_log_id()?);
             let (now, heard) =
                 (self.context().now(), reports.iter().filter_map(|it| it.1.last).max());
-            if heard >= longest.0 || now >= longest.1 {
+            if heard >= longest.0 || now >= longest.1 || probe::mutant!(LongerLogForgotten) {
                 longest = (heard, now + TIMEOUT);
             }
             let votes = match judge(me, last, goal, members.membership(), &reports) {
@@ -194,7 +194,7 @@ impl Group {
             let (me, members) = (self.member().id(), known.membership_config.membership());
             self.acks().can_miss(member, me, members, self.context().now())
         };
-        if had > last && !can_miss {
+        if had > last && !can_miss && !probe::mutant!(LostTailNotResent) {
             // It is needed: what it lacks is sent again.
             let allowed = self.raft().trigger().allow_next_revert(&member, true).await;
             allowed.map_err(io::Error::other)?.map_err(io::Error::other)?;

@@ -178,6 +178,8 @@ impl Client {
         };
         let context = self.inner.router.peers().context();
         let time_limit = context.true_time(deadline - context.now());
+        let time_limit =
+            if probe::mutant!(CommandIdWaitUnbounded) { Duration::MAX } else { time_limit };
         let named = timeout(time_limit, self.inner.sender.get_or_try_init(take)).await;
         named.unwrap_or_else(|_late| Err("the meta group did not answer in time".to_owned()))
     }

@@ -188,7 +188,8 @@ impl Host {
         let me = self.0.router.peers().me();
         // A crash may leave rows without a log, and a log without rows.
         let rows = self.0.engine.groups().into_iter().map(|(group, _)| group);
-        let logs = self.0.appender.groups().into_iter();
+        let logs =
+            self.0.appender.groups().into_iter().filter(|_| !probe::mutant!(LogWithoutRowsIgnored));
         let logs = logs.filter(|it| member_id::is_left(&self.0, ShardId(*it)));
         let left = rows.chain(logs).map(ShardId).filter(|shard| roster.has(*shard));
         left.chain(roster.hosted(me).into_keys()).filter(|it| *it != META).collect()

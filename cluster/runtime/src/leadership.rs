@@ -94,7 +94,7 @@ impl Leadership<'_> {
         let Parts { router, health, disk, .. } = parts;
         Ok(tokio::select! {
             biased;
-            () = group.leadership_ended(term) => None,
+            () = group.leadership_ended(term), if !probe::mutant!(ActivationOutlastsTerm) => None,
             () = parts.rows_damaged(group) => None,
             () = group.quorum_lost() => return Err("leader lost contact with its quorum".to_owned()),
             heir = membership::keep(router, health, shard, group, disk) => Some(vec![heir]),

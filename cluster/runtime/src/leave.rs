@@ -99,7 +99,9 @@ pub(crate) async fn successors(
 /// it does without this one.
 pub(crate) async fn superseded(shards: &Router, shard: ShardId, group: &Group) -> Vec<Member> {
     let member = group.member();
-    let is_later = |it: &Member| it.node == member.node && it.life > member.life;
+    let is_later = |it: &Member| {
+        it.node == member.node && it.life > member.life && !probe::mutant!(SupersededLeaderStays)
+    };
     let mut rosters = shards.rosters();
     // Its sender is there as long as the node is.
     rosters.wait_for(|it| it.members(shard).iter().any(is_later)).await.map(drop).ok();

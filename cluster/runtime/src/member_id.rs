@@ -50,7 +50,11 @@ pub(crate) async fn prepare(
                     probe::sometimes!(LifeBegun);
                     member
                 }
-                Err(MetaError::Refused(LifeError::Unknown)) => return leave(parts, shard).await,
+                Err(MetaError::Refused(LifeError::Unknown))
+                    if !probe::mutant!(DamagedReplicaStays) =>
+                {
+                    return leave(parts, shard).await;
+                }
                 Err(error) => return Err(error.to_string()),
             }
         }
@@ -166,7 +170,11 @@ pub(crate) async fn count_shards(parts: &Parts) {
 /// Asks the meta group for a member id that was never used: the replica may have lost the one that it had.
 async fn begin(parts: &Parts, shard: ShardId) -> Result<Member, MetaError<LifeError>> {
     let node = parts.router.peers().me();
-    meta::once(&parts.router, "life", &BeginLife { group: shard.0, node }).await
+    let begin = BeginLife { group: shard.0, node };
+    if probe::mutant!(MemberIdRepeated) {
+        return meta::command(&parts.router, format!("{begin:?}"), &begin).await;
+    }
+    meta::once(&parts.router, "life", &begin).await
 }
 
 /// Removes a damaged replica that is no longer assigned here, once its group has dropped it.

@@ -127,7 +127,7 @@ async fn step(
     if voters == status.voters && !has_others && !status.is_changing {
         return Ok(true);
     }
-    let (next, begins) = if status.is_changing {
+    let (next, begins) = if status.is_changing && !probe::mutant!(JointConfigUnfinished) {
         // A change that an earlier leader began, and did not live to end, is ended first.
         (status.goal.clone(), false)
     } else {
@@ -135,7 +135,7 @@ async fn step(
         (next.clone(), next != status.voters)
     };
     let is_due = if begins {
-        are_there(shards, group, &next).await
+        probe::mutant!(NewVotersUnprobed) || are_there(shards, group, &next).await
     } else {
         status.is_changing || has_others
     };
@@ -177,7 +177,8 @@ async fn are_there(shards: &Router, group: &Group, voters: &BTreeSet<Member>) ->
     let others = voters.iter().filter(|it| **it != me);
     let asked = others.map(async |it| {
         leave::stays(shards, NodeId(it.node), lane).await
-            && group.is_followed_by(*it, shards.peers()).await
+            && (probe::mutant!(StalledVoterCounted)
+                || group.is_followed_by(*it, shards.peers()).await)
     });
     let there = join_all(asked).await.into_iter().filter(|it| *it).count();
     (there + usize::from(voters.contains(&me))) * 2 > voters.len()
@@ -190,7 +191,8 @@ fn is_close(status: &Status, member: Member) -> bool {
 /// How many entries a member lacks, as far as the leader knows. None: it has not said that it has any, and
 /// may not be there, or have left.
 fn lag(status: &Status, member: Member) -> Option<u64> {
-    let matched = status.matched.iter().find(|(it, index)| *it == member && *index > 0);
+    let matched = status.matched.iter().find(|(it, _)| *it == member);
+    let matched = matched.filter(|(_, index)| *index > 0 || probe::mutant!(SilentLearnerPromoted));
     matched.map(|(_, index)| status.last.saturating_sub(*index))
 }
 

@@ -115,7 +115,8 @@ impl Node {
             notify(changed);
             // A copy of the meta group that begins a new life reads again what the node knows already.
             if changed.group == META.0
-                && known.fetch_max(changed.applied, Ordering::Relaxed) < changed.applied
+                && (known.fetch_max(changed.applied, Ordering::Relaxed) < changed.applied
+                    || probe::mutant!(RosterRewinds))
                 && let Some(roster) = read_roster(&*engine)
             {
                 publish.send_replace(Arc::new(roster));
@@ -254,7 +255,9 @@ impl Node {
     pub fn is_alone(&self) -> bool {
         let (roster, me) = (self.router().roster(), self.router().peers().me());
         let mut others = roster.nodes.keys().filter(|it| **it != me).peekable();
-        others.peek().is_some() && others.all(|it| self.host.health().progress.is_unresponsive(*it))
+        !probe::mutant!(IsolationUnnoticed)
+            && others.peek().is_some()
+            && others.all(|it| self.host.health().progress.is_unresponsive(*it))
     }
 
     /// How long a node that counts as down has been silent.

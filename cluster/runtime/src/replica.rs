@@ -58,7 +58,9 @@ pub(crate) async fn host(parts: &Parts, shard: ShardId) -> Result<(), String> {
     let ended = Replica { parts, shard, group: &group }.attend().await;
     drop(hosting);
     // The next member has the log to itself: what this one wrote late would be taken for its own.
-    group.stop().await;
+    if !probe::mutant!(ReplicaStopUnawaited) {
+        group.stop().await;
+    }
     ended?;
     probe::sometimes!(CopyGone);
     member_id::forget(parts, shard).await
@@ -187,7 +189,9 @@ impl Replica<'_> {
         let Some(members) = self.parts.router.members(META).await else { return };
         let node = self.group.member().node;
         let of_node = members.voters.union(&members.learners).filter(|it| it.node == node);
-        if let Some(newest) = of_node.max() {
+        if let Some(newest) = of_node.max()
+            && !probe::mutant!(MetaMemberIdUnlearned)
+        {
             self.parts.meta.with(|it| *it = (*it).max(*newest));
         }
     }

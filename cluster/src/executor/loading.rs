@@ -36,6 +36,7 @@ impl Executor {
                 probe::sometimes!(LoadedInPages);
                 self.read_on(ledger, &storage::join(last, &[0]));
             }
+            None if probe::mutant!(LoadUnconfirmed) => self.serve(),
             None => self.confirm(ledger),
         }
     }

@@ -222,6 +222,9 @@ impl Handle<BeginLife> for Meta {
         let BeginLife { group, node: NodeId(node) } = begin;
         let mut assignment = cx.get::<Assignments>(&group).ok_or(LifeError::Unknown)?;
         let place = assignment.members.iter().position(|it| it.node == node);
+        let place = place.filter(|at| {
+            !probe::mutant!(ReassignedReplicaRefused) || assignment.members[*at].life == FIRST_LIFE
+        });
         let follows = group == META.0 && cx.get::<Nodes>(&node).is_some();
         if place.is_none() && !follows {
             return Err(LifeError::Unknown);

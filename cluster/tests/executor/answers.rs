@@ -117,28 +117,30 @@ fn a_small_record_waits_for_company_where_there_was_some() {
 
 #[test]
 fn an_activation_that_lost_the_shard_while_it_was_loading_never_serves() {
-    let mut world = World::with(1, Knobs { load_rows: 1, ..usual() });
-    let forward = Forward { others: vec![name("b")], n: 2, wants_refusal: false };
-    world.call(&name("a"), &forward).unwrap().unwrap();
-    world.shards[0].memory.delay_fetches(3);
-    world.crash(0);
-    for _ in 0..10 {
-        // Each loads a little, and another one claims the shard before it is done.
-        world.step();
-        world.shards[0].memory.advance();
-        let (mut memory, seat) = (std::mem::take(&mut world.shards[0].memory), 90);
-        memory.seat(seat).claim();
-        world.shards[0].memory = memory;
-        for _ in 0..40 {
-            world.shards[0].memory.advance();
+    assert_kills(Mutant::LoadUnconfirmed, || {
+        let mut world = World::with(1, Knobs { load_rows: 1, ..usual() });
+        let forward = Forward { others: vec![name("b")], n: 2, wants_refusal: false };
+        world.call(&name("a"), &forward).unwrap().unwrap();
+        world.shards[0].memory.delay_fetches(3);
+        world.crash(0);
+        for _ in 0..10 {
+            // Each loads a little, and another one claims the shard before it is done.
             world.step();
+            world.shards[0].memory.advance();
+            let (mut memory, seat) = (std::mem::take(&mut world.shards[0].memory), 90);
+            memory.seat(seat).claim();
+            world.shards[0].memory = memory;
+            for _ in 0..40 {
+                world.shards[0].memory.advance();
+                world.step();
+            }
         }
-    }
-    assert!(world.shards[0].ended > 0, "it noticed");
-    world.shards[0].memory.delay_fetches(0);
-    world.crash(0);
-    world.settle();
-    assert_eq!((count(&mut world, "a"), count(&mut world, "b")), (0, 2));
+        assert!(world.shards[0].ended > 0, "it noticed");
+        world.shards[0].memory.delay_fetches(0);
+        world.crash(0);
+        world.settle();
+        assert_eq!((count(&mut world, "a"), count(&mut world, "b")), (0, 2));
+    });
 }
 
 #[test]
@@ -163,4 +165,37 @@ fn what_an_old_activation_asked_for_means_nothing_to_the_next() {
             assert_eq!(world.call(&name("a"), &Add { n: 2 }), Ok(Ok(2 * round)), "{reads:?}");
         }
     }
+}
+
+#[test]
+fn a_deposed_executor_answers_no_query() {
+    assert_kills(Mutant::BarrierSkipped, || {
+        let mut world = World::new(1);
+        world.call(&name("a"), &Add { n: 2 }).unwrap().unwrap();
+        world.shards[0].memory.seat(90).claim();
+        assert_eq!(world.ask(&name("a"), &Look), Err(Failure::Moved));
+    });
+}
+
+#[test]
+fn a_record_that_committed_before_a_query_does_not_confirm_it() {
+    assert_kills(Mutant::OldRecordConfirms, || {
+        let mut world = World::new(1);
+        world.shards[0].memory.script([Fate::Delay(3)]);
+        let write = world.start(&name("a"), &Add { n: 2 });
+        world.step();
+        while world.shards[0].memory.advance() {}
+        world.shards[0].memory.seat(90).claim();
+        // The query arrives after the takeover, and before the executor learns of its commit.
+        let read = world.send(request::<Tallies, _>(&name("a"), 1, &Look, Verb::Query));
+        world.step_without_completions(0);
+        world.settle();
+        assert_eq!(decode::<u64, AddError>(world.answers.remove(&write).unwrap()), Ok(Ok(2)));
+        assert_eq!(world.answers.remove(&read), Some(Answer::Failure(Failure::Moved)));
+    });
+}
+
+#[test]
+fn mutants_are_killed() {
+    assert_kills(Mutant::RefusalEarly, an_answer_waits_until_what_it_saw_is_durable);
 }

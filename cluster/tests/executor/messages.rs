@@ -112,6 +112,23 @@ fn misrouted_messages_are_resent_once_without_delay() {
 }
 
 #[test]
+fn injected_resends_wait_for_time_to_pass() {
+    assert_kills(Mutant::ResendHasty, || {
+        let points = [(Point::ResentSoon, 1)].into();
+        let _in_force = Setting { points, ..Setting::default() }.enforce();
+        probe::setting::stir(true);
+        let mut world = World::new(2);
+        let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
+        let forward = Forward { others: vec![name(&far)], n: 2, wants_refusal: false };
+        world.is_cut = true;
+        world.call(&name(&near), &forward).unwrap().unwrap();
+        assert_eq!(world.lost(), 1);
+        world.pass(Duration::from_millis(1));
+        assert_eq!(world.lost(), 1);
+    });
+}
+
+#[test]
 fn messages_survive_crashes_on_both_ends() {
     let mut world = World::new(2);
     let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
@@ -230,35 +247,74 @@ fn full_outboxes_slow_callers_down_and_never_wait_for_each_other() {
 
 #[test]
 fn two_shards_full_of_answers_to_each_other_go_on() {
-    let knobs = Knobs {
-        outbox_bytes_soft: 2_000,
-        outbox_bytes_hard: 8_000,
-        batch_commands_max: 1,
-        ..usual()
-    };
-    let mut world = World::with(2, knobs);
-    let names = [world.name_in(0, 0), world.name_in(1, 0)];
-    world.is_cut = true;
-    let mut sent = [0, 0];
-    for (shard, [from, to]) in
-        [[0, 1], [1, 0]].map(|it| it.map(|n: usize| &names[n])).iter().enumerate()
-    {
-        // The answers are several times as large as what they answer: all together they are above
-        // the hard limit, and stand behind questions that each have more of them.
-        let forward = Forward { others: vec![name(from); 20], n: 2, wants_refusal: true };
-        let pass = Pass { to: name(to), forward };
-        while world.call(&name(from), &pass) != Err(Failure::Overloaded) {
-            sent[shard] += 1;
+    assert_kills(Mutant::FullForEver, || {
+        let knobs = Knobs {
+            outbox_bytes_soft: 2_000,
+            outbox_bytes_hard: 8_000,
+            batch_commands_max: 1,
+            ..usual()
+        };
+        let mut world = World::with(2, knobs);
+        let names = [world.name_in(0, 0), world.name_in(1, 0)];
+        world.is_cut = true;
+        let mut sent = [0, 0];
+        for (shard, [from, to]) in
+            [[0, 1], [1, 0]].map(|it| it.map(|n: usize| &names[n])).iter().enumerate()
+        {
+            // The answers are several times as large as what they answer: all together they are above
+            // the hard limit, and stand behind questions that each have more of them.
+            let forward = Forward { others: vec![name(from); 20], n: 2, wants_refusal: true };
+            let pass = Pass { to: name(to), forward };
+            while world.call(&name(from), &pass) != Err(Failure::Overloaded) {
+                sent[shard] += 1;
+            }
         }
-    }
-    world.is_cut = false;
-    for _ in 0..100 {
-        world.pass(Duration::from_secs(1));
-    }
-    let counts = [0, 1].map(|n: usize| count(&mut world, &names[n]));
-    assert_eq!(counts, sent.map(|it| 40 * it), "each question has twenty answers");
+        world.is_cut = false;
+        for _ in 0..100 {
+            world.pass(Duration::from_secs(1));
+        }
+        let counts = [0, 1].map(|n: usize| count(&mut world, &names[n]));
+        assert_eq!(counts, sent.map(|it| 40 * it), "each question has twenty answers");
+    });
 }
 
 fn letters(world: &mut World, shard: u32) -> Vec<DeadLetterView> {
     world.ask(&ShardId(shard), &ListDeadLetters { after: None }).unwrap().unwrap().letters
+}
+
+#[test]
+fn an_envelope_is_acknowledged_only_after_its_effect_has_committed() {
+    assert_kills(Mutant::AckEarly, || {
+        let mut world = World::new(2);
+        let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
+        world.shards[1].memory.script([Fate::DropUnknown]);
+        let forward = Forward { others: vec![name(&far)], n: 2, wants_refusal: false };
+        world.call(&name(&near), &forward).unwrap().unwrap();
+        world.pass(Duration::from_secs(1));
+        assert_eq!(count(&mut world, &far), 2);
+    });
+}
+
+#[test]
+fn a_lost_envelope_is_resent_after_a_crash_of_its_sender() {
+    assert_kills(Mutant::EnvelopesUnstored, || {
+        let mut world = World::new(2);
+        let (near, far) = (world.name_in(0, 0), world.name_in(1, 0));
+        world.is_cut = true;
+        let forward = Forward { others: vec![name(&far)], n: 2, wants_refusal: false };
+        world.call(&name(&near), &forward).unwrap().unwrap();
+        assert_eq!(world.lost(), 1);
+        world.crash(0);
+        world.is_cut = false;
+        world.pass(Duration::from_secs(1));
+        assert_eq!(count(&mut world, &far), 2);
+    });
+}
+
+#[test]
+fn mutants_are_killed() {
+    assert_kills(Mutant::ClockBelieved, a_wake_up_never_comes_before_its_time);
+    assert_kills(Mutant::GapAccepted, a_repeated_or_lost_envelope_changes_nothing);
+    assert_kills(Mutant::LetterDropped, a_refused_message_becomes_a_dead_letter_or_comes_back);
+    assert_kills(Mutant::ResendForgotten, a_repeated_or_lost_envelope_changes_nothing);
 }

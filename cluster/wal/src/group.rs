@@ -248,7 +248,10 @@ impl GroupLog {
     pub(crate) fn apply(&self, write: &Write) -> (u64, Vec<Place>) {
         self.state.with(|state| {
             let before = state.tail_bytes;
-            let gone = state.apply(write);
+            let mut gone = state.apply(write);
+            if probe::mutant!(SegmentFreedEarly) {
+                self.segments.free(std::mem::take(&mut gone));
+            }
             self.tails.account(before, state.tail_bytes);
             (state.cuts, gone)
         })

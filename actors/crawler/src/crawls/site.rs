@@ -271,6 +271,9 @@ pub(super) fn known(crawl: CrawlId, page: Id, cx: &Cx<'_>) -> KnownPage {
 }
 
 fn due(crawl: CrawlId, limit: usize, cx: &Cx<'_>) -> Vec<(Id, Id)> {
+    if probe::mutant!(ScanBoundedByClock) {
+        return range::<Due>(crawl, (Id::MIN, number(cx.now().0, u64::MAX)), limit, cx);
+    }
     // A range that ended now would be another one in each attempt, and never be loaded.
     let mut first = range::<Due>(crawl, ALL, limit, cx);
     first.retain(|it| it.0 < number(cx.now().0, u64::MAX));

@@ -227,7 +227,11 @@ impl Storing {
                 let latest = streaming.view.as_ref().map_or(0, |it| it.turn);
                 streaming.view = view.filter(|it| it.turn > latest).or(streaming.view.take());
             }
-            Doing::Append(upload, size) if fate == Fate::Done && *upload == streaming.upload => {
+            Doing::Append(upload, size)
+                if fate == Fate::Done
+                    && (*upload == streaming.upload
+                        || probe::mutant!(PartCountedForOtherUpload)) =>
+            {
                 streaming.acknowledged += size;
                 // Others may go on with it meanwhile, so the next request asks.
                 streaming.view = None;

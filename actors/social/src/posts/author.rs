@@ -313,7 +313,7 @@ impl Author {
         match self.reach(cx) {
             Reach::Inline => notify(deliver, cx),
             Reach::Spread => {
-                self.spread = true;
+                self.spread = !probe::mutant!(FanOutOvertaken);
                 cx.send(&FanOutId(author), spread);
             }
             Reach::Pull => self.leave_to_pull(author, post, cx),

@@ -76,7 +76,7 @@ impl FollowedShard {
     /// source of the same shard: what was kept under it would be trusted.
     pub(crate) fn new(session: u64, now: Moment) -> Self {
         Self {
-            session,
+            session: if probe::mutant!(CacheSessionReused) { 0 } else { session },
             asked: 0,
             is_open: false,
             received: 0,
@@ -194,7 +194,7 @@ impl FollowedShard {
 
     /// Notifies readers, once, when the shard has long been silent.
     pub(crate) fn listen(&mut self, now: Moment) {
-        if self.is_silent || now - self.whole < SILENCE {
+        if self.is_silent || now - self.whole < SILENCE || probe::mutant!(SilenceUnreported) {
             return;
         }
         self.is_silent = true;
@@ -325,6 +325,7 @@ impl Followed {
 #[cfg(test)]
 mod tests {
     use entity::Address;
+    use probe::{Mutant, assert_kills};
     use tasks::{Drift, NodeContext};
 
     use super::*;
@@ -480,5 +481,15 @@ mod tests {
         assert_eq!(source.order().unfollow, [stream()]);
         context.sleep(2 * IDLE_MAX).await;
         assert!(source.is_idle(context.now()));
+    }
+
+    #[test]
+    fn mutants_are_killed() {
+        assert_kills(Mutant::FrameSkipped, readers_get_every_item_once_and_in_order);
+        assert_kills(
+            Mutant::ReaderSkips,
+            a_lost_frame_ends_the_session_and_what_is_missing_is_read,
+        );
+        assert_kills(Mutant::TrustedLong, trust_ends_without_answers);
     }
 }

@@ -1,0 +1,120 @@
+//! Clients of a node that is isolated or has been idle.
+
+use centrifugo::Knobs;
+use cluster::request::{Answer, Failure};
+use entity::Caller;
+use futures::future::join_all;
+use futures::{SinkExt, StreamExt};
+use probe::Mutant;
+use runtime::client::REQUEST_DEADLINE;
+use serde_json::{Value, json};
+use simulations::chance::Chance;
+use simulations::nodes::sockets::door::Door;
+use simulations::nodes::sockets::pipe::{Fate, Nature, Pipe};
+use simulations::workloads::counter::{Total, Totals};
+use tokio::time::{sleep, timeout};
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::{WebSocketStream, client_async};
+use workload::Call;
+
+use super::rig::{Cluster, SECOND, assert_kills, reply, request};
+
+#[test]
+fn commands_wait_for_an_id_no_longer_than_their_deadline() {
+    assert_kills(Mutant::CommandIdWaitUnbounded, 3, async |cluster| {
+        let node = cluster.replicas[1];
+        cluster.isolate(node);
+        let writes = join_all([cluster.try_write(node), cluster.try_write(node)]);
+        let answers = timeout(REQUEST_DEADLINE + SECOND, writes).await.unwrap();
+        assert_eq!(answers, vec![Answer::Failure(Failure::Moved); 2]);
+    });
+}
+
+#[test]
+fn answers_cached_during_an_earlier_subscription_are_not_served() {
+    assert_kills(Mutant::CacheSessionReused, 3, async |cluster| {
+        let [reader, writer, _] = cluster.replicas;
+        for sum in 1..=2 {
+            // The first read subscribes to the shard, and the second one uses the cache.
+            for _ in 0..2 {
+                let query = vec![request(Call::query(&0, &Total {}))];
+                let answers = cluster.node(reader).client.ask_recent(Caller::Operator, query).await;
+                assert_eq!(reply::<Totals>(&answers[0]).sum, sum);
+                sleep(SECOND / 2).await;
+            }
+            // An unused subscription ends after ten seconds, and the leader forgets it after five more.
+            sleep(17 * SECOND).await;
+            cluster.write(writer).await;
+        }
+    });
+}
+
+/// An anonymous WebSocket client of the second replica. A token that cannot be verified would disconnect it too.
+struct Socket {
+    stream: WebSocketStream<Pipe>,
+    _door: Door,
+}
+
+impl Socket {
+    async fn connect(cluster: &Cluster) -> Self {
+        let node = cluster.node(cluster.replicas[1]);
+        let door = Door::open(&node.context, &node.client, &node.clock, Knobs::default());
+        let nature = Nature {
+            bytes_max: (u64::MAX, u64::MAX),
+            fate: Fate::Closed,
+            delay_micros: 1_000,
+            window: 1 << 16,
+            is_silent: (false, false),
+        };
+        let pipe = door.connect(&nature, &mut Chance::of(0, "socket")).unwrap();
+        let (stream, _) = client_async("ws://localhost/connection/websocket", pipe).await.unwrap();
+        let mut socket = Self { stream, _door: door };
+        socket.send(json!({ "id": 1, "connect": {} })).await;
+        socket.expect_reply("connect").await;
+        socket
+    }
+
+    async fn send(&mut self, command: Value) {
+        self.stream.send(Message::text(command.to_string())).await.unwrap();
+    }
+
+    async fn receive(&mut self) -> Message {
+        timeout(7 * SECOND, self.stream.next()).await.unwrap().unwrap().unwrap()
+    }
+
+    async fn expect_reply(&mut self, method: &str) {
+        let reply: Value = serde_json::from_slice(&self.receive().await.into_data()).unwrap();
+        assert!(reply[method].is_object(), "{reply}");
+    }
+
+    /// Expects the close code that makes a client reconnect.
+    async fn expect_disconnect(&mut self) {
+        let message = self.receive().await;
+        assert!(
+            matches!(&message, Message::Close(Some(it)) if it.code == 3010.into()),
+            "{message:?}"
+        );
+    }
+}
+
+#[test]
+fn an_isolated_node_disconnects_its_subscribers() {
+    assert_kills(Mutant::SilenceUnreported, 3, async |cluster| {
+        let mut socket = Socket::connect(&cluster).await;
+        socket.send(json!({ "id": 2, "subscribe": { "channel": "public:all" } })).await;
+        socket.expect_reply("subscribe").await;
+        cluster.isolate(cluster.replicas[1]);
+        socket.expect_disconnect().await;
+    });
+}
+
+#[test]
+fn an_isolated_node_disconnects_a_client_without_subscriptions_at_its_next_command() {
+    assert_kills(Mutant::IsolationUnnoticed, 3, async |cluster| {
+        let mut socket = Socket::connect(&cluster).await;
+        cluster.isolate(cluster.replicas[1]);
+        sleep(5 * SECOND).await;
+        socket.send(json!({ "id": 2, "ping": {} })).await;
+        socket.expect_disconnect().await;
+    });
+}

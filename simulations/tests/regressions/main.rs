@@ -1,0 +1,12 @@
+//! Scripted tests for the bugs in `scenarios/regressions.toml`. Most of them run twice: they must pass as
+//! the code is, and fail with the mutant that restores the bug.
+#![expect(clippy::unwrap_used, reason = "a test")]
+
+mod clients;
+mod list;
+mod membership;
+mod recovery;
+mod replicas;
+mod rig;
+mod services;
+mod sockets;

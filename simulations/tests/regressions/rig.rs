@@ -1,0 +1,295 @@
+//! A simulated cluster with one shard, in which only the script injects faults and moves replicas.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::executor::Knobs;
+use cluster::meta::api::{Assign, BeginLife, Found};
+use cluster::meta::{Member, NodeRecord};
+use cluster::request::Answer;
+use cluster::slots::{META, ShardId};
+use cluster::transport::NodeId;
+use entity::operation::Request;
+use entity::registry::Outcome;
+use entity::{Caller, Release};
+use futures::FutureExt;
+use futures::future::LocalBoxFuture;
+use probe::{Mutant, Point, Setting};
+use raft::group::Group;
+use raft::peers::{Peers, Topic};
+use raft::timing::Timing;
+use runtime::meta;
+use runtime::node::Node;
+use runtime::router::Router;
+use simulations::case::Look;
+use simulations::nodes::cluster::World;
+use simulations::nodes::machine::{Machine, Running};
+use simulations::nodes::net::Socket;
+use simulations::nodes::plan::Plan;
+use simulations::scenario::Scenario;
+use simulations::workloads::counter::Add;
+use tasks::{Drift, NodeContext, Shared};
+use tokio::runtime::{Builder, RngSeed};
+use tokio::task::{LocalSet, spawn_local};
+use tokio::time::{Instant, sleep};
+use workload::Call;
+
+pub(super) const SHARD: ShardId = ShardId(0);
+
+pub(super) const SECOND: Duration = Duration::from_secs(1);
+
+/// Decides the jitter of timers, messages and disks. No script may depend on its value.
+const SEED: u64 = 0;
+
+/// Poll interval for conditions, in virtual time.
+const POLL: Duration = Duration::from_millis(5);
+
+/// Longest wait for a condition, in virtual time.
+const TIMEOUT: Duration = Duration::from_secs(20);
+
+pub(super) struct Cluster {
+    /// The replicas that [`SHARD`] begins with, its leader first.
+    pub(super) replicas: [NodeId; 3],
+    /// The other nodes.
+    pub(super) spares: Vec<NodeId>,
+    world: Rc<World>,
+    machines: BTreeMap<NodeId, Machine>,
+    links: Rc<RefCell<Links>>,
+    failures: Arc<Shared<Vec<String>>>,
+}
+
+#[derive(Default)]
+struct Links {
+    up: BTreeMap<NodeId, Node>,
+    /// Sender, receiver and group of the Raft requests that are dropped.
+    blocked: BTreeSet<(NodeId, NodeId, ShardId)>,
+}
+
+/// Runs `script` on two new clusters of `nodes`: it must pass without `mutant`, and panic with it.
+pub(super) fn assert_kills(mutant: Mutant, nodes: u32, script: impl AsyncFn(Cluster)) {
+    probe::assert_kills(mutant, || run(nodes, &|cluster| script(cluster).boxed_local()));
+}
+
+fn run<'a>(nodes: u32, script: &dyn Fn(Cluster) -> LocalBoxFuture<'a, ()>) {
+    let points = BTreeMap::from([(Point::PlacementSkipped, 1)]);
+    let _in_force = Setting { points, ..Setting::default() }.enforce();
+    probe::setting::stir(true);
+    let mut builder = Builder::new_current_thread();
+    builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&SEED.to_le_bytes()));
+    let runtime = builder.build().unwrap();
+    LocalSet::new().block_on(&runtime, async {
+        let mut cluster = Cluster::new(nodes);
+        cluster.found().await;
+        let failures = Arc::clone(&cluster.failures);
+        script(cluster).await;
+        failures.with(|it| assert!(it.is_empty(), "{it:?}"));
+    });
+}
+
+impl Cluster {
+    fn new(nodes: u32) -> Self {
+        let none = Some(BTreeSet::new());
+        let scenario = Scenario { workloads: none.clone(), faults: none, ..Scenario::default() };
+        let plan = Plan {
+            nodes,
+            copies: 3,
+            knobs: Knobs::default(),
+            // A replica that catches up passes through every state.
+            timing: Timing { append_entries: 1, ..Timing::default() },
+            segment_bytes: 100_000,
+            log_bytes_max: u64::MAX,
+            ..Plan::of(SEED, &scenario)
+        };
+        let (world, links) = (World::new(plan, Look::default()), Rc::default());
+        spawn_local(deliver(Rc::clone(&world), Rc::clone(&links)));
+        let machines =
+            (1..=nodes).map(NodeId).map(|it| (it, Machine::new(&world.parts, it))).collect();
+        let (replicas, spares) = ([NodeId(0); 3], Vec::new());
+        Self { replicas, spares, world, machines, links, failures: Arc::default() }
+    }
+
+    /// Starts all nodes, and waits until both groups have their preferred leaders.
+    async fn found(&mut self) {
+        for node in self.nodes() {
+            self.start(node).await;
+        }
+        let record = |node: NodeId| NodeRecord {
+            name: format!("n{}", node.0),
+            disk: node.0.into(),
+            zone: String::new(),
+            weight: 100,
+            address: String::new(),
+            release: Release::NEWEST.0,
+        };
+        let nodes = self.nodes().into_iter().map(record).collect();
+        let found = Found { name: "scripted".to_owned(), shards: 1, copies: 3, nodes };
+        meta::once(self.router(NodeId(1)), "found", &found).await.unwrap();
+        let is_led = |shard| self.assigned(shard).first().is_some_and(|it| self.leads(*it, shard));
+        until("the preferred members lead", &|| is_led(SHARD) && is_led(META)).await;
+        sleep(2 * SECOND).await;
+        self.replicas = self.assigned(SHARD).try_into().unwrap();
+        self.spares = self.nodes().into_iter().filter(|it| !self.replicas.contains(it)).collect();
+        self.write(self.replicas[0]).await;
+        sleep(SECOND / 10).await;
+    }
+
+    pub(super) fn nodes(&self) -> Vec<NodeId> {
+        self.machines.keys().copied().collect()
+    }
+
+    /// The nodes of a shard, according to the roster of the first node.
+    pub(super) fn assigned(&self, shard: ShardId) -> Vec<NodeId> {
+        self.router(NodeId(1)).roster().members(shard).iter().map(|it| NodeId(it.node)).collect()
+    }
+
+    pub(super) fn machine(&mut self, node: NodeId) -> &mut Machine {
+        self.machines.get_mut(&node).unwrap()
+    }
+
+    pub(super) fn node(&self, node: NodeId) -> &Running {
+        self.machines[&node].running.as_ref().unwrap()
+    }
+
+    pub(super) fn router(&self, node: NodeId) -> &Router {
+        self.node(node).node.router()
+    }
+
+    pub(super) fn group(&self, node: NodeId, shard: ShardId) -> Option<Group> {
+        self.router(node).hosted(shard)?.group
+    }
+
+    pub(super) fn member(&self, node: NodeId, shard: ShardId) -> Option<Member> {
+        self.group(node, shard).map(|it| it.member())
+    }
+
+    pub(super) fn leads(&self, node: NodeId, shard: ShardId) -> bool {
+        self.group(node, shard).is_some_and(|it| it.believes_to_lead())
+    }
+
+    pub(super) async fn start(&mut self, node: NodeId) {
+        let (machine, failures) =
+            (self.machines.get_mut(&node).unwrap(), Arc::clone(&self.failures));
+        let on_failure = move |what: &str| failures.with(|it| it.push(what.to_owned()));
+        machine.start(&self.world.parts, Arc::new(|_| {}), on_failure).boxed_local().await;
+        self.links.borrow_mut().up.insert(node, self.node(node).node.clone());
+    }
+
+    /// Cuts the power of a node.
+    pub(super) fn kill(&mut self, node: NodeId) {
+        self.links.borrow_mut().up.remove(&node);
+        self.machine(node).kill().unwrap();
+    }
+
+    /// Makes the next fsync of a node outlast the script.
+    pub(super) fn stall_disk(&mut self, node: NodeId) {
+        self.machine(node).suffer(Duration::from_hours(1_000).as_micros().try_into().unwrap());
+    }
+
+    /// Drops all messages to and from a node.
+    pub(super) fn isolate(&self, node: NodeId) {
+        for other in self.nodes() {
+            self.world.parts.net.cut(node, other);
+            self.world.parts.net.cut(other, node);
+        }
+    }
+
+    /// Drops the Raft requests of one group between two nodes.
+    pub(super) fn block(&self, one: NodeId, other: NodeId, shard: ShardId) {
+        self.links.borrow_mut().blocked.extend([(one, other, shard), (other, one, shard)]);
+    }
+
+    pub(super) fn heal(&self) {
+        self.world.parts.net.heal();
+        self.links.borrow_mut().blocked.clear();
+    }
+
+    /// Assigns [`SHARD`] to `nodes`, and waits until the first of them knows it.
+    pub(super) async fn assign(&self, nodes: [NodeId; 3]) {
+        let router = self.router(nodes[0]);
+        let version = || router.roster().assignments[&SHARD].version;
+        let assign =
+            Assign { shard: SHARD.0, after: version(), nodes: nodes.into(), voters: Vec::new() };
+        meta::once(router, "assign", &assign).boxed_local().await.unwrap();
+        until("the roster has the assignment", &|| version() > assign.after).await;
+    }
+
+    /// Has the meta group give a replica a new member id, without telling the replica.
+    pub(super) async fn renew_member_id(
+        &self,
+        through: NodeId,
+        node: NodeId,
+        shard: ShardId,
+    ) -> Member {
+        let begin = BeginLife { group: shard.0, node };
+        meta::once(self.router(through), "life", &begin).boxed_local().await.unwrap()
+    }
+
+    /// Waits until a node sees that the members of [`SHARD`] are exactly the assigned voters.
+    pub(super) async fn converge(&self, node: NodeId) {
+        until("the voters are as assigned", &|| {
+            let assigned = BTreeSet::from_iter(self.router(node).roster().members(SHARD));
+            let status = self.group(node, SHARD).map(|it| it.status());
+            status.is_some_and(|it| {
+                it.voters == assigned && it.learners.is_empty() && !it.is_changing
+            })
+        })
+        .await;
+    }
+
+    /// Adds 1 to the counter 0.
+    pub(super) fn try_write(&self, through: NodeId) -> LocalBoxFuture<'_, Answer> {
+        let add = request(Call::command(&0, &Add { operation: 1, amount: 1 }));
+        self.node(through).client.command(Caller::Operator, None, add).boxed_local()
+    }
+
+    /// Adds 1 to the counter 0, and returns its sum.
+    pub(super) async fn write(&self, through: NodeId) -> u64 {
+        reply(&self.try_write(through).await)
+    }
+}
+
+/// Hands the messages of the network to their nodes, except those that are blocked.
+async fn deliver(world: Rc<World>, links: Rc<RefCell<Links>>) {
+    let socket = Socket { me: NodeId(0), net: world.parts.net.clone(), is_on: Arc::default() };
+    let decoder = Peers::new(NodeId(0), NodeContext::new(0, Drift::default()), Arc::new(socket));
+    let arrive = |from, to, message: &Bytes| {
+        let request = decoder.receive(from, message.clone()).filter(|it| it.topic == Topic::Raft);
+        let address = request.and_then(|mut it| raft::address(&mut it.body));
+        let Links { up, blocked } = &*links.borrow();
+        let is_blocked =
+            address.is_some_and(|(group, _)| blocked.contains(&(from, to, ShardId(group))));
+        if let Some(node) = up.get(&to).filter(|_| !is_blocked) {
+            node.receive(from, message.clone());
+        }
+    };
+    world.parts.net.carry(&RefCell::default(), arrive).await;
+}
+
+pub(super) fn request(Call { to, tag, body, .. }: Call) -> Request {
+    Request { to, tag, body }
+}
+
+pub(super) fn reply<R: entity::Data>(answer: &Answer) -> R {
+    let Answer::Outcome(Outcome::Reply(bytes)) = answer else { panic!("no reply: {answer:?}") };
+    R::decode(bytes).unwrap()
+}
+
+pub(super) async fn until(what: &str, holds: &dyn Fn() -> bool) {
+    let deadline = Instant::now() + TIMEOUT;
+    while !holds() {
+        assert!(Instant::now() < deadline, "timed out waiting until {what}");
+        sleep(POLL).await;
+    }
+}
+
+pub(super) async fn throughout(duration: Duration, what: &str, holds: &dyn Fn() -> bool) {
+    let end = Instant::now() + duration;
+    while Instant::now() < end {
+        assert!(holds(), "expected that {what}");
+        sleep(POLL).await;
+    }
+}
