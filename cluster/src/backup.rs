@@ -142,6 +142,7 @@ fn is(key: &[u8], class: Class) -> bool {
 #[cfg(test)]
 mod tests {
     use entity::Release;
+    use probe::{Mutant, assert_kills};
 
     use super::*;
 
@@ -203,5 +204,20 @@ mod tests {
         let broken = Err(BrokenLink { from: SENDER, to: RECEIVER });
         assert_eq!(cut(9, &history()[2..]), broken, "handled, and never sent");
         assert_eq!(cut(9, &[(SENDER, record(0, vec![sent()]))]), broken, "sent, and nowhere");
+    }
+
+    #[test]
+    fn a_cut_is_not_before_any_snapshot() {
+        assert_kills(Mutant::CutBeforeSnapshots, || {
+            assert_eq!(earliest_cut([3, 9, 5].map(Time)), Time(9));
+        });
+    }
+
+    #[test]
+    fn mutants_are_killed() {
+        assert_kills(
+            Mutant::CutTrustsAcknowledgements,
+            an_envelope_stays_in_the_outbox_until_it_is_handled,
+        );
     }
 }

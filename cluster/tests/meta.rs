@@ -25,6 +25,7 @@ use cluster::slots::{Directory, META, ShardId};
 use cluster::transport::NodeId;
 use entity::registry::{Outcome, Registry};
 use entity::{Address, Caller, Command, Data, Id, Key, Kind, Query, Release, Time};
+use probe::{Mutant, assert_kills};
 
 /// The shard of the meta group, alone.
 struct Alone {
@@ -145,7 +146,9 @@ fn nodes_are_drained_one_at_a_time_and_never_the_last() {
     let mut meta = Alone::new();
     let nodes = ["a", "b", "c"].map(|it| NodeRecord { release: 3, ..node(it) }).into();
     meta.call(&Found { nodes, ..found(&[]) }).unwrap();
+    assert_eq!(meta.call(&PinShard { shard: 1, node: Some(NodeId(1)) }), Ok(()));
     assert_eq!(meta.call(&drain(1, false)), Ok(()));
+    assert!(!meta.roster().placement(&BTreeSet::new())[&ShardId(1)].contains(&NodeId(1)));
     assert_eq!(meta.call(&drain(1, true)), Ok(()));
     assert_eq!(meta.call(&drain(2, false)), Err(MoveError::Draining));
     assert_eq!(meta.call(&RemoveNode { node: NodeId(1) }), Err(MoveError::NotEmpty));
@@ -167,6 +170,13 @@ fn nodes_are_drained_one_at_a_time_and_never_the_last() {
     assert_eq!(meta.call(&RemoveNode { node: NodeId(1) }), Ok(()));
     let starts = Starts { count: 1, heard: 0, marks: vec![7] };
     assert_eq!(meta.call(&Resume { node: NodeId(1), starts }), Err(ResumeError::Removed));
+}
+
+#[test]
+fn mutants_of_drains_are_killed() {
+    for mutant in [Mutant::DrainsOverlap, Mutant::PinOutlastsDrain, Mutant::RemovalUnchecked] {
+        assert_kills(mutant, nodes_are_drained_one_at_a_time_and_never_the_last);
+    }
 }
 
 #[test]

@@ -7,7 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::{fs, io};
 
+use probe::{Knob, Point};
 use serde::{Deserialize, Serialize};
+
+use crate::case::Realm;
+use crate::overrides::Overrides;
+use crate::workloads::catalogue;
+use crate::world::sabotage::Sabotage;
+use crate::{nodes, world};
 
 /// What a seed is narrowed to. What is not named is as the seed says.
 #[derive(Clone, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
@@ -25,6 +32,9 @@ pub struct Scenario {
     /// What is broken on purpose.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mutant: Option<String>,
+    /// What is broken on purpose around executors.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sabotage: Option<Sabotage>,
     /// How many nodes there are.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub nodes: Option<u32>,
@@ -40,6 +50,9 @@ pub struct Scenario {
     /// Whether clients of nodes also read with session and eventual consistency.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub replica_reads: bool,
+    /// Whether the privacy workload follows its fixed script instead of making random changes.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub privacy_script: bool,
     /// How long things go wrong, in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lasting: Option<u64>,
@@ -64,6 +77,9 @@ pub struct Scenario {
     /// Of a class of faults only these, counted from 1.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub events: BTreeMap<String, BTreeSet<u64>>,
+    /// Values that are the same in all seeds.
+    #[serde(skip_serializing_if = "Overrides::is_empty")]
+    pub fixed: Overrides,
 }
 
 impl Scenario {
@@ -91,6 +107,24 @@ impl Scenario {
             fs::create_dir_all(folder)?;
         }
         fs::write(path, text)
+    }
+
+    /// The first of its workloads, classes of faults, points and knobs that does not exist in a world.
+    pub fn unknown_name(&self, realm: Realm) -> Option<&String> {
+        let (mut workloads, mut classes) = (catalogue::names(), world::plan::CLASSES.to_vec());
+        if realm == Realm::Nodes {
+            workloads.extend([nodes::plan::SOCKETS, nodes::plan::PRIVACY]);
+            classes = nodes::faults::Class::ALL.map(nodes::faults::Class::name).to_vec();
+            classes.extend(nodes::sockets::plan::CLASSES);
+        }
+        let mut faults = self.faults.iter().flatten().chain(self.fixed.classes());
+        let mut points = self.points.iter().flatten().chain(self.fixed.points.keys());
+        let mut knobs = self.knobs.iter().flatten().chain(self.fixed.knobs.keys());
+        let workload = self.workloads.iter().flatten().find(|it| !workloads.contains(&it.as_str()));
+        workload
+            .or_else(|| faults.find(|it| !classes.contains(&it.as_str())))
+            .or_else(|| points.find(|it| Point::of(it).is_none()))
+            .or_else(|| knobs.find(|it| Knob::of(it).is_none()))
     }
 
     /// One workload and no other, if one is named.

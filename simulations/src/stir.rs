@@ -22,6 +22,9 @@ pub fn setting(seed: u64, scenario: &Scenario) -> Setting {
     if let Some(named) = &scenario.knobs {
         knobs.retain(|it, _| named.contains(it.name()));
     }
+    let fixed = &scenario.fixed;
+    points.extend(Point::ALL.iter().filter_map(|it| Some((*it, *fixed.points.get(it.name())?))));
+    knobs.extend(Knob::ALL.iter().filter_map(|it| Some((*it, *fixed.knobs.get(it.name())?))));
     Setting { seed, mutant: None, points, knobs }
 }
 

@@ -1,19 +1,8 @@
-//! One seed after another.
+//! Sums over seeds of executors.
 
 use std::fmt;
-use std::ops::Range;
 
-use crate::case::Look;
-use crate::world::plan::Plan;
-use crate::world::run::{Report, run};
-use crate::world::sabotage::Sabotage;
-
-/// The first seed that finds what is broken on purpose.
-pub fn first_to_find(sabotage: Sabotage, seeds: Range<u64>) -> Option<Report> {
-    let scenario = sabotage.scenario();
-    let plan = |seed| Plan { sabotage, ..Plan::of(seed, &scenario) };
-    seeds.map(|seed| run(plan(seed), Look::default())).find(|report| report.violation.is_some())
-}
+use crate::world::run::Report;
 
 /// What came of many seeds.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]

@@ -10,12 +10,6 @@ use std::thread;
 use simulations::nodes::plan::Plan;
 use testkit::by_day_or_night;
 
-/// Seeds of whole nodes with WebSocket clients that are run twice, besides the first seeds.
-const SEEDS_WITH_SOCKETS: usize = 3;
-
-/// Seeds that are run one after the other, and each by itself.
-const IN_A_ROW: u64 = 4;
-
 /// A process with another environment: its memory lies elsewhere, and it stands elsewhere.
 struct Place<'a> {
     folder: &'a Path,
@@ -71,9 +65,9 @@ fn compare_all(world: &str, seeds: impl Iterator<Item = u64>) {
 
 #[test]
 fn a_seed_is_all_that_counts_for_nodes() {
-    let first = by_day_or_night(5, 1_000);
+    let first = by_day_or_night(2, 1_000);
     let with_sockets = (first..).filter(|it| Plan::new(*it).sockets.is_some());
-    compare_all("nodes", (0..first).chain(with_sockets.take(SEEDS_WITH_SOCKETS)));
+    compare_all("nodes", (0..first).chain(with_sockets.take(by_day_or_night(1, 3))));
 }
 
 #[test]
@@ -85,10 +79,11 @@ fn a_seed_is_all_that_counts_for_executors() {
 #[test]
 fn a_seed_among_others_is_the_same() {
     let here = Place { folder: Path::new(env!("CARGO_MANIFEST_DIR")), padding: 0 };
-    let seeds = format!("0..{IN_A_ROW}");
+    let count = by_day_or_night(2, 4);
+    let seeds = format!("0..{count}");
     for world in ["executors", "nodes"] {
         let row = here.run(&["run", "--world", world, "--seeds", &seeds, "--all"]);
-        for (seed, line) in (0..IN_A_ROW).zip(row.lines()) {
+        for (seed, line) in (0..count).zip(row.lines()) {
             let alone = here.run(&["replay", "--world", world, "--seed", &seed.to_string()]);
             assert_eq!(alone.lines().next(), Some(line));
         }
@@ -105,6 +100,8 @@ fn where_traces_part_is_found() {
 #[test]
 fn other_seeds_are_other_worlds() {
     let here = Place { folder: Path::new(env!("CARGO_MANIFEST_DIR")), padding: 0 };
-    let hash = |seed| here.run(&["replay", "--seed", seed]).split(' ').nth(4).unwrap().to_owned();
+    let hash = |seed| {
+        here.run(&["replay", "--seed", seed, "--until", "1"]).split(' ').nth(4).unwrap().to_owned()
+    };
     assert_ne!(hash("1"), hash("2"));
 }

@@ -11,6 +11,7 @@
 //! | `point`      | places where the program may do what is allowed and seldom happens       |
 //! | `knob`       | limits and times that may be others, and how far                         |
 //! | `setting`    | what a simulation wants, and what it saw, in one thread                  |
+//! | `script`     | `assert_kills`: a scripted test that has to detect a mutant              |
 //! | [`shipped`]  | whether this build may be shipped                                        |
 
 #[cfg(feature = "simulated")]
@@ -25,6 +26,8 @@ pub mod point;
 #[cfg(feature = "simulated")]
 pub mod rare;
 #[cfg(feature = "simulated")]
+mod script;
+#[cfg(feature = "simulated")]
 pub mod setting;
 pub mod shipped;
 
@@ -36,6 +39,8 @@ pub use mutant::Mutant;
 pub use point::Point;
 #[cfg(feature = "simulated")]
 pub use rare::Rare;
+#[cfg(feature = "simulated")]
+pub use script::assert_kills;
 #[cfg(feature = "simulated")]
 pub use setting::{Seen, Setting};
 pub use shipped::IS_SIMULATED;

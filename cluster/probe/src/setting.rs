@@ -47,6 +47,7 @@ const USUAL: u64 = u64::MAX;
 thread_local! {
     static HERE: Here = const { Here {
         mutant: Cell::new(None),
+        injected: Cell::new(None),
         seed: Cell::new(0),
         draws: Cell::new(0),
         stirred: Cell::new(false),
@@ -61,6 +62,8 @@ thread_local! {
 
 struct Here {
     mutant: Cell<Option<Mutant>>,
+    /// The mutant of a scripted test, which settings do not reset.
+    injected: Cell<Option<Mutant>>,
     seed: Cell<u64>,
     /// Draws of the mutant.
     draws: Cell<u64>,
@@ -127,9 +130,14 @@ pub fn seen() -> Seen {
     })
 }
 
+/// Sets or clears the mutant of a scripted test.
+pub(crate) fn inject(mutant: Option<Mutant>) {
+    HERE.with(|here| here.injected.set(mutant));
+}
+
 /// Whether a mutant is at work.
 pub fn is_broken(mutant: Mutant) -> bool {
-    HERE.with(|here| here.mutant.get() == Some(mutant))
+    HERE.with(|here| here.mutant.get() == Some(mutant) || here.injected.get() == Some(mutant))
 }
 
 /// Whether a mutant is at work, in one of `of` cases.

@@ -143,6 +143,7 @@ mod tests {
     use cluster::meta::api::Drain;
     use cluster::meta::{Assignment, Cluster, Member, NodeRecord};
     use cluster::slots::ShardId;
+    use probe::{Mutant, assert_kills};
 
     use super::*;
 
@@ -263,5 +264,13 @@ mod tests {
         let gone = BTreeSet::from([NodeId(5)]);
         let again = next_move(&cluster, &gone, |_| true, Some(ShardId(3))).unwrap();
         assert!(again.shard == 3 && !again.nodes.contains(&NodeId(5)), "{again:?}");
+    }
+
+    #[test]
+    fn mutants_are_killed() {
+        assert_kills(
+            Mutant::DrainKeepsCopies,
+            a_drain_leaves_fewer_replicas_where_no_node_takes_them,
+        );
     }
 }

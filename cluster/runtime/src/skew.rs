@@ -105,6 +105,7 @@ fn micros(of: Duration) -> i64 {
 
 #[cfg(test)]
 mod tests {
+    use probe::{Mutant, assert_kills};
     use tasks::{Drift, NodeContext};
 
     use super::*;
@@ -176,5 +177,10 @@ mod tests {
         skew.record(NodeId(2), Reading::new(Time(0), Time(u64::MAX), asked, context.now()));
         assert_eq!(skew.ahead_micros(context.now()), Some(0));
         assert_eq!(Skew::default().ahead_micros(context.now()), None);
+    }
+
+    #[test]
+    fn mutants_are_killed() {
+        assert_kills(Mutant::ClockTrusted, a_clock_is_wrong_when_most_others_say_so);
     }
 }

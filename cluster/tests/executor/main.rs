@@ -7,6 +7,7 @@ mod limits;
 mod messages;
 mod names;
 mod rig;
+mod splits;
 mod streams;
 mod transactions;
 
@@ -25,6 +26,7 @@ use cluster::stream::StreamId;
 use entity::registry::Outcome;
 use entity::transaction::Limit;
 use entity::{Address, Command, Id, Key, Kind, Time};
+use probe::{Mutant, Point, Setting, assert_kills};
 use rig::kinds::{
     Add, AddError, Announce, CountRows, ForgetLog, Forward, Later, LogOf, Look, Looks, Misbehave,
     Name, Note, Pass, Recall, Recalled, Remember, Tallies, Tick,

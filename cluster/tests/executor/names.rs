@@ -151,3 +151,31 @@ fn an_account_has_ten_thousand_keys_a_day() {
     }
     assert_eq!(count(&mut world, "a"), 20_020, "expired keys make room");
 }
+
+#[test]
+fn a_late_repeat_has_no_second_effect() {
+    assert_kills(Mutant::RepliesShortlived, || {
+        let mut world = World::new(1);
+        let id = world.next_id();
+        let first = world.call_as("a", &Add { n: 4 }, id.clone());
+        world.pass(Duration::from_secs(30));
+        assert_eq!(world.call_as("a", &Add { n: 4 }, id), first);
+    });
+}
+
+#[test]
+fn an_overtaken_command_is_executed() {
+    assert_kills(Mutant::HighestCounts, || {
+        let mut world = World::new(1);
+        let (first, second) = (world.next_id(), world.next_id());
+        world.call_as("a", &Add { n: 4 }, second);
+        world.call_as("a", &Add { n: 2 }, first);
+        assert_eq!(count(&mut world, "a"), 6);
+    });
+}
+
+#[test]
+fn mutants_are_killed() {
+    assert_kills(Mutant::KeysShortlived, an_idempotency_key_is_kept_for_a_day);
+    assert_kills(Mutant::RepliesForgotten, a_repeat_has_no_second_effect);
+}

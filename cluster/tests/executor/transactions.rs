@@ -141,3 +141,17 @@ fn a_request_that_fetches_for_too_long_makes_way_for_the_next() {
     );
     assert_eq!(decode::<u64, entity::Never>(world.answers.remove(&short).unwrap()), Ok(Ok(1)));
 }
+
+#[test]
+fn every_command_that_waits_for_a_row_is_resumed() {
+    assert_kills(Mutant::WakeUpLost, || {
+        let mut world = World::new(1);
+        world.shards[0].memory.reads = Reads::Cold;
+        world.shards[0].memory.delay_fetches(3);
+        for _ in 0..200 {
+            world.start(&name("a"), &Add { n: 2 });
+        }
+        world.settle();
+        assert_eq!(world.answers.len(), 200);
+    });
+}

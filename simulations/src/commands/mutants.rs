@@ -1,113 +1,105 @@
-//! That what is broken on purpose is found.
+//! The subcommand `mutants`: checks that simulations detect injected defects.
 
-use std::io;
+use std::ops::Range;
+use std::{fs, io};
 
 use clap::Args;
-use probe::Mutant;
 
 use super::{arguments, jobs};
-use crate::mutants::hunt::Hunted;
-use crate::mutants::kept::{self, Seeds};
-use crate::mutants::list::{GAMES, Game, game};
+use crate::mutants::spec::{self, Simulation};
+use crate::mutants::trial::Trial;
 
-/// Where the scenario goes of a seed in which the wrong one notices.
+/// The folder for the scenarios of failed trials.
 const FOUND: &str = "target/sim";
 
-/// Breaks promises on purpose, one after the other, and checks that an oracle notices.
+/// Injects each mutant and sabotage, and checks that most of a fixed set of seeds detect it.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = EXAMPLES)]
 pub struct Mutants {
     /// Only these.
-    #[arg(long, value_parser = arguments::mutant, value_delimiter = ',')]
-    only: Vec<Mutant>,
+    #[arg(long, value_delimiter = ',')]
+    only: Vec<String>,
     /// Processes that share them.
     #[arg(long, default_value_t = 1)]
     jobs: usize,
-    /// Hunts afresh instead of looking at the seeds that are known.
-    #[arg(long)]
-    hunt: bool,
-    /// The first seed of a hunt.
-    #[arg(long, default_value_t = 0, requires = "hunt")]
-    from: u64,
-    /// Keeps the seeds that were found.
-    #[arg(long)]
-    keep: bool,
+    /// Measures the kill rate over all of these seeds instead, also for mutants that have a script.
+    #[arg(long, value_name = "SEEDS", value_parser = arguments::range)]
+    measure: Option<Range<u64>>,
+    /// The folder of the mutant specs.
+    #[arg(long, default_value = spec::FOLDER)]
+    specs: String,
 }
 
 const EXAMPLES: &str = "\
 Examples:
   cargo sim mutants --jobs 2
-  cargo sim mutants --hunt --from 1000 --keep";
+  cargo sim mutants --only VotesRepeated --measure 1000..1100";
 
+#[expect(clippy::print_stdout, reason = "its output is what it is run for")]
 impl Mutants {
-    /// Does it, and yields whether none survived.
+    /// Runs the trials, and returns whether no mutant survived.
     ///
     /// # Errors
     ///
-    /// When the file with the known seeds cannot be used, or a process cannot be started.
-    #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
+    /// When the specs cannot be read, or a process cannot be started.
     pub fn run(&self) -> io::Result<bool> {
-        let is_meant = |it: &&Game| self.only.is_empty() || self.only.contains(&it.mutant);
-        let games: Vec<_> = GAMES.iter().filter(is_meant).map(|it| it.mutant).collect();
-        let mut seeds = kept::read()?;
+        let mut simulated = Vec::new();
+        for spec in spec::read(&self.specs, &self.only)? {
+            let runs = spec.script.is_none() || self.measure.is_some();
+            if let Some(simulation) = spec.simulation.filter(|_| runs) {
+                simulated.push((spec.name, simulation));
+            } else if let Some(script) = spec.script {
+                println!("{:<30} not run here: its script is {script}", spec.name);
+            }
+        }
         let killed = if self.jobs > 1 {
-            let ran = jobs::run(self.shares(&games))?;
-            let lines = ran.iter().flat_map(|(text, _)| text.lines());
-            let rows: Vec<_> = lines.filter(|it| !it.starts_with("killed ")).collect();
-            for row in &rows {
-                println!("{row}");
-            }
-            rows.iter()
-                .filter_map(|it| row_of(it))
-                .map(|(name, seed)| seeds.insert(name, seed))
-                .count()
+            self.run_in_processes(simulated.iter().map(|it| it.0.as_str()))?
         } else {
-            games.iter().filter_map(|it| game(*it)).filter(|it| self.one(it, &mut seeds)).count()
+            simulated.iter().filter(|(name, simulation)| self.run_one(name, simulation)).count()
         };
-        println!("killed {killed}/{}", games.len());
-        if self.keep {
-            kept::write(&seeds)?;
-        }
-        Ok(killed == games.len())
+        println!("killed {killed}/{}", simulated.len());
+        Ok(killed == simulated.len())
     }
 
-    #[expect(clippy::print_stdout, reason = "its output is what it is run for")]
-    fn one(&self, game: &Game, seeds: &mut Seeds) -> bool {
-        let name = game.mutant.name();
-        // The seed that found it last finds it again, unless a change has altered what seeds mean.
-        let known = seeds.get(name).copied().filter(|_| !self.hunt);
-        let hunted = game.hunt(known.unwrap_or(self.from));
-        println!("{name:<26} {:<9} of {:<4} {hunted}", game.realm.name(), game.budget);
-        match hunted {
-            Hunted::Killed { seed, .. } => {
-                seeds.insert(name.to_owned(), seed);
-            }
-            Hunted::Confused { seed, .. } => {
-                println!("  repeat: {}", game.case(seed).repeat(FOUND));
-            }
-            Hunted::Survived { .. } => {}
+    fn run_one(&self, name: &str, simulation: &Simulation) -> bool {
+        let before = cpu_seconds();
+        let trial = match self.measure.clone() {
+            Some(seeds) => Trial::measure(simulation, seeds),
+            None => Trial::vote(simulation),
+        };
+        let cost = cpu_seconds().zip(before).map(|it| format!("{:6.2} CPU s  ", it.0 - it.1));
+        println!("{name:<30} {}{trial}", cost.unwrap_or_default());
+        if let Some(case) = trial.counterexample() {
+            println!("  repeat: {}", case.repeat(&format!("{FOUND}/{name}")));
         }
-        hunted.is_killed()
+        trial.is_killed()
     }
 
-    fn shares(&self, games: &[Mutant]) -> Vec<Vec<String>> {
-        let shares = jobs::shared(games.iter().map(|it| it.name()), self.jobs);
-        let how = if self.hunt {
-            vec!["--hunt".to_owned(), "--from".to_owned(), self.from.to_string()]
-        } else {
-            Vec::new()
+    /// Returns the number of killed mutants. A process that crashes has killed none.
+    fn run_in_processes<'a>(&self, names: impl Iterator<Item = &'a str>) -> io::Result<usize> {
+        let arguments = |names: Vec<&str>| {
+            let line =
+                ["mutants", "--specs", &self.specs, "--only", &names.join(",")].map(str::to_owned);
+            line.into_iter()
+                .chain(self.measure.iter().map(|it| format!("--measure={it:?}")))
+                .collect()
         };
-        let one = |names: Vec<&str>| {
-            let line = ["mutants".to_owned(), "--only".to_owned(), names.join(",")];
-            line.into_iter().chain(how.clone()).collect()
-        };
-        shares.into_iter().map(one).collect()
+        let outputs =
+            jobs::run(jobs::shared(names, self.jobs).into_iter().map(arguments).collect())?;
+        let mut killed = 0;
+        for line in outputs.iter().flat_map(|(text, _)| text.lines()) {
+            match line.strip_prefix("killed ").and_then(|it| it.split_once('/')) {
+                Some((count, _)) => killed += count.parse::<usize>().map_err(io::Error::other)?,
+                None => println!("{line}"),
+            }
+        }
+        Ok(killed)
     }
 }
 
-/// The mutant and the seed of a row that says that it was killed.
-fn row_of(row: &str) -> Option<(String, u64)> {
-    let (before, after) = row.split_once(" killed at seed ")?;
-    let seed = after.split_whitespace().next()?.parse().ok()?;
-    Some((before.split_whitespace().next()?.to_owned(), seed))
+/// The user and system time of this process, on Linux: fields 14 and 15 of its status, in hundredths of a second.
+fn cpu_seconds() -> Option<f64> {
+    let status = fs::read_to_string("/proc/self/stat").ok()?;
+    let ticks = status.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
+    ticks.map(|it| Some(it.parse::<f64>().ok()? / 100.0)).sum()
 }

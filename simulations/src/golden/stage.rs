@@ -9,9 +9,10 @@ use cluster::memory::MemoryShard;
 use cluster::record::Record;
 use cluster::request::{Answer, Request, RequestId, Trace, Verb};
 use cluster::slots::{Directory, ShardId};
-use entity::registry::{Entry, Registry};
+use entity::registry::{Entry, Outcome, Registry};
 use entity::{Address, Caller, Id, Release, Time};
 use serde_json::Value;
+use workload::Call;
 
 use super::names::Names;
 use super::script::{Act, Asked, Binding, Speaker, Way};
@@ -95,11 +96,7 @@ impl Stage {
 
     fn request(&mut self, asked: &Asked) -> Result<String, String> {
         let (request, names) = (self.encode(asked)?, (request_names(asked)));
-        self.requests += 1;
-        let ticket = self.requests;
-        self.executor.input(Input::Request { ticket, request });
-        self.settle();
-        let outcome = match self.answers.remove(&ticket).ok_or("it was not answered")? {
+        let outcome = match self.send(request)? {
             Answer::Outcome(outcome) => outcome,
             Answer::Failure(failure) => return Ok(format!("failure {}", failure.class().code)),
         };
@@ -109,6 +106,19 @@ impl Stage {
             self.names.bind(&binding.name, &bound(binding, reply)?);
         }
         Ok(text)
+    }
+
+    fn send(&mut self, request: Request) -> Result<Answer, String> {
+        self.requests += 1;
+        let ticket = self.requests;
+        self.executor.input(Input::Request { ticket, request });
+        self.settle();
+        self.answers.remove(&ticket).ok_or_else(|| "it was not answered".to_owned())
+    }
+
+    fn next_command(&self) -> Verb {
+        let (number, birth) = (self.requests + 1, self.now);
+        Verb::Command(RequestId::Inside { sender: SENDER, number, birth, acknowledged: 0 })
     }
 
     fn encode(&self, asked: &Asked) -> Result<Request, String> {
@@ -125,12 +135,7 @@ impl Stage {
         };
         let verb = match asked.way {
             Way::Ask => Verb::Query,
-            Way::Call => Verb::Command(RequestId::Inside {
-                sender: SENDER,
-                number: self.requests + 1,
-                birth: self.now,
-                acknowledged: 0,
-            }),
+            Way::Call => self.next_command(),
         };
         let body = entry.layouts.request.encode(&self.names.replace(&asked.json)?)?;
         let to = Address { kind: family.tag, key };
@@ -173,6 +178,26 @@ impl Stage {
                 assert!(!matches!(output, Output::Ended), "nobody else has the shard");
             }
         }
+    }
+}
+
+/// Lets a test run routes and channels on what a script has stored.
+impl workload::Asked for Stage {
+    fn answer(&mut self, call: Call) -> Result<Outcome, String> {
+        let Call { to, caller, tag, body, is_command } = call;
+        let verb = if is_command { self.next_command() } else { Verb::Query };
+        match self.send(Request { to, caller, verb, tag, body, trace: Trace::default() })? {
+            Answer::Outcome(outcome) => Ok(outcome),
+            Answer::Failure(failure) => Err(failure.to_string()),
+        }
+    }
+
+    fn is_at_rest(&self) -> bool {
+        self.executor.status().wake_ups == 0
+    }
+
+    fn now(&self) -> Time {
+        self.now
     }
 }
 

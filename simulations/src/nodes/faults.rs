@@ -191,17 +191,23 @@ impl Faults {
     /// The faults of a seed, narrowed to a scenario.
     pub fn new(seed: u64, scenario: &Scenario) -> Self {
         let mut strength = Chance::of(seed, "nodes: strength");
-        let mut odds = |max: u64| {
-            Odds(u32::try_from(strength.magnitude(1_000..=max)).expect("at most a million"))
+        let fixed = &scenario.fixed;
+        let mut odds = |class: Class, max: u64| {
+            let drawn = u32::try_from(strength.magnitude(1_000..=max)).expect("at most a million");
+            fixed.odds(class.name(), Odds(drawn))
         };
-        let (loss, rot) = (odds(200_000), odds(300_000));
-        let overtaking = odds(200_000);
-        let delay_micros = strength.magnitude(500..=40_000);
-        let sync_micros = strength.magnitude(200..=20_000);
-        let skew_micros = strength.magnitude(1_000..=5_000_000);
+        let (loss, rot) = (odds(Class::Loss, 200_000), odds(Class::Rot, 300_000));
+        let overtaking = odds(Class::Overtake, 200_000);
+        let announced = fixed.odds(Class::Announced.name(), Odds(300_000));
+        let mut micros =
+            |class: Class, range| fixed.max_micros(class.name(), strength.magnitude(range));
+        let delay_micros = micros(Class::Delay, 500..=40_000);
+        let sync_micros = micros(Class::SlowSync, 200..=20_000);
+        let skew_micros = micros(Class::Skew, 1_000..=5_000_000);
         let means = Class::ALL.map(|class| {
             let mean = Duration::from_millis(strength.magnitude(500..=20_000));
-            (class, if class == Class::Split { mean.min(SPLIT_MEAN_MAX) } else { mean })
+            let mean = if class == Class::Split { mean.min(SPLIT_MEAN_MAX) } else { mean };
+            (class, fixed.interval(class.name(), mean))
         });
         let mut swarm = Chance::of(seed, "nodes: swarm");
         let is_on = |class: &Class| {
@@ -217,7 +223,7 @@ impl Faults {
             sync_micros: if has(Class::SlowSync) { sync_micros } else { QUICK_MICROS },
             drift: if has(Class::Drift) { 20_000 } else { 0 },
             skew_micros: if has(Class::Skew) { skew_micros } else { 0 },
-            announced: if has(Class::Announced) { Odds(300_000) } else { Odds::NEVER },
+            announced: if has(Class::Announced) { announced } else { Odds::NEVER },
             rot: if has(Class::Rot) { rot } else { Odds::NEVER },
             means: means.into_iter().filter(|(class, _)| has(*class)).collect(),
             on,

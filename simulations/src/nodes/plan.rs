@@ -165,7 +165,7 @@ impl Plan {
             shards: scenario.shards.unwrap_or(shards),
             copies,
             knobs: knobs(&mut Chance::of(seed, "nodes: knobs")),
-            timing: timing(&mut chance),
+            timing: timing(&mut chance, scenario),
             segment_bytes: chance.magnitude(4_000..=1_000_000),
             duration: Duration::from_millis(scenario.lasting.unwrap_or(millis)),
             loses_some: nodes >= 3 && copies >= 3 && faults.has(Class::Lose),
@@ -173,8 +173,12 @@ impl Plan {
             workloads: scenario.workloads(&names(), &workloads),
             sockets: sockets::plan::Plan::new(seed, scenario),
             are_loyal: Chance::of(seed, "nodes: loyalty").flips(),
-            calls_max: chance.magnitude(20..=200),
-            keyed: *chance.pick(&[Odds::NEVER, Odds(300_000), Odds(1_000_000)]),
+            calls_max: scenario.fixed.calls(chance.magnitude(20..=200)),
+            keyed: scenario.fixed.keyed(*chance.pick(&[
+                Odds::NEVER,
+                Odds(300_000),
+                Odds(1_000_000),
+            ])),
             pull_above_followers: chance.within(256..=290),
             guest: None,
             replace_after: Duration::from_millis(chance.magnitude(2_000..=60_000)),
@@ -199,10 +203,11 @@ impl Plan {
     }
 }
 
-fn timing(chance: &mut Chance) -> Timing {
+fn timing(chance: &mut Chance, scenario: &Scenario) -> Timing {
+    let entries = |drawn| scenario.fixed.snapshot_entries.map_or(drawn, u64::from);
     Timing {
-        snapshot_entries: chance.magnitude(8..=2_000),
-        kept_entries: chance.magnitude(1..=200),
+        snapshot_entries: entries(chance.magnitude(8..=2_000)),
+        kept_entries: entries(chance.magnitude(1..=200)),
         append_entries: chance.magnitude(1..=512),
         ..Timing::default()
     }

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
-use std::sync::mpsc;
+use std::sync::{Arc, mpsc};
 use std::thread;
 use std::time::Duration;
 
-use probe::{Seen, setting};
+use probe::{Mutant, Seen, setting};
 use tokio::runtime::{Builder, RngSeed};
 use tokio::task::LocalSet;
 use workload::View;
@@ -87,7 +87,10 @@ fn begin(work: impl FnOnce() + Send + 'static) {
 }
 
 /// Runs a plan to its end, in a thread of its own: what is seeded once in each thread, is for it.
-pub fn run(plan: Plan, look: Look) -> Report {
+pub fn run(mut plan: Plan, look: Look) -> Report {
+    // The mutant of `probe::assert_kills` is thread-local.
+    let injected = Mutant::ALL.iter().copied().find(|it| setting::is_broken(*it));
+    plan.setting.mutant = plan.setting.mutant.or(injected);
     let (seed, shape) = (plan.seed, (plan.nodes, plan.shards, plan.copies));
     let workloads = plan.names();
     let (sender, receiver) = mpsc::channel();
@@ -136,6 +139,7 @@ fn simulate(plan: Plan, look: Look) -> Report {
     let (world, is_whole) = tasks.block_on(&runtime, async {
         let world = World::new(plan, look);
         let until = look.until.unwrap_or(Duration::MAX);
+        let violated = world.witness.with(|it| Arc::clone(&it.violated));
         let is_whole = tokio::select! {
             biased;
             () = world.parts.bustle.overrun() => {
@@ -143,6 +147,7 @@ fn simulate(plan: Plan, look: Look) -> Report {
                 world.blame(Oracle::Bounds.finds(what));
                 false
             }
+            () = violated.notified() => false,
             lived = tokio::time::timeout(until, live(&world)) => lived.is_ok(),
         };
         (world, is_whole)

@@ -1,6 +1,7 @@
 //! Invariants of every entry that any replica applies.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use cluster::record::Fence;
@@ -8,6 +9,7 @@ use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use raft::machine::{Changed, Step};
 use raft::proposal::Verdict;
+use tokio::sync::Notify;
 
 use super::placement::Placement;
 use crate::chance::Chance;
@@ -22,6 +24,8 @@ pub struct Witness {
     pub placement: Placement,
     /// The first thing that was wrong.
     pub violation: Option<Finding>,
+    /// Notified at a violation, which ends the run.
+    pub violated: Arc<Notify>,
     /// How much was applied.
     pub applied: u64,
 }
@@ -59,6 +63,7 @@ impl Witness {
     /// Something is wrong.
     pub fn blame(&mut self, finding: Finding) {
         self.violation.get_or_insert(finding);
+        self.violated.notify_one();
     }
 
     fn step(&mut self, node: NodeId, group: u32, step: &Step) -> Result<(), Finding> {

@@ -80,7 +80,7 @@ impl Desk<'_> {
 
     /// Loses a row of a record now and then.
     fn lose_row(&mut self, record: &mut Record) {
-        let Sabotage::RowLost(class) = self.sabotage else { return };
+        let Some(class) = self.sabotage.lost_class() else { return };
         if !self.chance.hits(Sabotage::ODDS) {
             return;
         }

@@ -9,6 +9,7 @@ use probe::{Mutant, Setting};
 
 use super::sabotage::Sabotage;
 use crate::chance::{Chance, Odds};
+use crate::overrides::Overrides;
 use crate::scenario::Scenario;
 use crate::stir;
 use crate::workloads::catalogue::{self, Guest, Shape};
@@ -114,12 +115,17 @@ impl Plan {
             duration: Duration::from_millis(scenario.lasting.unwrap_or(millis)),
             faults: Faults::new(seed, scenario),
             workloads,
-            calls_max: chance.magnitude(20..=240),
-            keyed: *chance.pick(&[Odds::NEVER, Odds::NEVER, Odds(300_000), Odds(1_000_000)]),
+            calls_max: scenario.fixed.calls(chance.magnitude(20..=240)),
+            keyed: scenario.fixed.keyed(*chance.pick(&[
+                Odds::NEVER,
+                Odds::NEVER,
+                Odds(300_000),
+                Odds(1_000_000),
+            ])),
             gateways: chance.within(1..=3),
             pull_above_followers: chance.within(256..=290),
             guest: None,
-            sabotage: Sabotage::None,
+            sabotage: scenario.sabotage.unwrap_or_default(),
             setting: stir::setting(seed, scenario),
             scenario: scenario.clone(),
         }
@@ -192,21 +198,23 @@ impl Faults {
             scenario.has(class, usual)
         };
         let on: BTreeSet<_> = CLASSES.into_iter().filter(is_on).collect();
-        let strong = Self::strong(&mut Chance::of(seed, "strength"), |class| on.contains(class));
+        let strong = Self::strong(&mut Chance::of(seed, "strength"), &scenario.fixed, |class| {
+            on.contains(class)
+        });
         Self { on, ..strong }
     }
 
     /// How strong a class is does not depend on which others are on.
-    fn strong(chance: &mut Chance, has: impl Fn(&str) -> bool) -> Self {
+    fn strong(chance: &mut Chance, fixed: &Overrides, has: impl Fn(&str) -> bool) -> Self {
         let mean = |chance: &mut Chance, class: &str| {
             let mean = Duration::from_millis(chance.magnitude(200..=20_000));
-            has(class).then_some(mean)
+            has(class).then_some(fixed.interval(class, mean))
         };
         let odds = |chance: &mut Chance, class: &str, max: u64| {
             let odds = u32::try_from(chance.magnitude(1_000..=max)).expect("at most a million");
-            if has(class) { Odds(odds) } else { Odds::NEVER }
+            if has(class) { fixed.odds(class, Odds(odds)) } else { Odds::NEVER }
         };
-        let delay_micros = chance.magnitude(100..=100_000);
+        let delay_micros = fixed.max_micros("delay", chance.magnitude(100..=100_000));
         Self {
             on: BTreeSet::new(),
             loss: odds(chance, "loss", 300_000),
@@ -216,9 +224,10 @@ impl Faults {
             cut: mean(chance, "cut"),
             crash: mean(chance, "crash"),
             takeover: mean(chance, "takeover"),
-            gateway_crash: mean(chance, "gateway-crash").map(|it| 4 * it),
+            gateway_crash: mean(chance, "gateway-crash")
+                .map(|it| fixed.interval("gateway-crash", 4 * it)),
             clock: mean(chance, "clock"),
-            clock_micros: chance.magnitude(1_000..=20_000_000),
+            clock_micros: fixed.max_micros("clock", chance.magnitude(1_000..=20_000_000)),
             cold: mean(chance, "cold"),
             record_delay: odds(chance, "record-delay", 500_000),
             commit_unknown: odds(chance, "commit-unknown", 30_000),

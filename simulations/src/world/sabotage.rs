@@ -1,21 +1,32 @@
 //! Sabotage: faults that a correct system cannot survive, each of which the oracles have to detect.
 
 use cluster::storage::Class;
+use serde::{Deserialize, Serialize};
 
-use super::plan::RESTORE;
 use crate::chance::Odds;
-use crate::scenario::Scenario;
 
 /// What is broken on purpose.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[derive(Clone, Copy, Debug, Default, Deserialize, Eq, PartialEq, Serialize)]
 pub enum Sabotage {
     /// Nothing.
     #[default]
     None,
     /// Ledgers accept records of activations that are over.
     FenceIgnored,
-    /// Ledgers lose a row of a class now and then.
-    RowLost(Class),
+    /// Ledgers lose some of the stored replies to gateways.
+    ReplyRowLost,
+    /// Ledgers lose some of the stored replies under idempotency keys.
+    KeyRowLost,
+    /// Ledgers lose some of the acknowledgements of gateways.
+    AcknowledgedRowLost,
+    /// Ledgers lose some positions of incoming links.
+    LinkInRowLost,
+    /// Ledgers lose some positions of outgoing links.
+    LinkOutRowLost,
+    /// Ledgers lose some envelopes.
+    OutboxRowLost,
+    /// Ledgers lose some wake-ups.
+    WakeUpRowLost,
     /// Ledgers drop a record now and then, and report that it has committed.
     CommitInvented,
     /// Clients repeat commands under another name.
@@ -28,13 +39,13 @@ impl Sabotage {
     /// Every sabotage.
     pub const ALL: [Self; 11] = [
         Self::FenceIgnored,
-        Self::RowLost(Class::RepliesInside),
-        Self::RowLost(Class::ReplyOutside),
-        Self::RowLost(Class::Acknowledged),
-        Self::RowLost(Class::LinkIn),
-        Self::RowLost(Class::LinkOut),
-        Self::RowLost(Class::Outbox),
-        Self::RowLost(Class::WakeUp),
+        Self::ReplyRowLost,
+        Self::KeyRowLost,
+        Self::AcknowledgedRowLost,
+        Self::LinkInRowLost,
+        Self::LinkOutRowLost,
+        Self::OutboxRowLost,
+        Self::WakeUpRowLost,
         Self::CommitInvented,
         Self::NameChanged,
         Self::RestoredEarly,
@@ -43,20 +54,21 @@ impl Sabotage {
     /// Probability that a single record is sabotaged.
     pub const ODDS: Odds = Odds(300_000);
 
-    /// The scenario in which it does damage: most do in any.
-    pub fn scenario(self) -> Scenario {
-        let of = |names: &[&str]| Some(names.iter().map(|it| (*it).to_owned()).collect());
+    /// The class of the rows that ledgers lose, if they lose any.
+    pub fn lost_class(self) -> Option<Class> {
         match self {
-            Self::RestoredEarly => Scenario {
-                workloads: of(&["ids"]),
-                faults: of(&["clock", RESTORE]),
-                ..Scenario::default()
-            },
+            Self::ReplyRowLost => Some(Class::RepliesInside),
+            Self::KeyRowLost => Some(Class::ReplyOutside),
+            Self::AcknowledgedRowLost => Some(Class::Acknowledged),
+            Self::LinkInRowLost => Some(Class::LinkIn),
+            Self::LinkOutRowLost => Some(Class::LinkOut),
+            Self::OutboxRowLost => Some(Class::Outbox),
+            Self::WakeUpRowLost => Some(Class::WakeUp),
             Self::None
             | Self::FenceIgnored
-            | Self::RowLost(_)
             | Self::CommitInvented
-            | Self::NameChanged => Scenario::default(),
+            | Self::NameChanged
+            | Self::RestoredEarly => None,
         }
     }
 }

@@ -5,28 +5,18 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use probe::Mutant;
 use simulations::case::{Case, Realm};
-use simulations::mutants::kept;
-use simulations::mutants::list::GAMES;
 use simulations::scenario::Scenario;
 use testkit::by_day_or_night;
 
 /// Runs that shrinking may take, by day and at night. A time limit would depend on the machine.
 const SHRINK_RUNS: [&str; 2] = ["12", "200"];
 
-/// A seed of executors that fails with a mutant.
-fn case() -> Case {
-    let game = GAMES.iter().find(|it| it.realm == Realm::Executors).unwrap();
-    let seed = kept::read().unwrap()[&format!("{:?}", game.mutant)];
-    Case { mutant: Some(game.mutant), ..Case::new(Realm::Executors, seed) }
-}
-
-/// The command line arguments for [`case`].
+/// The arguments for a seed that fails. Its mutant takes a single refused command, which nearly any seed has.
 fn failing() -> Vec<String> {
-    let Case { seed, mutant, .. } = case();
-    let (seed, name) = (seed.to_string(), format!("{:?}", mutant.unwrap()));
-    let words = ["--world", "executors", "--seed", &seed, "--mutant", &name];
-    words.map(str::to_owned).to_vec()
+    let line = "--world executors --seed 1 --workload counter --mutant RefusalKept";
+    line.split(' ').map(str::to_owned).collect()
 }
 
 fn sim(command: &str, arguments: &[String], others: &[&str]) -> Output {
@@ -81,13 +71,15 @@ fn a_replay_ends_where_it_is_told_to() {
 
 #[test]
 fn the_line_that_is_printed_repeats_it() {
-    let (case, lasting) = (case(), Some(60_000));
-    let scenario = Scenario { lasting, ..Scenario::default() };
+    let case = Case { mutant: Some(Mutant::EnvelopesUnstored), ..Case::new(Realm::Executors, 0) };
+    let scenario = Scenario { lasting: Some(60_000), ..Scenario::default() };
     for case in [case.clone(), Case { scenario, ..case }] {
         let line = case.repeat(env!("CARGO_TARGET_TMPDIR"));
         let words = line.strip_prefix("cargo sim replay ").unwrap().split(' ');
         let words: Vec<_> = words.filter(|it| *it != "--trace").map(str::to_owned).collect();
-        assert_eq!(found(sim("replay", &words, &[])).trim(), case.run().line);
+        let (output, ran) = (sim("replay", &words, &[]), case.run());
+        assert_eq!(String::from_utf8(output.stdout).unwrap().trim(), ran.line);
+        assert_eq!(output.status.code(), Some(ran.finding.is_some().into()));
     }
 }
 

@@ -3,11 +3,11 @@
 #![expect(clippy::unwrap_used, reason = "a test")]
 
 use simulations::chance::{Chance, Odds};
-use simulations::oracles::history::{History, Observed};
-use simulations::oracles::linear::{self, CONCURRENT_MAX, Fault, OPERATIONS_MAX};
-use simulations::oracles::register::{Asked, Register, Said};
 use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
 use testkit::by_day_or_night;
+use workload::oracles::history::{History, Observed};
+use workload::oracles::linear::{self, CONCURRENT_MAX, Fault, OPERATIONS_MAX};
+use workload::oracles::register::{Asked, Register, Said};
 
 /// What somebody does, or is told. A thread that is told nothing does nothing any more.
 #[derive(Clone, Copy, Debug)]

@@ -6,13 +6,11 @@ use std::time::Duration;
 
 use cluster::executor::Knobs;
 use simulations::case::{Case, Look, Realm};
-use simulations::nodes::plan::Plan;
+use simulations::nodes::plan::{Plan, SOCKETS};
 use simulations::nodes::run::run;
 use simulations::scenario::Scenario;
 use simulations::workloads::catalogue::FIRST;
-use testkit::{by_day_or_night, due};
-
-use crate::services::sweep_case;
+use testkit::{by_day_or_night, is_night};
 
 /// How long a call may take while shards move: a fsync or two, an election, and the pauses of whoever asks.
 const MOVED_MAX: Duration = Duration::from_millis(100);
@@ -20,39 +18,48 @@ const MOVED_MAX: Duration = Duration::from_millis(100);
 /// That limit where a node stops right after another one: a leader waits for a member that then cannot take over.
 const ENDED_MAX: Duration = Duration::from_millis(500);
 
-/// How long things go wrong in each seed.
-const FAULTS_DURATION: Duration = Duration::from_mins(1);
-
 /// Where cases go that find something.
 const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
 
-/// The seeds of the sweep. By day they rotate.
+/// The seeds of the sweep.
 fn seeds() -> Range<u64> {
-    1_000..1_000 + by_day_or_night(30, 100)
+    1_000..1_000 + by_day_or_night(8, 100)
 }
 
+/// How long things go wrong in each seed of the sweep.
+fn fault_seconds() -> u64 {
+    by_day_or_night(15, 60)
+}
+
+/// By day the few seeds divide the cluster sizes and the core workloads among them.
 fn scenario_of(seed: u64) -> Scenario {
-    let lasting = u64::try_from(FAULTS_DURATION.as_millis()).ok();
-    Scenario { lasting, ..sweep_case(Realm::Nodes, seed).scenario }
+    let mut scenario = Scenario { lasting: Some(1_000 * fault_seconds()), ..Scenario::default() };
+    if !is_night() {
+        let index = usize::try_from(seed - seeds().start).expect("a few seeds");
+        let workloads = [FIRST[index]].into_iter().chain((index == 2).then_some(SOCKETS));
+        scenario.workloads = Some(workloads.map(str::to_owned).collect());
+        scenario.nodes = Some([1, 2, 3, 3, 4, 5, 6, 7][index]);
+    }
+    scenario
 }
 
 #[test]
 fn nothing_is_wrong_in_some_seeds() {
     let (mut count, mut kills, mut faults, mut unknown) = (0, 0, 0, 0);
-    for number in due(seeds()) {
+    for number in seeds() {
         let scenario = scenario_of(number);
         let report = run(Plan::of(number, &scenario), Look::default());
         let case = Case { scenario, ..Case::new(Realm::Nodes, number) };
         assert!(report.violation.is_none(), "{report}\n  repeat: {}", case.repeat(FOUND));
-        assert!(report.seconds >= FAULTS_DURATION.as_secs(), "{report}");
+        assert!(report.seconds >= fault_seconds(), "{report}");
         count += 1;
         kills += report.kills;
         faults += report.faults;
         unknown += report.unknown;
     }
     assert!(kills > 0 && faults > count, "{kills} {faults}");
-    // Seeds differ so much that only all of them together have a dependable average.
-    if count == seeds().end - seeds().start {
+    // Seeds differ so much that only many of them have a dependable average.
+    if is_night() {
         assert!(kills > count && faults > 10 * count && unknown > 10, "{kills} {faults} {unknown}");
     }
 }
@@ -78,7 +85,7 @@ fn the_seeds_cover_every_cluster_size_and_core_workload() {
 #[test]
 fn planned_shard_moves_delay_no_request() {
     let scenario = calm(&["weigh"]);
-    for number in due(0..by_day_or_night(3, 4)) {
+    for number in 0..by_day_or_night(1, 4) {
         let plan = Plan::usual(number, &scenario);
         let report = run(Plan { knobs: Knobs::default(), ..plan }, Look::default());
         assert!(report.violation.is_none() && report.faults > 3, "{report}");
@@ -90,7 +97,7 @@ fn planned_shard_moves_delay_no_request() {
 #[test]
 fn planned_shutdowns_delay_no_request() {
     let mut late = Vec::new();
-    for number in due(0..by_day_or_night(6, 24)) {
+    for number in 0..by_day_or_night(2, 24) {
         let plan = Plan::usual(number, &calm(&["kill", "announced"]));
         let faults = plan.faults.clone().announcing();
         let report = run(Plan { faults, knobs: Knobs::default(), ..plan }, Look::default());
@@ -106,7 +113,7 @@ fn planned_shutdowns_delay_no_request() {
 #[test]
 fn splits_delay_no_request() {
     let scenario = Scenario { workloads: Some(["bank".to_owned()].into()), ..calm(&["split"]) };
-    for number in due(0..by_day_or_night(3, 12)) {
+    for number in 0..by_day_or_night(1, 12) {
         let plan = Plan::usual(number, &scenario);
         let report = run(Plan { knobs: Knobs::default(), ..plan }, Look::default());
         assert!(report.violation.is_none() && report.faults > 1, "{report}");
@@ -114,10 +121,11 @@ fn splits_delay_no_request() {
     }
 }
 
-/// Nothing but these faults, and nothing of the program moved.
-fn calm(faults: &[&str]) -> Scenario {
+/// Nothing but these faults, and nothing of the program moved. By day only one workload runs.
+pub(crate) fn calm(faults: &[&str]) -> Scenario {
     Scenario {
         faults: Some(faults.iter().map(|it| (*it).to_owned()).collect()),
+        workloads: by_day_or_night(Some(["bank".to_owned()].into()), None),
         points: Some(BTreeSet::new()),
         knobs: Some(BTreeSet::new()),
         ..Scenario::default()

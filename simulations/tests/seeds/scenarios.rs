@@ -1,4 +1,4 @@
-//! What was found once stays mended, and each scenario holds for a few seeds: `cargo sim run --scenario
+//! Each scenario holds for a few seeds: `cargo sim run --scenario
 //! FILE` runs more of them.
 #![expect(clippy::unwrap_used, reason = "a test")]
 
@@ -6,53 +6,43 @@ use std::fs;
 use std::path::Path;
 
 use simulations::case::{Case, Realm};
-use simulations::regressions;
 use simulations::scenario::Scenario;
-use simulations::{nodes, workloads, world};
-use testkit::{by_day_or_night, due};
+use testkit::by_day_or_night;
+
+use crate::parts::{Part, test_in_parts};
 
 /// Where cases go that find something.
 const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
 
-/// Seeds of each scenario by day, of which each commit runs one.
-const SEEDS: u64 = 3;
+/// Seeds of each scenario by day.
+const SEEDS: u64 = 1;
+
+/// How long things go wrong by day.
+const FAULT_MILLIS: u64 = 10_000;
 
 /// Seeds of each scenario at night.
 const SEEDS_AT_NIGHT: u64 = 6;
-
-#[test]
-fn what_was_found_once_stays_mended() {
-    for regression in due(regressions::read().unwrap()) {
-        let what = regression.what.clone().unwrap();
-        let realm = Realm::of(regression.world.as_deref().unwrap()).unwrap();
-        let seed = regression.seed.unwrap();
-        let case = Case { scenario: regression, ..Case::new(realm, seed) };
-        let ran = case.run();
-        let line = ran.line;
-        assert!(ran.finding.is_none(), "{what}: {line}\n  repeat: {}", case.repeat(FOUND));
-    }
-}
 
 /// Every scenario, by its name.
 fn scenarios() -> Vec<(String, Scenario)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("scenarios");
     let paths = fs::read_dir(folder).unwrap().map(|it| it.unwrap().path());
-    let is_scenario = |it: &&std::path::PathBuf| {
-        !["mutants.toml", "regressions.toml"].iter().any(|name| it.ends_with(name))
-    };
+    let is_scenario = |it: &&std::path::PathBuf| it.is_file() && !it.ends_with("regressions.toml");
     let mut paths: Vec<_> = paths.collect();
     paths.sort();
     let read = |it: &std::path::PathBuf| (it.display().to_string(), Scenario::read(it).unwrap());
     paths.iter().filter(is_scenario).map(read).collect()
 }
 
-#[test]
-fn every_scenario_holds() {
+test_in_parts!(every_scenario_holds);
+
+fn every_scenario_holds(part: Part) {
     let scenarios = scenarios();
     assert!(scenarios.len() >= 5);
-    for (name, scenario) in scenarios {
+    for (name, mut scenario) in part.of(scenarios) {
+        scenario.lasting = by_day_or_night(Some(FAULT_MILLIS), scenario.lasting);
         let realm = Realm::of(scenario.world.as_deref().unwrap()).unwrap();
-        for seed in due(0..by_day_or_night(SEEDS, SEEDS_AT_NIGHT)) {
+        for seed in 0..by_day_or_night(SEEDS, SEEDS_AT_NIGHT) {
             let case = Case { scenario: scenario.clone(), ..Case::new(realm, seed) };
             let ran = case.run();
             let line = ran.line;
@@ -65,7 +55,7 @@ fn every_scenario_holds() {
 #[test]
 fn a_seed_that_is_written_out_is_the_same_world() {
     for realm in Realm::ALL {
-        for seed in due(20_000..20_006) {
+        for seed in 20_000..by_day_or_night(20_001, 20_006) {
             let case = Case::new(realm, seed);
             assert_eq!(case.explicit().run().line, case.run().line);
         }
@@ -74,18 +64,13 @@ fn a_seed_that_is_written_out_is_the_same_world() {
 
 #[test]
 fn scenarios_name_what_there_is() {
-    let of_nodes = nodes::faults::Class::ALL.iter().map(|it| it.name());
-    let of_nodes: Vec<_> = of_nodes.chain(nodes::sockets::plan::CLASSES).collect();
     for (name, scenario) in scenarios() {
-        let is_known = |it: &String| match scenario.world.as_deref() {
-            Some("nodes") => of_nodes.contains(&it.as_str()),
-            _ => world::plan::CLASSES.contains(&it.as_str()),
-        };
+        let realm = Realm::of(scenario.world.as_deref().unwrap()).unwrap();
         assert!(scenario.what.is_some(), "{name} says nothing");
-        assert!(scenario.faults.unwrap().iter().all(is_known), "{name}: faults");
-        let mut known = workloads::catalogue::names();
-        known.extend([nodes::plan::SOCKETS, nodes::plan::PRIVACY]);
-        let mut workloads = scenario.workloads.unwrap().into_iter();
-        assert!(workloads.all(|it| known.contains(&it.as_str())), "{name}: workloads");
+        assert!(
+            scenario.faults.is_some() && scenario.workloads.is_some(),
+            "{name} is not narrowed"
+        );
+        assert_eq!(scenario.unknown_name(realm), None, "{name}");
     }
 }

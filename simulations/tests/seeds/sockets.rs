@@ -1,31 +1,48 @@
 //! What a few seeds with sockets find: those who are connected to whole nodes miss nothing.
 
+use std::num::NonZeroU64;
+
 use simulations::case::{Case, Look, Realm};
-use simulations::nodes::plan::Plan;
+use simulations::nodes::plan::{Plan, SOCKETS};
 use simulations::nodes::run::run;
+use simulations::nodes::sockets::plan::CLASSES;
 use simulations::nodes::sockets::state::Counts;
-use testkit::by_day_or_night;
+use simulations::scenario::Scenario;
+use testkit::{by_day_or_night, is_night};
 
 /// Where cases go that find something.
 const FOUND: &str = env!("CARGO_TARGET_TMPDIR");
 
-/// Plans of the seeds that have sockets.
-fn plans() -> impl Iterator<Item = Plan> {
-    (20_000..).map(Plan::new).filter(|it| it.sockets.is_some())
+/// At night the seeds that have sockets. By day a few small ones, with all faults of connections.
+fn cases() -> Vec<Case> {
+    let cases = (20_000..).map(|it| Case::new(Realm::Nodes, it));
+    if is_night() {
+        return cases.filter(|it| Plan::new(it.seed).sockets.is_some()).take(30).collect();
+    }
+    let faults = CLASSES.into_iter().chain(["cut", "delay", "kill"]).map(str::to_owned).collect();
+    let mut scenario = Scenario {
+        nodes: Some(3),
+        shards: Some(2),
+        lasting: Some(15_000),
+        faults: Some(faults),
+        ..Scenario::default()
+    };
+    scenario.fixed.calls = NonZeroU64::new(40);
+    scenario.choose(Some(SOCKETS));
+    cases.take(4).map(|it| Case { scenario: scenario.clone(), ..it }).collect()
 }
 
 #[test]
 fn nothing_is_missed_in_a_few_seeds() {
     let mut all = Counts::default();
-    let seeds = by_day_or_night(10, 30);
-    for plan in plans().take(seeds) {
-        let case = Case::new(Realm::Nodes, plan.seed);
-        let report = run(plan, Look::default());
+    let cases = cases();
+    for case in &cases {
+        let report = run(Plan::of(case.seed, &case.scenario), Look::default());
         assert!(report.violation.is_none(), "{report}\n  repeat: {}", case.repeat(FOUND));
         all.add(&report.sockets.unwrap_or_default());
     }
     let Counts { connections, pushed, recovered, gaps, lies, looks, silent, slow, stopped } = all;
-    let often = 10 * seeds as u64;
+    let often = 10 * cases.len() as u64;
     assert!(connections > often && pushed > 3 * often && recovered > often, "{all:?}");
     // A few seeds do not come to the last two.
     let rare = [gaps, lies, looks, slow, silent, stopped];

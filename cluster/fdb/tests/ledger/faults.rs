@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::ledger::{Completion, Ledger};
-use cluster::record::Write;
+use cluster::record::{Fence, Record, Write};
+use entity::Time;
+use entity::transaction::{Read, Want};
 use fdb::model::{Model, Weather};
 use fdb::port::Error;
 use fdb::{Fdb, RegisterError};
-use probe::{Mutant, Setting};
+use probe::{Mutant, assert_kills};
 use tasks::{Drift, NodeContext};
 use tokio::time::{sleep, timeout};
 
@@ -49,9 +51,6 @@ async fn storms() -> [u32; 4] {
 async fn what_is_told_of_a_commit_is_true_however_late_it_lands() {
     let counts = storms().await;
     assert!(counts[..3].iter().all(|it| *it > 5) && counts[3] == 0, "{counts:?}");
-    let _in_force =
-        Setting { mutant: Some(Mutant::DoubtCountedAsLost), ..Setting::default() }.enforce();
-    assert!(storms().await[3] > 0, "the mutant survives");
 }
 
 #[tokio::test(start_paused = true)]
@@ -98,4 +97,52 @@ async fn an_idle_activation_notices_the_next() {
     fdb.claim(SHARD, 2).await.unwrap();
     sleep(Duration::from_millis(1_100)).await;
     assert_eq!(idle.poll(), Some(Completion::Unreadable));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_that_a_claim_overtakes_is_lost() {
+    let model = Model::new(1, CALM);
+    let fdb = open(Arc::new(model.clone()), "a", 0).await;
+    let records = [next(fdb.claim(SHARD, 1).await.unwrap(), Vec::new())];
+    model.set(Weather { commit: Duration::from_secs(1), ..CALM });
+    let take_over = async {
+        sleep(Duration::from_millis(100)).await;
+        model.set(CALM);
+        fdb.claim(SHARD, 2).await.unwrap();
+    };
+    let (ends, ()) = tokio::join!(fdb.commit(SHARD, &records), take_over);
+    assert_eq!(ends, [Completion::Lost { fence: records[0].fence }]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fetch_that_a_commit_overtakes_leaves_the_cache_current() {
+    let model = Model::new(1, CALM);
+    let mut ledger = ledger(&open(Arc::new(model.clone()), "a", 1 << 20).await, SHARD, 1);
+    ledger.claim();
+    sleep(Duration::from_secs(1)).await;
+    let Some(Completion::Claimed { activation, time }) = ledger.poll() else {
+        panic!("the claim failed")
+    };
+    model.set(Weather { read: Duration::from_millis(200), ..CALM });
+    ledger.fetch(1, Want::Row("k".into()));
+    sleep(Duration::from_millis(10)).await;
+    model.set(CALM);
+    let writes = vec![Write { key: "k".into(), value: Some("v".into()) }];
+    ledger.commit(Record {
+        fence: Fence { activation, sequence: 1 },
+        time: Time(time.0 + 1),
+        writes,
+    });
+    sleep(Duration::from_secs(1)).await;
+    assert_eq!(ledger.get(b"k"), Read::Ready(Some("v".into())));
+}
+
+#[test]
+fn mutants_are_killed() {
+    assert_kills(
+        Mutant::DoubtCountedAsLost,
+        what_is_told_of_a_commit_is_true_however_late_it_lands,
+    );
+    assert_kills(Mutant::FenceReadAsSnapshot, a_commit_that_a_claim_overtakes_is_lost);
+    assert_kills(Mutant::LateFetchCached, a_fetch_that_a_commit_overtakes_leaves_the_cache_current);
 }

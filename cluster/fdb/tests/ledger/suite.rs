@@ -14,6 +14,7 @@ use entity::limits::RECORD_BYTES_MAX;
 use fdb::model::{Model, Weather};
 use fdb::port::Database;
 use fdb::{Fdb, FdbLedger, RegisterError};
+use probe::{Mutant, assert_kills};
 use tasks::{Drift, NodeContext};
 use tokio::runtime::{Builder, Runtime};
 
@@ -123,4 +124,10 @@ async fn the_model_keeps_prefixes_apart_and_takes_the_largest_record() {
     let model = Arc::new(Model::new(1, Weather { page_rows: Some(7), ..CALM }));
     check_prefixes(Arc::clone(&model) as _, "a").await;
     check_largest_record(&open(model, "b", 0).await).await;
+}
+
+#[test]
+fn mutants_are_killed() {
+    assert_kills(Mutant::BarrierVersionOld, the_model_conforms);
+    assert_kills(Mutant::ShortPageEndsRange, the_model_conforms);
 }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use cluster::record::{Fence, Record, Write};
 use engine::MemoryDisk;
 use entity::Time;
+use probe::{Mutant, assert_kills};
 use raft::group::{Group, GroupError, Outcome};
 use raft::proposal::Member;
 use tasks::{Drift, NodeContext};
@@ -72,9 +73,16 @@ fn a_member_far_behind_gets_a_snapshot() {
         let cluster = Cluster::of(3).await;
         let leader = cluster.leader().await;
         let behind = cluster.nodes.iter().find(|it| it.group.member() != leader.member()).unwrap();
-        cluster.network.cut(behind.group.member().node, true);
         let (activation, _) = leader.claim(|| true).await.unwrap();
-        for sequence in 1..=400 {
+        let (first, key) = (record(activation, 1, "removed later"), b"00000001");
+        propose(&leader, first).await;
+        let has_row = |key: &[u8]| behind.group.engine().get(GROUP, key).unwrap().is_some();
+        until("it has the first row", || async { has_row(key) }).await;
+        cluster.network.cut(behind.group.member().node, true);
+        let mut removal = Record::decode(&record(activation, 2, "")).unwrap();
+        removal.writes = vec![Write { key: Bytes::from_static(key), value: None }];
+        propose(&leader, removal.encode().into()).await;
+        for sequence in 3..=400 {
             let outcome = propose(&leader, record(activation, sequence, "value")).await;
             assert!(matches!(outcome, Outcome::Accepted { .. }), "{sequence}: {outcome:?}");
         }
@@ -89,6 +97,9 @@ fn a_member_far_behind_gets_a_snapshot() {
         assert!(behind.group.status().applied < 300);
 
         cluster.network.cut(behind.group.member().node, false);
+        let marked = || behind.group.engine().snapshot(GROUP).unwrap().mark().applied;
+        until("the snapshot is installed", || async { marked() > 300 }).await;
+        assert!(has_row(b"00000250"), "the mark is ahead of the rows");
         let applied = leader.status().applied;
         until("it catches up", || async { behind.group.status().applied >= applied }).await;
         let rows = |group: &Group| {
@@ -214,4 +225,95 @@ fn a_member_starts_when_what_it_finds_is_durable() {
         let started = context.scope(Group::start(setup)).await;
         assert!(matches!(started, Err(GroupError::Log(_))), "what it finds will never be durable");
     });
+}
+
+#[test]
+fn nothing_commits_without_a_quorum() {
+    runtime().block_on(async {
+        let cluster = Cluster::of(3).await;
+        let leader = cluster.leader().await;
+        let (activation, _) = leader.claim(|| true).await.unwrap();
+        cluster.network.cut(leader.member().node, true);
+        let committed = leader.status().last;
+        leader.propose(record(activation, 1, "value"), |_| {}).await;
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        assert_eq!(leader.status().committed, committed);
+    });
+}
+
+#[test]
+fn acknowledged_writes_survive_the_loss_of_all_unsynced_data() {
+    runtime().block_on(async {
+        let mut cluster = Cluster::of(1).await;
+        let leader = cluster.leader().await;
+        let (activation, _) = leader.claim(|| true).await.unwrap();
+        for sequence in 1..=10 {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            let outcome = propose(&leader, record(activation, sequence, "value")).await;
+            assert!(matches!(outcome, Outcome::Accepted { .. }), "{outcome:?}");
+        }
+        let (folder, disk) = &cluster.disks[0];
+        let folder = folder.crash(&mut |_| 0);
+        drop(disk.crash(&mut |_| 0));
+        cluster.nodes[0].context.end();
+
+        cluster.nodes[0] = cluster.network.start(leader.member(), &folder, disk).await;
+        let leader = cluster.leader().await;
+        leader.claim(|| true).await.unwrap();
+        for key in [b"00000001", b"00000010"] {
+            assert!(leader.engine().get(GROUP, key).unwrap().is_some(), "{key:?}");
+        }
+    });
+}
+
+/// A leader is suspended with answers on their way, and deposed. Its tasks then resume slowly, in many orders.
+#[test]
+fn answers_from_before_a_read_do_not_confirm_it() {
+    assert_kills(Mutant::OldAnswerConfirms, || {
+        let confirming = (0..24).filter(|it| runtime().block_on(deposed_leader_confirms(*it)));
+        assert_eq!(confirming.collect::<Vec<_>>(), [0; 0]);
+    });
+}
+
+async fn deposed_leader_confirms(schedule: u64) -> bool {
+    let pass = |millis| tokio::time::sleep(Duration::from_millis(millis));
+    let cluster = Cluster::of(3).await;
+    let leader = cluster.leader().await;
+    let (activation, _) = leader.claim(|| true).await.unwrap();
+    pass(10).await;
+    leader.propose(record(activation, 1, "value"), |_| {}).await;
+    pass(2 + schedule % 2).await;
+    leader.context().pause();
+    pass(10).await;
+    cluster.network.cut(leader.member().node, true);
+    let is_successor =
+        |it: &Node| it.group.member() != leader.member() && it.group.believes_to_lead();
+    until("another member leads", || async { cluster.nodes.iter().any(is_successor) }).await;
+
+    let order = NodeContext::new(schedule, Drift::default());
+    let resume = async {
+        for _ in 0..100 {
+            for _ in 0..=schedule / 2 % 4 {
+                leader
+                    .context()
+                    .step(|count| usize::try_from(order.seed() % count as u64).unwrap());
+            }
+            pass(1).await;
+        }
+        leader.context().resume();
+    };
+    tokio::join!(leader.context().scope(leader.is_confirmed()), resume).0
+}
+
+#[test]
+fn mutants_are_killed() {
+    assert_kills(
+        Mutant::CommittedTakenForApplied,
+        acknowledged_writes_survive_the_loss_of_all_unsynced_data,
+    );
+    assert_kills(Mutant::FenceUnchecked, leadership_is_handed_over_and_old_activations_are_refused);
+    assert_kills(Mutant::FormerRowsStay, a_member_far_behind_gets_a_snapshot);
+    assert_kills(Mutant::MarkBeforeRows, a_member_far_behind_gets_a_snapshot);
+    assert_kills(Mutant::SilenceCounted, nothing_commits_without_a_quorum);
+    assert_kills(Mutant::SyncUnwaited, acknowledged_writes_survive_the_loss_of_all_unsynced_data);
 }

@@ -4,13 +4,17 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use cluster::executor::{Executor, Input, Knobs, Output, Setup};
+use cluster::ledger::{Completion, Ledger};
 use cluster::memory::MemoryShard;
+use cluster::record::Record;
 use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
 use cluster::slots::{Directory, ShardId};
 use cluster::stream::{Mark, Publication};
 use entity::event::Subscription;
 use entity::registry::{Outcome, Registry};
+use entity::transaction::{Range, Read, Want};
 use entity::{Address, Caller, Command, Data, Id, Key, Kind, Query, Release, Time};
 
 use super::kinds::{Name, Sheet, Tallies, Tally, listener};
@@ -31,6 +35,8 @@ pub(crate) struct World {
     pub(crate) wire: VecDeque<(ShardId, Input)>,
     /// Envelopes are kept on the wire until this is false.
     pub(crate) is_cut: bool,
+    /// The sender and the receiver whose envelopes are lost.
+    pub(crate) broken_link: Option<(ShardId, ShardId)>,
     directory: Arc<Directory>,
     registry: Arc<Registry>,
     knobs: Knobs,
@@ -78,6 +84,7 @@ impl World {
             changed: Vec::new(),
             wire: VecDeque::new(),
             is_cut: false,
+            broken_link: None,
             directory: Arc::new(Directory::even(count)),
             registry: Arc::new(registry),
             knobs,
@@ -128,6 +135,29 @@ impl World {
         self.shards[shard as usize].executor = executor;
     }
 
+    /// Adds a shard, to which `parent` copies half of its slots.
+    pub(crate) fn begin_split(&mut self, parent: ShardId) {
+        let executor = self.executor(ShardId(self.directory.count()));
+        self.shards.push(Shard { memory: MemoryShard::new(), executor, seat: 0, ended: 0 });
+        self.announce_splits(Some(parent));
+    }
+
+    /// Waits for the handover, and then routes to the new shard.
+    pub(crate) fn end_split(&mut self, parent: ShardId) {
+        self.announce_splits(Some(parent));
+        Arc::make_mut(&mut self.directory).split(parent).unwrap();
+        self.announce_splits(None);
+    }
+
+    fn announce_splits(&mut self, splitting: Option<ShardId>) {
+        for shard in &mut self.shards {
+            shard.executor.input(Input::Splits { directory: self.directory.clone(), splitting });
+        }
+        for _ in 0..30 {
+            self.pass(Duration::from_millis(100));
+        }
+    }
+
     /// Lets time pass.
     pub(crate) fn pass(&mut self, duration: Duration) {
         self.now = self.now + duration;
@@ -144,6 +174,13 @@ impl World {
         }
     }
 
+    /// Steps a shard while the completions of its ledger are still on their way.
+    pub(crate) fn step_without_completions(&mut self, number: usize) {
+        let shard = &mut self.shards[number];
+        shard.executor.step(&mut Unpolled(shard.memory.seat(shard.seat)), self.now);
+        self.collect(number);
+    }
+
     fn collect(&mut self, number: usize) {
         let own = ShardId(u32::try_from(number).unwrap());
         while let Some(output) = self.shards[number].executor.output() {
@@ -151,6 +188,7 @@ impl World {
                 Output::Answer { ticket, answer } => {
                     assert!(self.answers.insert(ticket, answer).is_none(), "answered twice");
                 }
+                Output::Envelope { to, .. } if self.broken_link == Some((own, to)) => {}
                 Output::Envelope { to, envelope } => {
                     self.wire.push_back((to, Input::Envelope(envelope)));
                 }
@@ -258,6 +296,39 @@ impl World {
         let ticket = self.send(request::<Q::Kind, _>(key, Q::TAG, query, Verb::Query));
         self.settle();
         decode(self.answers.remove(&ticket).expect("answered"))
+    }
+}
+
+/// A ledger that keeps its completions for later.
+struct Unpolled<L>(L);
+
+impl<L: Ledger> Ledger for Unpolled<L> {
+    fn claim(&mut self) {
+        self.0.claim();
+    }
+
+    fn commit(&mut self, record: Record) {
+        self.0.commit(record);
+    }
+
+    fn barrier(&mut self, ticket: u64) {
+        self.0.barrier(ticket);
+    }
+
+    fn get(&self, key: &[u8]) -> Read<Option<Bytes>> {
+        self.0.get(key)
+    }
+
+    fn scan(&self, range: &Range) -> Read<Vec<(Bytes, Bytes)>> {
+        self.0.scan(range)
+    }
+
+    fn fetch(&mut self, ticket: u64, want: Want) {
+        self.0.fetch(ticket, want);
+    }
+
+    fn poll(&mut self) -> Option<Completion> {
+        None
     }
 }
 

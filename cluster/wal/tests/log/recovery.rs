@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use bytes::Bytes;
+use probe::{Mutant, assert_kills};
 use wal::folder::Folder;
 use wal::memory::{MemoryFolder, Step};
 use wal::{LOST, LogError, Write, Writer};
@@ -336,4 +337,20 @@ fn a_group_that_was_condemned_is_damaged_until_it_is_reset() {
     rig.write(vec![(0, Write::Reset), (0, append(7, "anew"))]).unwrap();
     let rig = Rig::open(&memory(&folder), &SMALL).unwrap();
     assert!(rig.recovered.damaged.is_empty(), "{:?}", rig.recovered);
+}
+
+#[test]
+fn a_corrupt_entry_before_the_end_is_reported() {
+    for mutant in [Mutant::ChecksumUnchecked, Mutant::DamageCut] {
+        assert_kills(mutant, || {
+            let folder = MemoryFolder::default();
+            let mut rig = Rig::open(&memory(&folder), &SMALL).unwrap();
+            rig.write(vec![(0, append(0, &"x".repeat(200)))]).unwrap();
+            let within_entry = rig.appender.bytes() - 100;
+            rig.write(vec![(0, append(1, "y"))]).unwrap();
+            assert!(folder.flip(&folder.names().unwrap()[0], within_entry, 0x10));
+            let rig = Rig::open(&memory(&folder), &SMALL).unwrap();
+            assert!(rig.recovered.damaged.contains_key(&0), "{:?}", rig.recovered);
+        });
+    }
 }

@@ -16,7 +16,7 @@ use futures::TryStreamExt;
 use futures::future::BoxFuture;
 use object_store::path::Path;
 use object_store::{Error, ObjectStore, ObjectStoreExt};
-use probe::{Mutant, Setting};
+use probe::{Mutant, Setting, assert_kills};
 use replicas::cluster::{Cluster, View};
 use replicas::{Replicas, Setup};
 use tasks::{Drift, NodeContext, Offload, Shared};
@@ -25,8 +25,11 @@ use tokio::time::{sleep, timeout};
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// Seeds by day. They are clean, and among them each mutant is found.
+/// Seeds by day.
 const SEEDS: u64 = 16;
+
+/// Seeds at night. They are clean, and each mutant is detected by one of them.
+const SEEDS_AT_NIGHT: u64 = 500;
 
 struct World {
     folder: PathBuf,
@@ -208,8 +211,13 @@ async fn every_size_and_range_comes_back_from_any_node() {
     assert!(matches!(world.get(1, 1).await, Err(Error::NotFound { .. })));
 }
 
-#[tokio::test(start_paused = true)]
-async fn a_write_needs_a_majority_and_a_restart_in_the_middle_leaves_no_holes() {
+#[test]
+fn a_write_needs_a_majority_and_a_restart_in_the_middle_leaves_no_holes() {
+    assert_kills(Mutant::BlobAckEarly, write_while_nodes_fail);
+}
+
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn write_while_nodes_fail() {
     let world = World::new("majority", 1, 3, &[100; 3]);
     let expected = content(1, 1 << 17);
     let mut upload = world.store(1).put_multipart(&path(1)).await.unwrap();
@@ -234,8 +242,13 @@ async fn a_write_needs_a_majority_and_a_restart_in_the_middle_leaves_no_holes() 
     assert!(reports.contains(&"blobs/4".to_owned()), "{reports:?}");
 }
 
-#[tokio::test(start_paused = true)]
-async fn damage_on_one_node_then_on_two_then_on_all_is_repaired() {
+#[test]
+fn damage_on_one_node_then_on_two_then_on_all_is_repaired() {
+    assert_kills(Mutant::BlobUnverified, read_damaged_copies);
+}
+
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn read_damaged_copies() {
     let world = World::new("damage", 1, 3, &[100; 3]);
     let bytes = 3 << 20;
     world.put(1, 1, bytes).await.unwrap();
@@ -297,8 +310,13 @@ async fn copies_are_in_different_zones_and_outlast_one() {
     assert!((0..16).all(is_spread), "stand-ins have handed over");
 }
 
-#[tokio::test(start_paused = true)]
-async fn no_copy_goes_before_its_successor_is_sound() {
+#[test]
+fn no_copy_goes_before_its_successor_is_sound() {
+    assert_kills(Mutant::BlobRemovedEarly, hand_over_to_a_damaged_copy);
+}
+
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn hand_over_to_a_damaged_copy() {
     let world = World::new("successor", 1, 1, &[100, 0]);
     world.put(1, 1, 9).await.unwrap();
     world.duplicate(1);
@@ -425,18 +443,21 @@ impl World {
 
 #[tokio::test(start_paused = true)]
 async fn no_blob_loses_a_copy_whatever_the_nodes_believe() {
-    for seed in 0..by_day_or_night(SEEDS, 500) {
+    for seed in 0..by_day_or_night(SEEDS, SEEDS_AT_NIGHT) {
         assert_eq!(run("faults", seed).await, Ok(()), "seed {seed}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_mutant_is_detected() {
-    let expected: [_; Mutant::OF_BLOBS.len()] =
-        [Wrong::NoMajority, Wrong::CopyLost, Wrong::OtherBytes];
-    'mutants: for (mutant, expected) in Mutant::OF_BLOBS.into_iter().zip(expected) {
+#[ignore = "runs at night"]
+async fn the_simulation_detects_every_mutant() {
+    'mutants: for (mutant, expected) in [
+        (Mutant::BlobAckEarly, Wrong::NoMajority),
+        (Mutant::BlobRemovedEarly, Wrong::CopyLost),
+        (Mutant::BlobUnverified, Wrong::OtherBytes),
+    ] {
         let _in_force = Setting { mutant: Some(mutant), ..Setting::default() }.enforce();
-        for seed in 0..SEEDS {
+        for seed in 0..SEEDS_AT_NIGHT {
             if run("mutants", seed).await == Err(expected) {
                 continue 'mutants;
             }

@@ -7,11 +7,13 @@
 //! - `writer`: changes the facts, one at a time
 //! - `posting`: the writer's changes of posts; `searching`: its check of search
 //! - `readers`: try every way out
+//! - `script`: a fixed sequence of changes and reads, which kills the mutants of the access checks
 //! - `secrets`: what an answer or a frame gives away
 
 mod facts;
 mod posting;
 mod readers;
+mod script;
 mod searching;
 mod secrets;
 mod site;

@@ -15,6 +15,17 @@ use super::facts::{Post, Text, User, VISIBILITIES, text};
 use super::site::PostIds;
 use super::writer::{Writer, field, handle, parsed};
 
+/// The choices for a new post. The default is a plain public one.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Draft {
+    /// The index of the post that it answers.
+    pub(super) below: Option<usize>,
+    pub(super) visibility: Option<&'static str>,
+    pub(super) mentioned: Option<User>,
+    pub(super) has_poll: bool,
+    pub(super) file: Option<usize>,
+}
+
 impl Writer<'_> {
     /// Publishes a post, or an answer to one that the author may read. It may mention a user, and have a poll and a file.
     pub(super) async fn publish(
@@ -25,12 +36,28 @@ impl Writer<'_> {
     ) -> Result<(), String> {
         let below =
             below.filter(|it| !self.facts.posts[*it].is_gone && self.facts.answers(*it, author));
+        let draft = Draft {
+            below,
+            visibility: self.chance.flips().then(|| *self.chance.pick(&VISIBILITIES)),
+            mentioned: self.chance.flips().then_some(other),
+            has_poll: self.chance.below(3) == 0,
+            file: self.choose_file(author).await?,
+        };
+        self.publish_draft(author, draft).await.map(drop)
+    }
+
+    /// Publishes a post, and returns its index.
+    pub(super) async fn publish_draft(
+        &mut self,
+        author: User,
+        draft: Draft,
+    ) -> Result<usize, String> {
+        let Draft { below, visibility: given, mentioned, has_poll, file } = draft;
         let answered = below.map(|it| self.facts.posts[it].clone());
-        let given = self.chance.flips().then(|| *self.chance.pick(&VISIBILITIES));
         let visibility = given.or(answered.as_ref().map(|it| it.visibility)).unwrap_or("public");
-        let (first, body) = self.body(author, other);
-        let (question, poll) = self.open_poll(author).await?.unzip();
-        let file = self.choose_file(author).await?;
+        let (first, body) = self.body(author, mentioned);
+        let opened = if has_poll { Some(self.open_poll(author).await?) } else { None };
+        let (question, poll) = opened.unzip();
         let polls = poll.iter().map(|it| json!({ "poll": it }));
         let files = file.map(|it| json!({ "files": [file_id(it)] }));
         let attachments: Vec<_> = polls.chain(files).collect();
@@ -63,7 +90,7 @@ impl Writer<'_> {
         let is_restricted = |it: ThreadPlace| it.is_restricted == (visibility != "public");
         self.until(&Call::query(&parsed(&post), &ReadPlace {}), is_restricted).await?;
         self.site.posts.borrow_mut().push(PostIds { author: self.id(author), post, poll });
-        Ok(())
+        Ok(self.facts.posts.len() - 1)
     }
 
     /// Shares a public post of another user, or takes the share back.
@@ -86,27 +113,32 @@ impl Writer<'_> {
         self.change(user, request).await.map(drop)
     }
 
-    pub(super) async fn edit(&mut self, post: usize, other: User) -> Result<(), String> {
+    pub(super) async fn edit(
+        &mut self,
+        post: usize,
+        mentioned: Option<User>,
+    ) -> Result<(), String> {
         let Post { author, below, .. } = self.facts.posts[post];
         if below.is_some_and(|it| !self.facts.answers(it, author)) {
             return Ok(());
         }
-        let (next, body) = self.body(author, other);
+        let (next, body) = self.body(author, mentioned);
         self.facts.posts[post].texts.push(next);
         let path = format!("/v1/me/posts/{}", self.site.posts.borrow()[post].post);
         self.change(author, ("PUT", path, Some(json!({ "body": body })))).await.map(drop)
     }
 
-    /// Deletes a post, takes it down, or restores the one that is taken down.
-    pub(super) async fn delete_or_moderate(&mut self, live: usize) -> Result<(), String> {
-        let is_deleted = self.chance.flips();
-        let post = self.taken_down.filter(|_| !is_deleted).unwrap_or(live);
+    pub(super) async fn delete(&mut self, post: usize) -> Result<(), String> {
+        self.facts.posts[post].is_gone = true;
+        let path = format!("/v1/me/posts/{}", self.site.posts.borrow()[post].post);
+        self.change(self.facts.posts[post].author, ("DELETE", path, None)).await.map(drop)
+    }
+
+    /// Takes a post down, or restores the one that is taken down.
+    pub(super) async fn take_down_or_restore(&mut self, live: usize) -> Result<(), String> {
+        let post = self.taken_down.unwrap_or(live);
         let PostIds { author, post: id, .. } = self.site.posts.borrow()[post].clone();
         self.facts.posts[post].is_gone = post == live;
-        if is_deleted {
-            let delete = ("DELETE", format!("/v1/me/posts/{id}"), None);
-            return self.change(self.facts.posts[post].author, delete).await.map(drop);
-        }
         self.begin();
         let call = if self.taken_down.take().is_some() {
             Call::command(&AuthorId(author), &RestorePost { post: parsed(&id) })
@@ -117,26 +149,27 @@ impl Writer<'_> {
         self.until(&call, |(): ()| true).await
     }
 
-    /// Perhaps opens a poll: its question and its id.
-    async fn open_poll(&mut self, owner: User) -> Result<Option<(Text, String)>, String> {
-        if self.chance.below(3) > 0 {
-            return Ok(None);
-        }
+    /// Opens a poll: its question and its id.
+    async fn open_poll(&mut self, owner: User) -> Result<(Text, String), String> {
         let question = self.text();
         self.facts.polls.insert((owner, question));
         let open =
             json!({ "question": text(question), "choices": ["a", "b"], "lasting_seconds": 3_600 });
         let opened = self.change(owner, ("POST", "/v1/polls".into(), Some(open))).await?;
-        Ok(Some((question, field(&opened, "poll"))))
+        Ok((question, field(&opened, "poll")))
     }
 
-    /// No file, one that an earlier post shows, or a new one. It has no bytes: the access rule needs none.
+    /// No file, one that an earlier post shows, or a new one.
     async fn choose_file(&mut self, owner: User) -> Result<Option<usize>, String> {
         match self.chance.below(6) {
-            0 | 1 => {}
-            2 => return Ok(self.facts.files.iter().rposition(|it| *it == owner)),
-            _ => return Ok(None),
+            0 | 1 => self.add_file(owner).await.map(Some),
+            2 => Ok(self.facts.files.iter().rposition(|it| *it == owner)),
+            _ => Ok(None),
         }
+    }
+
+    /// Adds a file, and returns its index. It has no bytes: the access rule needs none.
+    pub(super) async fn add_file(&mut self, owner: User) -> Result<usize, String> {
         let (library, file) = (LibraryId(self.id(owner)), file_id(self.facts.files.len()));
         self.facts.files.push(owner);
         let (name, content_type) = ("a.png".to_owned(), "image/png".to_owned());
@@ -147,7 +180,7 @@ impl Writer<'_> {
             Picture { width: 64, height: 64, blurhash, is_animated: false, is_opaque: true };
         let ready = NoteProcessed { file, outcome: Outcome::Ready(Some(picture)) };
         self.until(&Call::command(&library, &ready), |(): ()| true).await?;
-        Ok(Some(self.facts.files.len() - 1))
+        Ok(self.facts.files.len() - 1)
     }
 
     /// Waits until the library knows a use of a file, and then lets readers ask for the file: before its first use it is
@@ -164,10 +197,9 @@ impl Writer<'_> {
     }
 
     /// A new text that may mention another user, and the body that says so.
-    fn body(&mut self, author: User, other: User) -> ((Text, Option<User>), String) {
-        let is_mentioned =
-            self.chance.flips() && other != author && !self.facts.is_blocked(author, other);
-        let (next, mentioned) = (self.text(), is_mentioned.then_some(other));
+    fn body(&mut self, author: User, other: Option<User>) -> ((Text, Option<User>), String) {
+        let mentioned = other.filter(|it| *it != author && !self.facts.is_blocked(author, *it));
+        let next = self.text();
         let mention = mentioned.map(|it| format!(" @{}", handle(it))).unwrap_or_default();
         ((next, mentioned), text(next) + &mention)
     }

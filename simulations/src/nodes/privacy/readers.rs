@@ -11,7 +11,7 @@ use tokio_tungstenite::tungstenite::Message;
 
 use super::facts::{Secret, User};
 use super::site::{RETRY_PAUSE, Site, blame};
-use crate::chance::Chance;
+use crate::chance::{Chance, Odds};
 use crate::nodes::cluster::World;
 
 /// Pause between two requests of a user.
@@ -19,6 +19,9 @@ const REQUEST_PAUSE: Duration = Duration::from_millis(300);
 
 /// How long a connection lasts at most, in microseconds: over several changes.
 const CONNECTED_MICROS_MAX: u64 = 20_000_000;
+
+/// Probability that a reader asks for the history of a channel instead of subscribing to it.
+const HISTORY: Odds = Odds(250_000);
 
 /// A path or a channel, and what an answer from it gives away besides its texts.
 type WayOut = (String, Option<Secret>);
@@ -40,16 +43,26 @@ impl Visitor {
     pub(super) async fn ask_routes(mut self) {
         loop {
             let routes = self.routes();
-            let (path, implied) = self.chance.pick(&routes).clone();
-            let (since, request) = (Instant::now(), ("GET", path, None));
-            let (received, implied) =
-                match self.site.ask(&self.world, self.user, &request, &mut self.chance).await {
-                    Ok(reply) => (reply.to_string(), implied),
-                    Err(refusal) => (refusal, None),
-                };
-            self.check(&request.1, since, &received, implied);
+            let route = self.chance.pick(&routes).clone();
+            self.ask_route(route).await;
             sleep(REQUEST_PAUSE).await;
         }
+    }
+
+    pub(super) async fn ask_every_route(&mut self) {
+        for route in self.routes() {
+            self.ask_route(route).await;
+        }
+    }
+
+    async fn ask_route(&mut self, (path, implied): WayOut) {
+        let (since, request) = (Instant::now(), ("GET", path, None));
+        let (received, implied) =
+            match self.site.ask(&self.world, self.user, &request, &mut self.chance).await {
+                Ok(reply) => (reply.to_string(), implied),
+                Err(refusal) => (refusal, None),
+            };
+        self.check(&request.1, since, &received, implied);
     }
 
     /// Connects again and again, until it is aborted.
@@ -57,20 +70,20 @@ impl Visitor {
         loop {
             let connected = self.chance.duration(1_000_000..=CONNECTED_MICROS_MAX);
             // The connection may end first, and faults may leave it silent.
-            timeout(connected, self.listen()).await.ok();
+            timeout(connected, self.listen(HISTORY)).await.ok();
             sleep(RETRY_PAUSE).await;
         }
     }
 
     /// Recovers all channels from their beginning, reads their history, and follows them.
-    async fn listen(&mut self) -> Option<()> {
+    pub(super) async fn listen(&mut self, history: Odds) -> Option<()> {
         let (since, channels) = (Instant::now(), self.channels());
         let pipe = self.site.connect(&self.world, &mut self.chance)?;
         let (mut socket, _) = client_async("ws://roost/connection/websocket", pipe).await.ok()?;
         let token = self.site.accounts.borrow()[self.user].1.clone();
         let mut commands = vec![json!({ "id": 1, "connect": { "token": token } })];
         for (index, (channel, _)) in channels.iter().enumerate() {
-            let (name, fields) = if self.chance.below(4) == 0 {
+            let (name, fields) = if self.chance.hits(history) {
                 ("history", json!({ "channel": channel, "limit": 100 }))
             } else {
                 (

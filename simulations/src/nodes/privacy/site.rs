@@ -84,13 +84,20 @@ impl Site {
         let mut readers = Vec::new();
         let lived = async {
             writer.register().await?;
-            for user in 0..USERS {
-                readers.push(spawn_local(Visitor::new(&self, &world, user, "routes").ask_routes()));
-                readers.push(spawn_local(
-                    Visitor::new(&self, &world, user, "channels").follow_channels(),
-                ));
+            if world.parts.plan.scenario.privacy_script {
+                writer.run_script(&self, &world).await?;
+            } else {
+                writer.follow_most().await?;
+                for user in 0..USERS {
+                    readers.push(spawn_local(
+                        Visitor::new(&self, &world, user, "routes").ask_routes(),
+                    ));
+                    readers.push(spawn_local(
+                        Visitor::new(&self, &world, user, "channels").follow_channels(),
+                    ));
+                }
+                writer.write().await?;
             }
-            writer.write().await?;
             writer.check_nothing_is_withheld().await?;
             writer.check_search().await
         };

@@ -42,7 +42,7 @@ impl<'a> Writer<'a> {
         Self { site, world, chance, facts: Facts::default(), taken_down: None, texts: 0 }
     }
 
-    /// Makes the accounts, a conversation of all of them, and most of the possible follows.
+    /// Makes the accounts, and a conversation of all of them.
     pub(super) async fn register(&mut self) -> Result<(), String> {
         for user in 0..USERS {
             let account = json!({ "handle": handle(user), "password": "correct horse" });
@@ -60,6 +60,11 @@ impl<'a> Writer<'a> {
         }
         self.site.conversation.replace(path);
         self.begin();
+        Ok(())
+    }
+
+    /// Makes most of the possible follows.
+    pub(super) async fn follow_most(&mut self) -> Result<(), String> {
         for (user, other) in (0..USERS).flat_map(|user| (0..USERS).map(move |it| (user, it))) {
             if user != other && self.chance.below(4) > 0 {
                 self.follow_or_remove(user, other).await?;
@@ -80,20 +85,28 @@ impl<'a> Writer<'a> {
                 (0..4, _) => self.follow_or_remove(user, other).await?,
                 (4..6, _) => self.block(user, other).await?,
                 (6..9, _) => self.chat(user).await?,
-                (9..12, Some(post)) => self.edit(post, other).await?,
-                (12..14, Some(post)) => self.delete_or_moderate(post).await?,
+                (9..12, Some(post)) => {
+                    let mentioned = self.chance.flips().then_some(other);
+                    self.edit(post, mentioned).await?;
+                }
+                (12, Some(post)) => self.delete(post).await?,
+                (13, Some(post)) => self.take_down_or_restore(post).await?,
                 (14..17, _) => self.share(user).await?,
                 (17..21, post) => self.publish(user, other, post).await?,
                 _ => self.publish(user, other, None).await?,
             }
-
-            sleep(CACHED_MAX).await;
-            let mut states = self.site.states.borrow_mut();
-            for (_, until) in states.iter_mut().rev().skip(1) {
-                until.get_or_insert(Instant::now());
-            }
+            self.await_caches().await;
         }
         Ok(())
+    }
+
+    /// Waits until cached answers have expired. From then on only the current facts count.
+    pub(super) async fn await_caches(&self) {
+        sleep(CACHED_MAX).await;
+        let mut states = self.site.states.borrow_mut();
+        for (_, until) in states.iter_mut().rev().skip(1) {
+            until.get_or_insert(Instant::now());
+        }
     }
 
     /// Checks that each user gets every post and file that the facts allow, and that all public comments count.
@@ -121,7 +134,11 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    async fn follow_or_remove(&mut self, follower: User, author: User) -> Result<(), String> {
+    pub(super) async fn follow_or_remove(
+        &mut self,
+        follower: User,
+        author: User,
+    ) -> Result<(), String> {
         if self.facts.follows.remove(&(follower, author)) {
             self.change(
                 author,
@@ -136,7 +153,7 @@ impl<'a> Writer<'a> {
         self.await_follow(follower, author).await
     }
 
-    async fn block(&mut self, user: User, other: User) -> Result<(), String> {
+    pub(super) async fn block(&mut self, user: User, other: User) -> Result<(), String> {
         if self.facts.blocks.len() >= 2 * BLOCKS_MAX {
             return Ok(());
         }

@@ -72,8 +72,8 @@ impl Plan {
         if !scenario.workloads.as_ref().map_or(usual, |it| it.contains(SOCKETS)) {
             return None;
         }
-        let users = size(&mut chance, 2..=5);
-        let others = (0..users).filter(|_| chance.flips());
+        let users = scenario.fixed.socket_users.unwrap_or(size(&mut chance, 2..=5));
+        let others = (0..users).filter(|_| chance.flips() || scenario.fixed.socket_users.is_some());
         let devices = (0..users).chain(others.collect::<Vec<_>>()).collect();
         let mut small = |usual: usize, max: u64| {
             let drawn = size(&mut chance, 1..=max);
@@ -88,7 +88,7 @@ impl Plan {
         Some(Self {
             users,
             devices,
-            deeds_max: chance.magnitude(5..=60),
+            deeds_max: scenario.fixed.calls(chance.magnitude(5..=60)),
             http: if chance.flips() { Odds(300_000) } else { Odds::NEVER },
             knobs,
             faults: Faults::new(&mut Chance::of(seed, "sockets: swarm"), scenario),
@@ -105,11 +105,11 @@ impl Faults {
     fn new(chance: &mut Chance, scenario: &Scenario) -> Self {
         let is_on = |chance: &mut Chance, class| scenario.has(class, chance.flips());
         let odds = |chance: &mut Chance, odds, class| {
-            if is_on(chance, class) { Odds(odds) } else { Odds::NEVER }
+            if is_on(chance, class) { scenario.fixed.odds(class, Odds(odds)) } else { Odds::NEVER }
         };
         let mean = |chance: &mut Chance, class| {
             let mean = Duration::from_millis(chance.magnitude(300..=10_000));
-            is_on(chance, class).then_some(mean)
+            is_on(chance, class).then_some(scenario.fixed.interval(class, mean))
         };
         let cut_bytes = chance.magnitude(50..=50_000);
         let window = size(chance, 100..=100_000);

@@ -1,0 +1,82 @@
+//! A fixed script for the privacy workload. It puts a secret behind each access check, and the readers then try every
+//! route and channel, so that a missing check is detected with any seed.
+
+use std::rc::Rc;
+
+use futures::future::join_all;
+
+use super::facts::User;
+use super::posting::Draft;
+use super::readers::Visitor;
+use super::site::Site;
+use super::writer::Writer;
+use crate::chance::Odds;
+use crate::nodes::cluster::World;
+
+const AUTHOR: User = 0;
+const FORMER_FOLLOWER: User = 1;
+const BLOCKED: User = 2;
+const STRANGER: User = 3;
+const READERS: [User; 3] = [STRANGER, BLOCKED, FORMER_FOLLOWER];
+
+impl Writer<'_> {
+    pub(super) async fn run_script(
+        &mut self,
+        site: &Rc<Site>,
+        world: &Rc<World>,
+    ) -> Result<(), String> {
+        self.write_secrets().await?;
+        // The oracle still allows the earlier facts at the very moment at which they end.
+        self.await_caches().await;
+        let visitor = |user| Visitor::new(site, world, user, "script");
+        // Each reader has one connection that subscribes, and one that asks for histories.
+        let connections = READERS.into_iter().flat_map(|user| {
+            [Odds::NEVER, Odds(1_000_000)]
+                .map(|history| async move { visitor(user).listen(history).await })
+        });
+        let publish_live = async {
+            self.await_caches().await;
+            self.publish_draft(AUTHOR, Draft::default()).await?;
+            self.await_caches().await;
+            Ok::<(), String>(())
+        };
+        tokio::select! {
+            biased;
+            _ = join_all(connections) => {
+                return Err("the connections of all readers ended".to_owned());
+            }
+            published = publish_live => published?,
+        }
+        for user in READERS {
+            visitor(user).ask_every_route().await;
+        }
+        Ok(())
+    }
+
+    async fn write_secrets(&mut self) -> Result<(), String> {
+        let only_for = |it| Draft { visibility: Some(it), ..Draft::default() };
+        self.follow_or_remove(FORMER_FOLLOWER, AUTHOR).await?;
+        self.follow_or_remove(BLOCKED, STRANGER).await?;
+
+        let public = self.publish_draft(AUTHOR, Draft::default()).await?;
+        self.share(STRANGER).await?;
+        let comment = Draft { below: Some(public), ..only_for("mentioned") };
+        self.publish_draft(FORMER_FOLLOWER, comment).await?;
+
+        let file = Some(self.add_file(AUTHOR).await?);
+        self.publish_draft(AUTHOR, Draft { has_poll: true, file, ..only_for("followers") }).await?;
+
+        let direct = Draft { mentioned: Some(FORMER_FOLLOWER), ..only_for("mentioned") };
+        let direct = self.publish_draft(AUTHOR, direct).await?;
+        self.edit(direct, Some(STRANGER)).await?;
+
+        let offensive = self.publish_draft(AUTHOR, Draft::default()).await?;
+        // Feeds and the search index get the posts before readers lose access to them.
+        self.await_caches().await;
+        self.take_down_or_restore(offensive).await?;
+        self.follow_or_remove(FORMER_FOLLOWER, AUTHOR).await?;
+        self.block(AUTHOR, BLOCKED).await?;
+        self.await_caches().await;
+        Ok(())
+    }
+}

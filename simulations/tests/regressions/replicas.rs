@@ -1,0 +1,114 @@
+//! Scripts for mutants of replicas and of reads from them, which random faults seldom reveal.
+
+use cluster::transport::NodeId;
+use entity::Caller;
+use probe::{Mutant, Point, Setting};
+use runtime::reads::{Consistency, Reads, SessionStamp};
+use simulations::workloads::counter::{Total, Totals};
+use tokio::time::sleep;
+use workload::Call;
+
+use super::recovery::lose_acknowledged_write;
+use super::rig::{Cluster, SECOND, SHARD, assert_kills, reply, request, throughout, until};
+
+#[test]
+fn an_isolated_leader_does_not_report_the_members() {
+    assert_kills(Mutant::MembersUnconfirmed, 3, async |cluster| {
+        let leader = cluster.replicas[0];
+        let members = || cluster.node(leader).context.scope(cluster.router(leader).members(SHARD));
+        assert!(members().await.is_some());
+        cluster.isolate(leader);
+        assert!(members().await.is_none());
+    });
+}
+
+#[test]
+fn a_replica_is_removed_when_its_shard_has_moved() {
+    assert_kills(Mutant::CopyLeftBehind, 4, async |cluster| {
+        let [leader, staying, leaving] = cluster.replicas;
+        cluster.assign([leader, staying, cluster.spares[0]]).await;
+        cluster.converge(leader).await;
+        let has_no_rows = || cluster.node(leaving).rows.state(SHARD.0).is_none();
+        until("the old replica is removed", &has_no_rows).await;
+    });
+}
+
+#[test]
+fn a_replica_that_lost_its_log_tail_elects_no_incomplete_log() {
+    assert_kills(Mutant::LossForgiven, 3, async |mut cluster| {
+        let [leader, node, lagging] = cluster.replicas;
+        lose_acknowledged_write(&mut cluster).await;
+        cluster.kill(leader);
+        cluster.start(node).await;
+        let has_no_leader = || !cluster.leads(node, SHARD) && !cluster.leads(lagging, SHARD);
+        throughout(4 * SECOND, "no incomplete log is elected", &has_no_leader).await;
+    });
+}
+
+#[test]
+fn a_crash_after_a_purge_loses_no_rows() {
+    assert_kills(Mutant::PurgeAhead, 3, async |mut cluster| {
+        for _ in 0..20 {
+            cluster.write(cluster.replicas[0]).await;
+        }
+        let last = cluster.group(cluster.replicas[0], SHARD).unwrap().status().last;
+        let points = [(Point::PlacementSkipped, 1), (Point::LogForgotten, 1)].into();
+        let _in_force = Setting { points, ..Setting::default() }.enforce();
+        probe::setting::stir(true);
+        let is_purged = |node| cluster.group(node, SHARD).unwrap().status().purged >= last - 1;
+        until("the logs are purged", &|| cluster.replicas.into_iter().all(is_purged)).await;
+        sleep(SECOND / 10).await;
+        let members = cluster.replicas.map(|it| cluster.member(it, SHARD));
+        for node in cluster.replicas {
+            cluster.kill(node);
+            cluster.start(node).await;
+        }
+        sleep(3 * SECOND).await;
+        assert_eq!(cluster.replicas.map(|it| cluster.member(it, SHARD)), members);
+    });
+}
+
+#[test]
+fn a_lagging_replica_answers_no_read_that_needs_newer_rows() {
+    for mutant in [Mutant::AgeUnderstated, Mutant::SessionIgnored] {
+        assert_kills(mutant, 3, async |cluster| {
+            let [leader, node, _] = cluster.replicas;
+            assert_eq!(read(&cluster, node, Consistency::Session(None)).await.0, 1);
+            sleep(SECOND).await;
+            cluster.block(leader, node, SHARD);
+            let writing = Reads::new(&cluster.node(node).node, Consistency::Session(None));
+            assert_eq!(writing.scope(cluster.write(node)).await, 2);
+            assert_eq!(
+                read(&cluster, node, Consistency::Session(Some(writing.stamp()))).await.0,
+                2
+            );
+            sleep(SECOND).await;
+            assert_eq!(read(&cluster, node, Consistency::Eventual(Some(SECOND / 2))).await.0, 2);
+        });
+    }
+}
+
+#[test]
+fn a_session_advances_past_the_write_that_a_replica_has_shown_it() {
+    assert_kills(Mutant::SessionNotAdvanced, 3, async |cluster| {
+        let [leader, node, _] = cluster.replicas;
+        let (_, first) = read(&cluster, node, Consistency::Session(None)).await;
+        sleep(SECOND).await;
+        cluster.write(leader).await;
+        sleep(SECOND).await;
+        let (sum, second) = read(&cluster, node, Consistency::Session(Some(first))).await;
+        assert_eq!(sum, 2);
+        assert!(second.micros >= first.micros + 1_000_000, "{first:?}, then {second:?}");
+    });
+}
+
+/// Reads the counter 0 through a node whose replica may answer.
+async fn read(cluster: &Cluster, node: NodeId, consistency: Consistency) -> (u64, SessionStamp) {
+    let running = cluster.node(node);
+    let reads = Reads::new(&running.node, consistency);
+    let asking = reads.scope(Box::pin(async {
+        Reads::allow_replicas();
+        running.client.ask(Caller::Operator, vec![request(Call::query(&0, &Total {}))]).await
+    }));
+    (reply::<Totals>(&asking.await[0]).sum, reads.stamp())
+}

@@ -1,0 +1,105 @@
+//! Scripts for mutants of WebSocket connections, which random clients seldom reveal.
+
+use actors::accounts::token::Token;
+use futures::{SinkExt, StreamExt};
+use probe::{Mutant, Point, Setting};
+use serde_json::{Value, json};
+use simulations::chance::Chance;
+use simulations::nodes::sockets::deed::{Deed, Outcome};
+use simulations::nodes::sockets::door::Door;
+use simulations::nodes::sockets::http::request;
+use simulations::nodes::sockets::pipe::{Nature, Pipe};
+use tokio::time::{sleep, timeout};
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::{WebSocketStream, client_async};
+
+use super::rig::{Cluster, SECOND, assert_kills};
+
+#[test]
+fn a_connection_is_closed_soon_after_its_session_has_ended() {
+    assert_kills(Mutant::RevocationLate, 3, async |cluster| {
+        let mut user = User::connect(&cluster).await;
+        let token: Token = user.token.parse().unwrap();
+        perform(&user.door, &user.token, "out", Deed::LogOut { session: token.session }).await;
+        let next = timeout(10 * SECOND, user.socket.next()).await;
+        assert!(matches!(next, Ok(Some(Ok(Message::Close(_))))), "{next:?}");
+    });
+}
+
+#[test]
+fn items_from_before_and_during_a_recovery_arrive_once() {
+    for mutant in [Mutant::RecoveryDoubled, Mutant::RecoverySkipped] {
+        assert_kills(mutant, 3, async |cluster| {
+            let points = [(Point::PlacementSkipped, 1), (Point::PastLate, 1)].into();
+            let _in_force = Setting { points, ..Setting::default() }.enforce();
+            probe::setting::stir(true);
+            let mut user = User::connect(&cluster).await;
+            user.publish("first").await;
+            user.receive().await;
+
+            let channel = format!("posts:{}", user.id);
+            let subscribe =
+                json!({ "channel": channel, "recover": true, "epoch": "", "offset": 0 });
+            user.send(json!({ "id": 2, "subscribe": subscribe })).await;
+            // `PastLate` delays the recovery by 100 ms.
+            sleep(SECOND / 25).await;
+            user.publish("second").await;
+            let mut lines = user.receive().await;
+            lines.retain(|it| !it.contains("\"channel\":\"feed:"));
+            let counts = ["\"first\"", "\"second\""].map(|it| lines.concat().matches(it).count());
+            assert_eq!(counts, [1, 1], "{lines:?}");
+        });
+    }
+}
+
+/// An account with a connection to the leader's gateway.
+struct User {
+    door: Door,
+    id: String,
+    token: String,
+    socket: WebSocketStream<Pipe>,
+}
+
+impl User {
+    async fn connect(cluster: &Cluster) -> Self {
+        let node = cluster.node(cluster.replicas[0]);
+        let door =
+            Door::open(&node.context, &node.client, &node.clock, centrifugo::Knobs::default());
+        let account =
+            perform(&door, "", "register", Deed::Register { handle: "ann".to_owned() }).await;
+        let [id, token] = ["user", "token"].map(|it| account[it].as_str().unwrap().to_owned());
+        let (socket, _) =
+            client_async("ws://roost/connection/websocket", pipe(&door)).await.unwrap();
+        let mut user = Self { door, id, token, socket };
+        user.send(json!({ "id": 1, "connect": { "token": user.token } })).await;
+        assert!(user.receive().await[0].contains("\"connect\""));
+        user
+    }
+
+    async fn publish(&self, body: &str) {
+        perform(&self.door, &self.token, body, Deed::Publish { body: body.to_owned() }).await;
+    }
+
+    async fn send(&mut self, command: Value) {
+        self.socket.send(Message::text(command.to_string())).await.unwrap();
+    }
+
+    /// The lines that arrive until the node is silent for a second.
+    async fn receive(&mut self) -> Vec<String> {
+        let mut lines = Vec::new();
+        while let Ok(frame) = timeout(SECOND, self.socket.next()).await {
+            lines.extend(frame.unwrap().unwrap().to_text().unwrap().lines().map(str::to_owned));
+        }
+        lines
+    }
+}
+
+async fn perform(door: &Door, token: &str, key: &str, deed: Deed) -> Value {
+    let outcome = request(pipe(door), deed.http(), token, key).await;
+    let Outcome::Done(reply) = outcome else { panic!("{deed:?}: {outcome:?}") };
+    reply
+}
+
+fn pipe(door: &Door) -> Pipe {
+    door.connect(&Nature::calm(), &mut Chance::of(0, "pipe")).unwrap()
+}
