@@ -97,7 +97,7 @@ impl Leadership<'_> {
         let Parts { router, health, disk, .. } = parts;
         Ok(tokio::select! {
             biased;
-            () = group.leadership_ended(term) => None,
+            () = group.leadership_ended(term), if !probe::mutant!(ActivationOutlastsTerm) => None,
             () = parts.rows_damaged(group) => None,
             () = group.quorum_lost() => return Err(QuorumLost),
             heir = membership::keep(router, health, shard, group, disk) => Some(vec![heir]),

@@ -78,7 +78,9 @@ async fn run_member(parts: &Parts, shard: ShardId) -> Result<Exit, String> {
     let ended = Replica { parts, shard, group: &group }.attend().await;
     drop(hosting);
     // The next member has the log to itself: what this one wrote late would be taken for its own.
-    group.stop().await;
+    if !probe::mutant!(ReplicaStopUnawaited) {
+        group.stop().await;
+    }
     let exit = ended?;
     if exit == Exit::Left {
         probe::sometimes!(CopyGone);
@@ -213,7 +215,9 @@ impl Replica<'_> {
         let Some(members) = self.parts.router.members(META).await else { return };
         let node = self.group.member().node;
         let of_node = members.voters.union(&members.learners).filter(|it| it.node == node);
-        if let Some(newest) = of_node.max() {
+        if let Some(newest) = of_node.max()
+            && !probe::mutant!(MetaMemberIdUnlearned)
+        {
             self.parts.meta.with(|it| *it = (*it).max(*newest));
         }
     }
