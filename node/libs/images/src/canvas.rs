@@ -1,5 +1,6 @@
-use fast_image_resize::images::{Image, ImageRef};
-use fast_image_resize::{PixelType, ResizeOptions, Resizer};
+use fast_image_resize::images::{TypedImage, TypedImageRef};
+use fast_image_resize::pixels::{U8x3, U8x4};
+use fast_image_resize::{PixelTrait, ResizeOptions, Resizer};
 use image::metadata::Orientation;
 use image::{DynamicImage, RgbImage, RgbaImage};
 
@@ -27,13 +28,6 @@ impl Channels {
         match self {
             Self::Rgb => 3,
             Self::Rgba => 4,
-        }
-    }
-
-    fn pixel_type(self) -> PixelType {
-        match self {
-            Self::Rgb => PixelType::U8x3,
-            Self::Rgba => PixelType::U8x4,
         }
     }
 }
@@ -66,12 +60,26 @@ impl Canvas {
         if (width, height) == (self.width, self.height) {
             return Ok(self.clone());
         }
-        let kind = self.channels.pixel_type();
-        let from = ImageRef::new(self.width, self.height, &self.pixels, kind);
+        match self.channels {
+            Channels::Rgb => self.scaled_as::<U8x3>(width, height, options),
+            Channels::Rgba => self.scaled_as::<U8x4>(width, height, options),
+        }
+    }
+
+    /// The untyped `resize` would be compiled for every pixel type of the library, which takes minutes.
+    fn scaled_as<P: PixelTrait>(
+        &self,
+        width: u32,
+        height: u32,
+        options: &ResizeOptions,
+    ) -> Result<Self, ImageError> {
+        let from = TypedImageRef::<P>::from_buffer(self.width, self.height, &self.pixels);
         let from = from.map_err(ImageError::damaged)?;
-        let mut to = Image::new(width, height, kind);
-        Resizer::new().resize(&from, &mut to, options).map_err(ImageError::damaged)?;
-        Ok(Self { width, height, channels: self.channels, pixels: to.into_vec() })
+        let mut pixels = vec![0; width as usize * height as usize * self.channels.count()];
+        let to = TypedImage::<P>::from_buffer(width, height, &mut pixels);
+        let mut to = to.map_err(ImageError::damaged)?;
+        Resizer::new().resize_typed(&from, &mut to, options).map_err(ImageError::damaged)?;
+        Ok(Self { width, height, channels: self.channels, pixels })
     }
 
     /// Turns and mirrors it.
