@@ -41,4 +41,5 @@ pub mod services;
 pub mod size;
 pub mod sleeps;
 pub mod twins;
+pub mod unit_tests;
 pub mod wording;

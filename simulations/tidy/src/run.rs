@@ -4,7 +4,7 @@ use crate::fault::Fault;
 use crate::file::File;
 use crate::{
     comments, contents, documents, gates, layers, leftovers, limits, names, orphans, prose, purity,
-    quotes, services, size, sleeps, twins, wording,
+    quotes, services, size, sleeps, twins, unit_tests, wording,
 };
 
 type OfFile = fn(&File) -> Vec<Fault>;
@@ -40,7 +40,7 @@ const OF_FILE: [OfFile; 24] = [
 ];
 
 /// Checks of all files together.
-const OF_TREE: [OfTree; 10] = [
+const OF_TREE: [OfTree; 11] = [
     layers::edges,
     layers::insides,
     orphans::orphans,
@@ -50,6 +50,7 @@ const OF_TREE: [OfTree; 10] = [
     services::undocumented_settings,
     size::long_crates,
     twins::twins,
+    unit_tests::disabled_tests,
     wording::messages,
 ];
 
