@@ -137,7 +137,6 @@ async fn feeds_follow_changes_of_follows() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "runs at night"]
 async fn real_data_arrives() {
     let Some([follows, posts]) = real_data() else { return };
     let (rig, folder) = (rig().await, folder("import-real"));

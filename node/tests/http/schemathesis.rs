@@ -39,7 +39,6 @@ async fn it_finds_nothing_as_the_operator() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "runs at night"]
 async fn it_finds_nothing_as_a_visitor() {
     let Some(st) = tool("ROOST_TEST_SCHEMATHESIS") else { return };
     let rig = rig().await;

@@ -25,19 +25,16 @@ fn disks_that_are_full_refuse_and_lose_nothing() {
 }
 
 #[test]
-#[ignore = "runs at night"]
 fn a_node_with_clock_skew_leads_nothing_and_calls_no_election() {
     inject("clock");
 }
 
 #[test]
-#[ignore = "runs at night"]
 fn strangers_are_refused_and_named_and_cost_little() {
     inject("strangers");
 }
 
 #[test]
-#[ignore = "runs at night"]
 fn nodes_that_are_cut_off_lose_nothing_and_say_nothing_that_is_old() {
     in_namespaces("faults::nodes_that_are_cut_off", || inject("cut"));
 }

@@ -173,7 +173,6 @@ fn town(folder: &Path) -> Imported {
 }
 
 #[test]
-#[ignore = "runs at night"]
 fn an_import_outlives_every_node_and_every_feed_is_whole() {
     run(
         "imported",
@@ -188,7 +187,6 @@ fn an_import_outlives_every_node_and_every_feed_is_whole() {
 }
 
 #[test]
-#[ignore = "runs at night"]
 fn an_import_of_real_data_outlives_every_node() {
     let Some([follows, posts]) = real_data() else { return };
     let (people_max, posts_max) = (usize::MAX, usize::MAX);

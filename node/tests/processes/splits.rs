@@ -123,7 +123,6 @@ fn a_shard_splits_above_its_size() {
 }
 
 #[test]
-#[ignore = "runs at night"]
 fn a_shard_splits_above_its_load() {
     // The pauses alone last for two looks of the balancer.
     let log = split_by_itself("busy", "shards.split_above_per_second=5", 1_800, 1);

@@ -29,6 +29,6 @@ pub use polling::{
     Condition, POLL_INTERVAL, PYTHON_ENV, TIMEOUT, matching, until, until_within, wait_until,
 };
 pub use programs::{ROOT, folder, media_worker, program};
-pub use sample::{by_day_or_night, due, has_turn, is_due, is_night, runs_at_night};
+pub use sample::{by_day_or_night, is_night};
 pub use site::{Site, Visit};
 pub use skips::{skip, tool, variable};

@@ -449,7 +449,6 @@ async fn no_blob_loses_a_copy_whatever_the_nodes_believe() {
 }
 
 #[tokio::test(start_paused = true)]
-#[ignore = "runs at night"]
 async fn the_simulation_detects_every_mutant() {
     'mutants: for (mutant, expected) in [
         (Mutant::BlobAckEarly, Wrong::NoMajority),

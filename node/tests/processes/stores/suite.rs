@@ -100,7 +100,6 @@ fn quick_units_pass() {
 }
 
 #[test]
-#[ignore = "runs at night"]
 fn all_units_pass() {
     let Some(pass_count) = run("stores-suite", &UNITS.map(|(unit, _)| unit)) else { return };
     assert!(pass_count >= PASSES_MIN, "{pass_count} pass");
