@@ -3,10 +3,15 @@
 //! Covers: `gateway`, `links`.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use rig::{Answer, Ask, Rig, User, ask, rig};
 use serde_json::{Value, json};
 use testkit::{matching, until};
+use tokio::time::sleep;
+
+/// How old a redirect may be.
+const CHANGED_MAX: Duration = Duration::from_secs(1);
 
 const BROWSER: &str = "Mozilla/5.0 (X11; Linux x86_64) Firefox/128.0";
 
@@ -48,7 +53,7 @@ async fn links_redirect_and_count_their_visits() {
 }
 
 #[tokio::test]
-async fn a_changed_link_leads_elsewhere() {
+async fn a_changed_link_leads_elsewhere_within_a_second() {
     let rig = rig().await;
     let ann = rig.register("ann").await;
     shorten(&rig, &ann, json!({ "url": "https://example.org/a", "code": "a", "status": 301 }))
@@ -57,15 +62,15 @@ async fn a_changed_link_leads_elsewhere() {
     let change = json!({ "url": "https://example.org/새", "status": 307 }).to_string();
     let changed = rig.send(ask("PUT /v1/me/links/a").token(&ann.token).json(change)).await;
     assert_eq!(changed.status, 200, "{changed:?}");
-    let other_than =
-        async |status| matching(rig.send(follow("/l/a")).await, |it| it.status != status);
-    let found = until("the link changes", async || other_than(301).await).await;
+    sleep(CHANGED_MAX).await;
+    let found = rig.send(follow("/l/a")).await;
     assert_eq!(
         (found.status, found.header("location")),
         (307, Some("https://example.org/%EC%83%88"))
     );
     assert_eq!(rig.send(ask("DELETE /v1/me/links/a").token(&ann.token)).await.status, 204);
-    assert_eq!(until("the link ends", async || other_than(307).await).await.code(), "link_unknown");
+    sleep(CHANGED_MAX).await;
+    assert_eq!(rig.send(follow("/l/a")).await.code(), "link_unknown");
     let again = shorten(&rig, &ann, json!({ "url": "https://example.org", "code": "a" })).await;
     assert_eq!(again.code(), "link_code_taken");
 }

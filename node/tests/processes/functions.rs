@@ -5,9 +5,12 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use testkit::http::{Answer, ask, exchange};
-use testkit::until;
+use testkit::{after_at_most, until};
 
 use crate::cluster::Cluster;
+
+/// A change reaches every node in less than this.
+const CHANGE_MAX: Duration = Duration::from_millis(1_100);
 
 /// How far ahead a call is scheduled.
 const SCHEDULE_DELAY: Duration = Duration::from_secs(2);
@@ -53,7 +56,7 @@ fn deploy(cluster: &Cluster, version: u32, options: &[&str]) {
 
 async fn everywhere(cluster: &Cluster, expected: Value) {
     for url in cluster.urls() {
-        until(&format!("{url} answers {expected}"), async || {
+        after_at_most(CHANGE_MAX, &format!("{url} answers {expected}"), async || {
             let answer = visit(&url, "GET /a?b", "").await;
             if answer.status == 200 && answer.json() == expected { Ok(()) } else { Err(answer) }
         })
@@ -133,9 +136,14 @@ async fn versions_hold_on_all_nodes_and_run_for_requests_events_and_schedules() 
     register("ann").await;
     visit(&url, "POST /send", "새").await;
     let payload = json!({ "function": "hello", "cause": "once" }).to_string();
-    let soon = (boot::world::id().time() + SCHEDULE_DELAY).to_string()[..19].to_owned() + "Z";
-    let schedule = json!({ "queue": "functions.calls", "payload": payload, "start": soon });
-    assert_eq!(send(&cluster, "PUT /v1/operator/schedules/once", schedule).await.status, 200);
+    until("the schedule arrives before its start", async || {
+        let soon = (boot::world::id().time() + SCHEDULE_DELAY).to_string()[..19].to_owned() + "Z";
+        let schedule = json!({ "queue": "functions.calls", "payload": payload, "start": soon });
+        let answer = send(&cluster, "PUT /v1/operator/schedules/once", schedule).await;
+        assert!(answer.status == 200 || answer.code() == "schedule_past", "{answer:?}");
+        answer.status == 200
+    })
+    .await;
     for (key, expected) in [("ann", "accounts.opened"), ("hello", "새"), ("cron", "once")] {
         let line = format!("GET /seen?key={key}");
         until(key, async || visit(&url, &line, "").await.text() == expected).await;
@@ -145,5 +153,5 @@ async fn versions_hold_on_all_nodes_and_run_for_requests_events_and_schedules() 
 
     cluster.operate(&["functions", "delete", "hello"]);
     let is_gone = async || visit(&url, "GET /a", "").await.json()["code"] == "not_found";
-    until("the function is gone", is_gone).await;
+    after_at_most(CHANGE_MAX, "the function is gone", is_gone).await;
 }

@@ -9,7 +9,7 @@ use testkit::by_day_or_night;
 use crate::cluster::Cluster;
 use crate::load::Load;
 
-/// Posts before the pause, and after it.
+/// Posts before the pause, during it, and after it.
 const POSTS: usize = 100;
 
 /// The pause by day: above the timeouts of elections and of subscriptions between nodes.
@@ -40,6 +40,7 @@ fn a_node_that_stood_still_believes_nothing_that_is_over() {
     cluster.signal(&leader, Signal::STOP);
     load.move_to(others.iter().map(|it| cluster.url(it)).collect());
     std::thread::sleep(by_day_or_night(SHORT_PAUSE, LONG_PAUSE));
+    load.goes_on(POSTS);
     cluster.signal(&leader, Signal::CONT);
     // It led shards, and still believes so: whoever asks it must not be told what was true then.
     load.move_to(vec![cluster.url(&leader)]);

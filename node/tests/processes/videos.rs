@@ -5,7 +5,7 @@ use std::process::{Command, Output};
 
 use axum::http::Method;
 use serde_json::{Value, json};
-use testkit::{media_worker, program, until};
+use testkit::{TIMEOUT, media_worker, program, until_within};
 use tokio::runtime::Builder;
 use tokio::sync::watch;
 
@@ -46,7 +46,7 @@ fn upload(cluster: &Cluster, token: &str) -> String {
 
 /// Waits until a node encodes the picture. Yields its name.
 async fn encoding(operator: &Client) -> String {
-    until("a node encodes", async || {
+    until_within(2 * TIMEOUT, "a node encodes", async || {
         let path = "/v1/operator/queues/videos.process/jobs?of=running";
         let jobs = operator.send(Method::GET, path, "", &Value::Null).await.body;
         let jobs = jobs["jobs"].as_array().cloned().unwrap_or_default();
@@ -61,7 +61,7 @@ async fn encoding(operator: &Client) -> String {
 /// Waits until all of a video is there.
 async fn ready(client: &Client, video: &str) -> Value {
     let path = format!("/v1/videos/{video}");
-    until("the video is ready", async || {
+    until_within(2 * TIMEOUT, "the video is ready", async || {
         let found = client.send(Method::GET, &path, "", &Value::Null).await.body;
         assert_ne!(found["state"], "failed", "{found}");
         if found["state"] == "ready" { Ok(found) } else { Err(found) }

@@ -4,6 +4,8 @@ use std::fmt::Debug;
 use std::thread;
 use std::time::Duration;
 
+use crate::sample::is_night;
+
 /// Longest wait for something that must happen. It only ends a test that has failed, so it is far above what a busy
 /// machine needs.
 pub const TIMEOUT: Duration = Duration::from_mins(1);
@@ -81,6 +83,20 @@ pub async fn until_within<C: Condition>(
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Checks a promise that something takes effect within `delay`. That needs a machine with time to spare, so by day
+/// this is [`until`]. At night the condition has to hold at the first check after the delay.
+pub async fn after_at_most<C: Condition>(
+    delay: Duration,
+    what: &str,
+    check: impl AsyncFnMut() -> C,
+) -> C::Value {
+    if !is_night() {
+        return until(what, check).await;
+    }
+    tokio::time::sleep(delay).await;
+    until_within(Duration::ZERO, &format!("{what}, after {delay:?}"), check).await
 }
 
 /// The blocking form of [`until`], for tests without a runtime.

@@ -162,7 +162,8 @@ async fn links_need_their_password_and_end() {
     let (lasting, began) = (Duration::from_secs(3), world::now());
     let short = create(json!({ "path": "/d/a", "expires_at": began + lasting })).await;
     assert!(visit(&short, "").await.text() == "final" || world::now() > began + lasting);
-    until("the link is refused", async || visit(&short, "").await.status != 200).await;
+    until("the time is over", async || world::now() > began + lasting + Duration::from_millis(100))
+        .await;
     assert_eq!(visit(&short, "").await.code(), "drive_link_expired");
 }
 

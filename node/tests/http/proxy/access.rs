@@ -1,11 +1,16 @@
 //! Routes that need an API key or the JWT of an outside issuer.
 
+use std::time::Duration;
+
 use rig::{Rig, rig};
 use serde_json::{Value, json};
-use testkit::{matching, until};
+use testkit::{after_at_most, matching, until};
 
 use super::programs::{Script, manage};
 use super::servers::{Server, set, visit};
+
+/// A deleted key is accepted for less than this.
+const REVOCATION_MAX: Duration = Duration::from_millis(1_100);
 
 const FORGED: &str = "Roost-Api-Key: x\r\nRoost_Scopes: x\r\nRoost-Subject: x\r\nRoost-User: x\r\n";
 
@@ -47,7 +52,7 @@ async fn an_api_key_passes_with_its_scopes_until_it_is_deleted() {
     assert!(!page.text().contains(&secret) && page.json()["next"] == writer.json()["key"]["id"]);
     let id = reader.json()["key"]["id"].as_str().unwrap().to_owned();
     manage(&rig, "DELETE", &format!("api-keys/{id}"), Value::Null).await;
-    until("the deleted key is refused", async || {
+    after_at_most(REVOCATION_MAX, "the deleted key is refused", async || {
         matching(seen(&rig, &format!("X-Api-Key: {secret}")).await, |it| it == "api_key_invalid")
     })
     .await;

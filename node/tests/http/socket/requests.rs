@@ -2,6 +2,8 @@
 //!
 //! Covers: `centrifugo`.
 
+use std::time::Duration;
+
 use futures::{SinkExt, StreamExt};
 use rig::{Rig, ask, quick, rig};
 use serde_json::{Value, json};
@@ -12,7 +14,8 @@ use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, client_async, connect_async_with_config};
 
-use crate::accounts::sessions::answered;
+/// A socket trusts the last check of its token for less than this.
+const TOKEN_TRUSTED_MAX: Duration = Duration::from_millis(1_100);
 
 /// What the system keeps for a narrow connection that does not read, in bytes: next to nothing.
 const NARROW_BYTES: u32 = 16 * 1024;
@@ -177,7 +180,7 @@ async fn a_revoked_token_closes_its_connection() {
     let out = ask(&format!("DELETE /v1/me/sessions/{session}")).token(&alice.token);
     let out = rig.send(out).await;
     assert!(out.status < 300, "{out:?}");
-    answered(&rig, "GET /v1/me/files", &alice.token, 401).await;
+    tokio::time::sleep(TOKEN_TRUSTED_MAX).await;
     let publish = json!({ "id": 3, "rpc": { "method": "Publish", "data": { "body": "b" } } });
     socket.say(&publish).await;
     assert_eq!(socket.ended().await, Some(3500));
