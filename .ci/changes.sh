@@ -48,11 +48,10 @@ select_module() {
 select_http() {
     local module
     while read -r module; do
-        module=${module#node/tests/http/}
-        select_module node http "${module%%[/.]*}"
+        select_tests node "$module"
     done < <(
-        find node/tests/http -maxdepth 1 \( -name "${1//-/_}" -o -name "${1//-/_}.rs" \)
-        grep -rlE "^//! Covers:.*\`$1\`" node/tests/http
+        find node/tests/http -path "*/http/${1//-/_}.rs" -o -path "*/http/${1//-/_}/mod.rs"
+        grep -rlE "^//! Covers:.*\`$1\`" node/tests/{http,processes}
     )
 }
 
@@ -77,7 +76,7 @@ select_cluster() {
     local folders
     mapfile -t folders < <(find cluster -name Cargo.toml -printf '%h\n')
     filters["(rdeps(=$1) & package(/^($(package_in "${folders[@]}" | paste -sd '|'))\$/))"]=1
-    filters['binary_id(=simulations::repeat)']=1
+    filters['binary_id(=simulations::repeat) | binary_id(=simulations::regressions)']=1
     has_cluster=1
 }
 

@@ -162,7 +162,6 @@ need_tool() {
 
 # Puts the pinned Node.js and npm first in the PATH.
 need_node() {
-    [[ $PATH != "$tools/bin:"* ]] || return 0
     mkdir -p "$tools/bin"
     once "$tools/installer" "$(python3 --version)" pip PyPI python3 -m venv "$tools/installer"
     need_tool NODE

@@ -90,9 +90,15 @@ night_release() {
     release
 }
 
-night_faults() { step cargo run --locked --profile quick -p chaos -- run --roost "$target/roost" --minutes $((minutes / 4)); }
+night_faults() {
+    run_night release
+    step cargo run --locked --profile quick -p chaos -- run --roost "$target/roost" --minutes $((minutes / 4))
+}
 
-night_packages() { step node/tools/package/test; }
+night_packages() {
+    run_night release
+    step node/tools/package/test
+}
 
 night_fuzz() { step fuzz $(((minutes + 2) / 3)); }
 
