@@ -6,8 +6,9 @@ use std::fs;
 use std::path::Path;
 
 use simulations::case::{Case, Realm};
+use simulations::nodes::plan::PRIVACY;
 use simulations::scenario::Scenario;
-use testkit::by_day_or_night;
+use testkit::{by_day_or_night, is_night};
 
 use crate::parts::{Part, test_in_parts};
 
@@ -40,7 +41,13 @@ fn every_scenario_holds(part: Part) {
     let scenarios = scenarios();
     assert!(scenarios.len() >= 5);
     for (name, mut scenario) in part.of(scenarios) {
+        // The privacy workload is long however short the faults are. By day its script runs instead.
+        if !is_night() && scenario.workloads.as_ref().is_some_and(|it| it.contains(PRIVACY)) {
+            continue;
+        }
         scenario.lasting = by_day_or_night(Some(FAULT_MILLIS), scenario.lasting);
+        scenario.nodes = scenario.nodes.or(by_day_or_night(Some(3), None));
+        scenario.shards = scenario.shards.or(by_day_or_night(Some(2), None));
         let realm = Realm::of(scenario.world.as_deref().unwrap()).unwrap();
         for seed in 0..by_day_or_night(SEEDS, SEEDS_AT_NIGHT) {
             let case = Case { scenario: scenario.clone(), ..Case::new(realm, seed) };
