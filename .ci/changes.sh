@@ -86,6 +86,7 @@ select_service() {
     service=${service%%/*}
     filters['binary_id(=simulations::golden)']=1
     [[ -f $1/src/$service/api.rs ]] || return 0
+    filters['(package(=simulations) & test(/^(amnesia|service_scripts|privacy)::/))']=1
     workloads[$service]=1 mutated[$1/src/$service]=1
     select_http "$service"
 }

@@ -82,7 +82,7 @@ night_scenarios() {
     done
 }
 
-night_mutants() { step cargo sim mutants --hunt --from "$first_seed" --jobs 2; }
+night_mutants() { step cargo sim mutants --measure "$first_seed..$((first_seed + 20))" --jobs 2; }
 
 night_release() {
     # This replaces the program of any other revision, which its later steps would use.
