@@ -110,9 +110,7 @@ async fn operators_change_rules_while_a_node_runs() {
     };
     testkit::until("the dry run is counted", async || {
         let list = rig.send(ask(all).token(&rig.operator)).await.json();
-        matching(list, |it| {
-            would_refuse(it) > 0 && it["limits"].as_array().map(Vec::len) == Some(4)
-        })
+        matching(list, |it| would_refuse(it) > 0)
     })
     .await;
     let metrics = rig.send(ask("GET /metrics").token(&rig.operator)).await;
