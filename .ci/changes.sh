@@ -87,6 +87,7 @@ select_service() {
     filters['binary_id(=simulations::golden)']=1
     [[ -f $1/src/$service/api.rs ]] || return 0
     filters['(package(=simulations) & test(/^(amnesia|service_scripts|privacy)::/))']=1
+    filters['(binary_id(=simulations::regressions) & test(/^services::/))']=1
     workloads[$service]=1 mutated[$1/src/$service]=1
     select_http "$service"
 }
@@ -109,6 +110,7 @@ select_for() {
     package=$(package_in "$crate")
     case $file in
     node/tests/* | simulations/tests/*) select_tests "${file%%/*}" "$file" ;;
+    simulations/scenarios/*) filters['(package(=simulations) & test(/^(list|mutants|scenarios)::/))']=1 ;;
     cluster/*) select_cluster "$package" ;;
     *)
         if [[ $crate == node || $crate == simulations ]]; then

@@ -141,7 +141,9 @@ impl Case {
         if self.scenario == Scenario::default() {
             return format!("{self} --trace");
         }
-        let name = format!("{}-{}.toml", self.realm.name(), self.seed);
+        // Tests that run side by side use the same seeds.
+        let checksum = crc32c::crc32c(format!("{:?}", self.to_scenario()).as_bytes());
+        let name = format!("{}-{}-{checksum:08x}.toml", self.realm.name(), self.seed);
         let path = Path::new(folder).join(name);
         self.to_scenario().write(&path).expect("tests have a folder to write to");
         format!("cargo sim replay --scenario {} --trace", path.display())

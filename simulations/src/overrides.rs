@@ -22,6 +22,10 @@ pub struct Overrides {
     pub snapshot_entries: Option<NonZeroU64>,
     /// Users with sockets. Each of them has two devices.
     pub socket_users: Option<usize>,
+    /// Most bytes that wait for a socket.
+    pub socket_outbox_bytes: Option<usize>,
+    /// Replicas of each shard in a cluster of five nodes or more.
+    pub copies: Option<u8>,
     /// Mean time between two faults of a recurring class, such as `kill`.
     pub interval_millis: BTreeMap<String, NonZeroU64>,
     /// Probability of a class that hits single messages, records or restarts, such as `loss`.

@@ -39,14 +39,14 @@ impl Trial {
         trial
     }
 
-    /// Runs all of `seeds`, of which most must detect the mutant. With [`Simulation::seeds_max`] one kill is enough, and
+    /// Runs all of `seeds`, of which 70 % must detect the mutant. With [`Simulation::seeds_max`] one kill is enough, and
     /// further seeds run until there is one.
     pub fn measure(simulation: &Simulation, seeds: Range<u64>) -> Self {
         let mut trial = Self::default();
         for seed in seeds.clone() {
             trial.run(simulation, seed);
         }
-        trial.kills_min = simulation.seeds_max.map_or(trial.seeds / 2 + 1, |_| 1);
+        trial.kills_min = simulation.seeds_max.map_or((trial.seeds * 7).div_ceil(10), |_| 1);
         while trial.kills == 0 && trial.seeds < simulation.seeds_max.unwrap_or(0) {
             trial.run(simulation, seeds.start.wrapping_add(trial.seeds));
         }

@@ -152,7 +152,7 @@ impl Plan {
         let nodes = scenario.nodes.unwrap_or(drawn);
         let copies = match nodes {
             1 => 1,
-            5.. => *chance.pick(&[3, 5]),
+            5.. => scenario.fixed.copies.unwrap_or(*chance.pick(&[3, 5])),
             _ => 3,
         };
         let workloads = catalogue::draw(seed, &mut chance, &FIRST);

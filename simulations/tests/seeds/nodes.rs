@@ -39,6 +39,7 @@ fn scenario_of(seed: u64) -> Scenario {
         let workloads = [FIRST[index]].into_iter().chain((index == 2).then_some(SOCKETS));
         scenario.workloads = Some(workloads.map(str::to_owned).collect());
         scenario.nodes = Some([1, 2, 3, 3, 4, 5, 6, 7][index]);
+        scenario.fixed.copies = (scenario.nodes == Some(6)).then_some(5);
     }
     scenario
 }

@@ -31,13 +31,11 @@ fn cases() -> Vec<Case> {
     // Connections that break so often get few live items, so in one seed they last and have full-sized buffers.
     let mut steady = Scenario { faults: Some([].into()), ..scenario.clone() };
     (steady.fixed.calls, steady.fixed.socket_users) = (NonZeroU64::new(20), Some(3));
-    let has_room = |it: &Case| {
-        Plan::of(it.seed, &steady).sockets.is_some_and(|it| {
-            it.knobs.outbox_bytes_max >= centrifugo::Knobs::default().outbox_bytes_max
-        })
-    };
-    let lasting = cases.clone().find(has_room).map(|it| Case { scenario: steady, ..it });
-    cases.take(4).map(|it| Case { scenario: scenario.clone(), ..it }).chain(lasting).collect()
+    steady.fixed.socket_outbox_bytes = Some(centrifugo::Knobs::default().outbox_bytes_max);
+    let mut narrow = steady.clone();
+    narrow.fixed.socket_outbox_bytes = Some(400);
+    let scenarios = std::iter::repeat_n(scenario, 4).chain([steady, narrow]);
+    cases.zip(scenarios).map(|(case, scenario)| Case { scenario, ..case }).collect()
 }
 
 #[test]

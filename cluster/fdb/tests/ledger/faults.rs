@@ -137,12 +137,14 @@ async fn a_fetch_that_a_commit_overtakes_leaves_the_cache_current() {
     assert_eq!(ledger.get(b"k"), Read::Ready(Some("v".into())));
 }
 
+#[tokio::main(flavor = "current_thread", start_paused = true)]
+async fn false_reports() -> u32 {
+    storms().await[3]
+}
+
 #[test]
 fn mutants_are_killed() {
-    assert_kills(
-        Mutant::DoubtCountedAsLost,
-        what_is_told_of_a_commit_is_true_however_late_it_lands,
-    );
+    assert_kills(Mutant::DoubtCountedAsLost, || assert_eq!(false_reports(), 0));
     assert_kills(Mutant::FenceReadAsSnapshot, a_commit_that_a_claim_overtakes_is_lost);
     assert_kills(Mutant::LateFetchCached, a_fetch_that_a_commit_overtakes_leaves_the_cache_current);
 }

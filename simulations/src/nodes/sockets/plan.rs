@@ -83,7 +83,10 @@ impl Plan {
         let knobs = Knobs {
             recovered_max: small(usual.recovered_max, 30),
             // An item has a few hundred bytes, and up to two thousand more.
-            outbox_bytes_max: 300 + small(usual.outbox_bytes_max, 10_000),
+            outbox_bytes_max: scenario
+                .fixed
+                .socket_outbox_bytes
+                .unwrap_or(300 + small(usual.outbox_bytes_max, 10_000)),
         };
         Some(Self {
             users,
