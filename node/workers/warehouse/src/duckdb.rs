@@ -84,8 +84,8 @@ fn program(engine: &Engine) -> Result<PathBuf, Problem> {
     let found = places.iter().find_map(|it| fs::canonicalize(it).ok());
     found.ok_or_else(|| {
         DUCKDB_MISSING.because(
-            "This node has no DuckDB. Install its command line, \
-             and put `duckdb` beside roost or name it in [warehouse].",
+            "This node has no DuckDB. Install its command line (`duckdb-cli` of PyPI), \
+             and put its file `duckdb_cli/duckdb` beside roost or name it in [warehouse].",
         )
     })
 }
