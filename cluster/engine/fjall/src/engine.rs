@@ -315,7 +315,7 @@ mod tests {
         let value = Some(Bytes::from(vec![7; 1 << 20]));
         let changes = vec![Change { key: Bytes::from_static(b"much"), value }];
         let much = Applied { changes, applied: 1, ..Applied::default() };
-        let (sender, applied) = std::sync::mpsc::channel();
+        let (sender, applied) = channel();
         std::thread::scope(|scope| {
             scope.spawn(|| sender.send(engine.apply(vec![(1, much)]).is_ok()));
             wait_until("the rows are in memory", || engine.shared.visible().bytes() >= 1 << 20);

@@ -55,7 +55,7 @@ fn all(store: &Store, filter: &Filter) -> Vec<u64> {
 
 #[test]
 fn searches_find_what_a_full_scan_finds_also_after_a_restart() {
-    let folder = rig::folder("telemetry-store-search");
+    let folder = testkit::folder("telemetry-store-search");
     fill(&open(&folder, 200_000), 0..600);
     let store = open(&folder, 200_000);
     fill(&store, 600..1_200);
@@ -89,7 +89,7 @@ fn searches_find_what_a_full_scan_finds_also_after_a_restart() {
 
 #[test]
 fn the_oldest_records_go_when_bytes_or_days_are_used_up() {
-    let folder = rig::folder("telemetry-store-retention");
+    let folder = testkit::folder("telemetry-store-retention");
     let store = open(&folder, 40_000);
     fill(&store, 0..3_000);
     let files = || fs::read_dir(&folder).unwrap().map(|it| it.unwrap().metadata().unwrap().len());
@@ -105,7 +105,7 @@ fn the_oldest_records_go_when_bytes_or_days_are_used_up() {
 
 #[test]
 fn a_torn_block_is_dropped_and_a_damaged_one_makes_results_partial() {
-    let folder = rig::folder("telemetry-store-damage");
+    let folder = testkit::folder("telemetry-store-damage");
     fill(&open(&folder, 1 << 30), 0..30);
     let path = folder.join(format!("{:020}.otlp", 0));
     let mut bytes = fs::read(&path).unwrap();
