@@ -14,7 +14,8 @@ use actors::moderation::registration::{
 };
 use backup::{RestoreRequest, Restorer};
 use boot::assembly::{
-    Founding, Line, Plan, Room, Running, Stamp, StampError, StartError, die, over_quic,
+    Connect, Founding, Line, Plan, Room, Running, Stamp, StampError, StartError, die,
+    over_shared_quic,
 };
 use boot::bootstrap::{
     Announcement, Meeting, MeetingError, PrepareRestore, Presence, Reception, Stage, announce, meet,
@@ -281,10 +282,12 @@ fn join_cluster(
     let reception = Reception::new(me.clone(), founding.clone());
     let (addresses, answer) = (reception.addresses(), reception.answer());
     let line = Line { authority, node: number, socket, addresses, answer };
+    let quic = Arc::default();
+    let connect = over_shared_quic(line, Arc::clone(&quic));
     let founders = founding.as_ref().map(members).unwrap_or_default();
     let running = Running::start(Plan {
         fdb,
-        ..plan(config, number, name, founders, Arc::new(registry), line)
+        ..plan(config, number, name, founders, Arc::new(registry), connect)
     })?;
     let router = running.node().router().clone();
     reception.open(router.clone());
@@ -293,6 +296,7 @@ fn join_cluster(
         me: me.at(&config.advertise),
         cluster: config.cluster.clone(),
         folder: (config.data.clone(), stamp),
+        quic: quic.get().expect("the node has started").clone(),
     };
     let entered = running.handle().enter();
     running.context().spawn(async { die(&announce(router, announcement).await) });
@@ -372,7 +376,7 @@ fn plan(
     name: String,
     founders: Vec<Member>,
     registry: Arc<Registry>,
-    line: Line,
+    connect: Connect,
 ) -> Plan {
     let free_bytes_min = config.disk_free_min_mib << 20;
     let cores = available_parallelism().map_or(1, NonZero::get);
@@ -391,7 +395,7 @@ fn plan(
         },
         fdb: None,
         threads: if config.threads == 0 { cores } else { config.threads },
-        connect: over_quic(line),
+        connect,
         registry,
         knobs: Knobs::default(),
         timing: Timing::default(),

@@ -4,7 +4,7 @@
 use std::fs;
 use std::process::Command;
 
-use local_cluster::Process;
+use local_cluster::{Process, Signal};
 use testkit::wait_until;
 
 use crate::cluster::Cluster;
@@ -29,6 +29,10 @@ impl Double {
 
     fn has_ended(&mut self) -> bool {
         self.process.0.try_wait().expect("it was started here").is_some()
+    }
+
+    fn logs(&self, text: &str) {
+        wait_until(text, || fs::read_to_string(&self.log).expect("it has written").contains(text));
     }
 
     /// Waits until it ends by itself, and says one of these.
@@ -77,4 +81,29 @@ fn of_a_folder_and_its_copies_one_is_the_node() {
     load.goes_on(POSTS);
     assert!(!again.has_ended(), "the node goes on with the folder that it had");
     load.check();
+}
+
+#[test]
+fn a_copy_ends_although_no_node_answered_at_its_start() {
+    let mut cluster = Cluster::new("doubled-late", 3);
+    cluster.retire("n2");
+    copy(&cluster, "n2", "copy");
+    let mut node = Double::start(&mut cluster, "n2");
+    node.logs("roost serves");
+    wait_until("the cluster has confirmed the start", || {
+        let stamp = fs::read(cluster.data("n2/stamp.json")).unwrap();
+        let stamp: serde_json::Value = serde_json::from_slice(&stamp).unwrap();
+        stamp["starts"]["heard"] == stamp["starts"]["count"].as_u64().unwrap()
+    });
+
+    for peer in ["n1", "n3"] {
+        cluster.signal(peer, Signal::STOP);
+    }
+    let late = Double::start(&mut cluster, "copy");
+    late.logs("node unresponsive");
+    for peer in ["n1", "n3"] {
+        cluster.signal(peer, Signal::CONT);
+    }
+    late.ends_saying(&["data_folder_outlived"]);
+    assert!(!node.has_ended(), "the node goes on");
 }

@@ -1,7 +1,7 @@
 //! Transport setup: QUIC endpoint and node certificate, with renewal.
 
 use std::net::UdpSocket;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -35,11 +35,16 @@ pub struct Line {
 
 /// A QUIC transport for a node. Its certificate is renewed as long as it runs.
 pub fn over_quic(line: Line) -> Connect {
-    with_certificates(line, CERTIFICATE_TTL)
+    over_shared_quic(line, Arc::default())
+}
+
+/// [`over_quic`], which also leaves its endpoint in `shared`.
+pub fn over_shared_quic(line: Line, shared: Arc<OnceLock<Quic>>) -> Connect {
+    with_certificates(line, CERTIFICATE_TTL, shared)
 }
 
 /// A QUIC transport whose certificates are valid for `ttl`.
-fn with_certificates(line: Line, ttl: Duration) -> Connect {
+fn with_certificates(line: Line, ttl: Duration, shared: Arc<OnceLock<Quic>>) -> Connect {
     Box::new(move |context, deliver| {
         let Line { authority, node, socket, addresses, answer } = line;
         let identity = authority.issue_for(node, world::wall(), ttl)?;
@@ -47,6 +52,7 @@ fn with_certificates(line: Line, ttl: Duration) -> Connect {
         let setup =
             Setup { context: context.clone(), identity, socket, addresses, deliver, answer };
         let quic = Quic::start(setup)?;
+        shared.get_or_init(|| quic.clone());
         let (clock, renewed) = (context.clone(), quic.clone());
         context.spawn(async move {
             let mut pause = ttl / RENEWALS;
@@ -120,7 +126,7 @@ mod tests {
             let (context, (sender, arrived)) =
                 (NodeContext::new(number.into(), Drift::default()), unbounded_channel());
             let deliver = move |from, _| sender.send(from).unwrap_or(());
-            let connect = with_certificates(line, ttl);
+            let connect = with_certificates(line, ttl, Arc::default());
             let transport = connect(&context, Arc::new(deliver)).unwrap();
             Self { transport, arrived, _home: context }
         }

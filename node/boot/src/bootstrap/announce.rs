@@ -8,11 +8,12 @@ use cluster::meta::api::{Found, Join, JoinError, Resume};
 use cluster::meta::backups::{RestoreStage, SetRestore};
 use cluster::transport::NodeId;
 use entity::Refusal;
+use quic::endpoint::Quic;
 use runtime::meta::{self, MetaError};
 use runtime::router::Router;
 
 use super::presence::record;
-use super::returning::ReturnError;
+use super::returning::{ReturnError, refusal_by_peers};
 use crate::assembly::{Founder, Stamp};
 
 /// Retry interval for requests to the meta group.
@@ -31,6 +32,8 @@ pub struct Announcement {
     pub cluster: String,
     /// Its data folder, with the stamp.
     pub folder: (PathBuf, Stamp),
+    /// Its endpoint.
+    pub quic: Quic,
 }
 
 /// Founds the cluster with the other founders, if there is none yet; then keeps this node's record up to
@@ -96,19 +99,22 @@ async fn resume(router: &Router, said: &mut Announcement) -> Result<(), ReturnEr
         return Ok(());
     }
     let resume = Resume { node: number, starts: stamp.starts.clone() };
-    match meta::once(router, "resume", &resume).await {
-        Ok(()) => Ok(()),
-        Err(MetaError::Refused(refusal)) if refusal.is_final() => {
-            if let Err(error) = stamp.take_start_back(folder) {
-                tracing::warn!(%error, "removing a start that did not count failed");
-            }
-            Err(ReturnError::Refused(refusal))
-        }
+    let refusal = match meta::once(router, "resume", &resume).await {
+        Ok(()) => None,
+        Err(MetaError::Refused(refusal)) if refusal.is_final() => Some(refusal),
         Err(error) => {
             tracing::warn!(%error, "announcing this node's start failed; retrying");
-            Ok(())
+            let roster = router.roster();
+            let peers = roster.nodes.iter().filter(|it| *it.0 != number);
+            let addresses: Vec<_> = peers.map(|it| it.1.address.clone()).collect();
+            refusal_by_peers(&said.quic, stamp, &addresses).await
         }
+    };
+    let Some(refusal) = refusal else { return Ok(()) };
+    if let Err(error) = stamp.take_start_back(folder) {
+        tracing::warn!(%error, "removing a start that did not count failed");
     }
+    Err(ReturnError::Refused(refusal))
 }
 
 /// The new record of this node, if it differs from the cluster's. Its share of the shards is kept: only

@@ -16,6 +16,9 @@ use crate::assembly::Stamp;
 /// Timeout for the answers of peers. Absent nodes are skipped: the meta group decides in the end.
 const ANSWER_MAX: Duration = Duration::from_millis(500);
 
+/// That timeout for a node that runs already, whose start it does not delay.
+const LATE_ANSWER_MAX: Duration = Duration::from_secs(5);
+
 /// Why a node does not go on with its folder.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize, thiserror::Error)]
 pub enum ReturnError {
@@ -59,4 +62,21 @@ pub(super) async fn come_back(
         places = there;
     }
     Ok(())
+}
+
+/// Asks peers whether the folder of a running node is outdated. If a copy of it has become the node, the replies of the
+/// meta group go to the copy's address; these answers come back on the connection of the question.
+pub(super) async fn refusal_by_peers(
+    quic: &Quic,
+    stamp: &Stamp,
+    addresses: &[String],
+) -> Option<ResumeError> {
+    let question = encode(&Question::Return(stamp.starts.clone()));
+    let asked = addresses.iter().map(|it| quic.ask(it, question.clone(), LATE_ANSWER_MAX));
+    let answers = join_all(asked).await;
+    answers.into_iter().flatten().find_map(|(_, answer)| match decode(&answer) {
+        Ok(Answer::Resume(Err(ReturnError::Refused(refusal)))) => Some(refusal),
+        // Both of two running copies are doubled, and one of them has to stay.
+        _ => None,
+    })
 }
