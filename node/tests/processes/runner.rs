@@ -2,6 +2,7 @@
 //!
 //! Covers: `local-cluster`.
 
+use std::fs;
 use std::net::TcpListener;
 use std::thread::Builder;
 
@@ -25,9 +26,13 @@ fn a_paused_node_ends_with_its_test_although_no_destructor_runs() {
     let test = Builder::new().spawn(|| {
         let cluster = Cluster::new("orphaned", 1);
         cluster.signal("n1", Signal::STOP);
-        let status = format!("/proc/{}/status", cluster.dev.nodes["n1"].pid.as_raw_nonzero());
+        // For the kernel a process is stopped when all of its threads are.
+        let threads = format!("/proc/{}/task", cluster.dev.nodes["n1"].pid.as_raw_nonzero());
         wait_until("it is paused", || {
-            std::fs::read_to_string(&status).unwrap().contains("State:\tT")
+            fs::read_dir(&threads).unwrap().flatten().all(|it| {
+                fs::read_to_string(it.path().join("status"))
+                    .is_ok_and(|it| it.contains("State:\tT"))
+            })
         });
         cluster
     });

@@ -54,7 +54,7 @@ mod tests {
     #[test]
     fn arbitrary_input_is_a_column_or_refused() {
         let seeds = ["post\nhello\n", "id,post\n1,\"a, \"\"b\"\"\n\"\n2,c\n", "post,post\na\n"];
-        fuzz::target("import-texts").seeds(seeds).run(|bytes| {
+        fuzz::target("import-texts").seeds(seeds).inputs(2_000).run(|bytes| {
             let path = Path::new("texts");
             let table = Table::new(bytes, "texts", &[COLUMN], Form::default());
             let Ok(texts) = table.map_err(Into::into).and_then(|mut it| column(path, &mut it, 5))
