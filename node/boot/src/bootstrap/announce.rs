@@ -104,9 +104,9 @@ async fn resume(router: &Router, said: &mut Announcement) -> Result<(), ReturnEr
         Err(MetaError::Refused(refusal)) if refusal.is_final() => Some(refusal),
         Err(error) => {
             tracing::warn!(%error, "announcing this node's start failed; retrying");
-            let roster = router.roster();
-            let peers = roster.nodes.iter().filter(|it| *it.0 != number);
-            let addresses: Vec<_> = peers.map(|it| it.1.address.clone()).collect();
+            let cluster = router.roster();
+            let others = cluster.nodes.iter().filter(|it| *it.0 != number);
+            let addresses: Vec<_> = others.map(|it| it.1.address.clone()).collect();
             refusal_by_peers(&said.quic, stamp, &addresses).await
         }
     };
