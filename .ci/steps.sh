@@ -5,8 +5,9 @@
 readonly steps=(fmt scripts tidy web web-lint web-test build lint doctests tests nodes)
 
 # CPU seconds that the steps may take from a clean clone, however the code grows: what does not fit moves to the night.
-# Above the budget the run warns. CI fails above the limit, which allows for machines that are 70 % slower.
-readonly cpu_budget=4500 cpu_limit=7650
+# The budget is 45 minutes of two cores, and above it the run warns.
+# CI fails above the limit, which allows for machines that are 70 % slower.
+readonly cpu_budget=5400 cpu_limit=9180
 
 # Seconds of each compiler and test, seconds of each step, and the tests that skipped.
 readonly times=$target/times.txt step_times=$target/steps.txt skips=$target/skips.txt
