@@ -13,7 +13,7 @@ use runtime::meta::{self, MetaError};
 use runtime::router::Router;
 
 use super::presence::record;
-use super::returning::{ReturnError, refusal_by_peers};
+use super::returning::{ReturnError, join_through_peers, refusal_by_peers};
 use crate::assembly::{Founder, Stamp};
 
 /// Retry interval for requests to the meta group.
@@ -44,6 +44,8 @@ pub async fn announce(router: Router, mut said: Announcement) -> String {
     loop {
         // First of all: peers that do not know the address of the node do not answer it.
         if let Some(node) = changed(&router, said.number, &said.me) {
+            let me =
+                Founder { weight: node.weight, address: node.address.clone(), ..said.me.clone() };
             match meta::once(&router, "join", &Join { node }).await {
                 Ok(_) => {}
                 Err(MetaError::Refused(JoinError::TooOld)) => {
@@ -51,6 +53,8 @@ pub async fn announce(router: Router, mut said: Announcement) -> String {
                 }
                 Err(error) => {
                     tracing::warn!(%error, "announcing this node's address failed; retrying");
+                    let addresses = peer_addresses(&router, said.number);
+                    join_through_peers(&said.quic, &said.folder.1, me, &addresses).await;
                 }
             }
         }
@@ -104,10 +108,7 @@ async fn resume(router: &Router, said: &mut Announcement) -> Result<(), ReturnEr
         Err(MetaError::Refused(refusal)) if refusal.is_final() => Some(refusal),
         Err(error) => {
             tracing::warn!(%error, "announcing this node's start failed; retrying");
-            let cluster = router.roster();
-            let others = cluster.nodes.iter().filter(|it| *it.0 != number);
-            let addresses: Vec<_> = others.map(|it| it.1.address.clone()).collect();
-            refusal_by_peers(&said.quic, stamp, &addresses).await
+            refusal_by_peers(&said.quic, stamp, &peer_addresses(router, number)).await
         }
     };
     let Some(refusal) = refusal else { return Ok(()) };
@@ -115,6 +116,16 @@ async fn resume(router: &Router, said: &mut Announcement) -> Result<(), ReturnEr
         tracing::warn!(%error, "removing a start that did not count failed");
     }
     Err(ReturnError::Refused(refusal))
+}
+
+fn peer_addresses(router: &Router, number: NodeId) -> Vec<String> {
+    router
+        .roster()
+        .nodes
+        .iter()
+        .filter(|it| *it.0 != number)
+        .map(|it| it.1.address.clone())
+        .collect()
 }
 
 /// The new record of this node, if it differs from the cluster's. Its share of the shards is kept: only

@@ -11,7 +11,7 @@ use quic::endpoint::Quic;
 use serde::{Deserialize, Serialize};
 
 use super::presence::{Answer, Presence, Question, decode, encode};
-use crate::assembly::Stamp;
+use crate::assembly::{Founder, Stamp};
 
 /// Timeout for the answers of peers. Absent nodes are skipped: the meta group decides in the end.
 const ANSWER_MAX: Duration = Duration::from_millis(500);
@@ -79,4 +79,25 @@ pub(super) async fn refusal_by_peers(
         // Both of two running copies are doubled, and one of them has to stay.
         _ => None,
     })
+}
+
+/// Has a peer register the record of a running node. At a new address the node gets no replies, and so cannot find the
+/// leader of the meta group. The caller repeats this until the roster has the record.
+pub(super) async fn join_through_peers(
+    quic: &Quic,
+    stamp: &Stamp,
+    me: Founder,
+    addresses: &[String],
+) {
+    let resume = encode(&Question::Resume(stamp.starts.clone()));
+    let join = encode(&Question::Join(me));
+    for address in addresses {
+        // The start comes first, so that an outdated copy does not take the address from the node.
+        if let Ok((_, answer)) = quic.ask(address, resume.clone(), LATE_ANSWER_MAX).await
+            && let Ok(Answer::Resume(Ok(()))) = decode(&answer)
+            && quic.ask(address, join.clone(), LATE_ANSWER_MAX).await.is_ok()
+        {
+            return;
+        }
+    }
 }
