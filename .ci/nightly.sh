@@ -14,7 +14,7 @@ readonly night_minutes=120
 readonly night_record=$target/nightly.txt
 
 # The commit of the release before `Release::NEWEST`, from which the test of upgrades begins.
-readonly last_release_commit=edb30c0
+readonly last_release_commit=7833a85
 
 readonly opensearch_version=3.5.0 spark_version=4.3.0
 

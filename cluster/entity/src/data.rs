@@ -103,7 +103,7 @@ pub struct Release(pub u16);
 
 impl Release {
     /// What this program writes when nothing older has to read it.
-    pub const NEWEST: Self = Self(3);
+    pub const NEWEST: Self = Self(4);
 
     /// What is written before the release of the cluster is known: every program that can be part of one
     /// reads it.

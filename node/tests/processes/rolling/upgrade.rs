@@ -15,8 +15,6 @@ fn no_request_fails_in_an_upgrade_a_downgrade_and_a_finalized_upgrade() {
     let mut machines = Machines::without_nodes("upgrade");
     let new = std::mem::replace(&mut machines.program, old.clone());
     machines.shards = "3";
-    // Release 2 keeps the files of several nodes only in a folder that they share.
-    machines.settings.push(("ROOST_BLOBS", "{place = 'blobs'}"));
     machines.start("abc");
 
     let traffic = Traffic::new(&machines, users);
@@ -33,9 +31,6 @@ fn no_request_fails_in_an_upgrade_a_downgrade_and_a_finalized_upgrade() {
         }
     }
     wait_until("the upgrade is finalized", || machines.roost("finalize").is_ok());
-    wait_until("the backfill ends", || {
-        NODES.iter().any(|it| machines.log(*it).contains("attachment backfill complete"))
-    });
     traffic.goes_on(requests);
     traffic.check();
     for name in NODES {

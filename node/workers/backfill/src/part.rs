@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use cluster::slots::ShardId;
 use config::{Config, SettingError};
-use entity::Release;
 use gateway::part::{Mount, OpenError, Part};
 use moderation::moderation::api::{AccountListId, IsBackfilled, NoteBackfilled};
 use runtime::calls::{ask, call};
@@ -14,7 +13,7 @@ use tokio::time::sleep;
 
 use crate::accounts::list_accounts;
 use crate::attachments::record_attachments;
-use crate::scan::ScanError;
+use crate::scan::{RELEASE, ScanError};
 
 /// Poll interval for the shards that this node leads. It reads memory only.
 const PERIOD: Duration = Duration::from_secs(5);
@@ -42,7 +41,7 @@ async fn watch(client: Client) {
         for (shard, hosted) in client.router().all_hosted() {
             // While it writes an earlier release, a shard may store accounts and attachments without a report.
             let is_whole = shard.0 < client.router().roster().cluster.shards;
-            if hosted.release != Some(Release::NEWEST) || !is_whole || done.contains(&shard) {
+            if hosted.release < Some(RELEASE) || !is_whole || done.contains(&shard) {
                 continue;
             }
             match backfill(&client, shard).await {

@@ -12,6 +12,9 @@ use entity::{Address, Key, Kind, Release};
 use runtime::calls::ask;
 use runtime::client::Client;
 
+/// The first release whose shards report their accounts and attachments.
+pub(crate) const RELEASE: Release = Release(3);
+
 /// Rows of one read. Few, because most that follow a head are of no use.
 pub(crate) const ROWS_MAX: usize = 64;
 
@@ -77,7 +80,7 @@ impl<'a> Scan<'a> {
     pub(crate) async fn read(&mut self) -> Result<Option<Vec<Head>>, ScanError> {
         // Checked at the end too: a replica that was removed meanwhile has no rows, which looks like their end.
         let hosted = self.client.router().hosted(self.shard);
-        let led = hosted.filter(|it| it.release == Some(Release::NEWEST));
+        let led = hosted.filter(|it| it.release >= Some(RELEASE));
         let group = led.and_then(|it| it.group).ok_or(ScanError::NotLeader)?;
         let Some(from) = self.from.take() else { return Ok(None) };
 
