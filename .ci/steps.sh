@@ -142,7 +142,11 @@ test_all() {
 test_some() {
     begin_checks
     step step_web
-    step run_tests "${workspace[@]}" --ignore-default-filter "$@"
+    local filter
+    for filter in "not ($node_tests)" "$node_tests"; do
+        step run_tests "${workspace[@]}" --ignore-default-filter --no-tests=pass --filterset "$filter" "$@"
+    done
+    ((passed > 0)) || usage "no test has such a name: $*"
 }
 
 # slowest PATTERN WORDS: the ten labels that took most CPU seconds, of those that match, summed by their first words.
