@@ -16,6 +16,7 @@ const POSTS: usize = 100;
 /// A process that says that it is the second node. It ends with this.
 struct Double {
     process: Process,
+    url: String,
     log: String,
 }
 
@@ -23,8 +24,8 @@ impl Double {
     /// Starts it with a folder, where nobody is.
     fn start(cluster: &mut Cluster, folder: &str) -> Self {
         let log = cluster.data(&format!("{folder}.double.log"));
-        let (process, _) = cluster.dev.join("n2", folder, log.as_ref()).expect("it starts");
-        Self { process, log }
+        let (process, url) = cluster.dev.join("n2", folder, log.as_ref()).expect("it starts");
+        Self { process, url, log }
     }
 
     fn has_ended(&mut self) -> bool {
@@ -78,6 +79,8 @@ fn of_a_folder_and_its_copies_one_is_the_node() {
     load.goes_on(POSTS);
     Double::start(&mut cluster, "old").ends_saying(&["data_folder_outlived"]);
     let mut again = Double::start(&mut cluster, node);
+    again.logs("roost serves");
+    load.move_to(vec![again.url.clone()]);
     load.goes_on(POSTS);
     assert!(!again.has_ended(), "the node goes on with the folder that it had");
     load.check();
@@ -105,5 +108,8 @@ fn a_copy_ends_although_no_node_answered_at_its_start() {
         cluster.signal(peer, Signal::CONT);
     }
     late.ends_saying(&["data_folder_outlived"]);
+    let load = Load::new(vec![node.url.clone()]);
+    load.goes_on(POSTS);
+    load.check();
     assert!(!node.has_ended(), "the node goes on");
 }

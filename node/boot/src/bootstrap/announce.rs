@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use cluster::meta::NodeRecord;
-use cluster::meta::api::{Found, Join, JoinError, Resume};
+use cluster::meta::api::{Found, Join, JoinError, Resume, ResumeError};
 use cluster::meta::backups::{RestoreStage, SetRestore};
 use cluster::transport::NodeId;
 use entity::Refusal;
@@ -43,26 +43,34 @@ pub async fn announce(router: Router, mut said: Announcement) -> String {
     let context = router.peers().context().clone();
     loop {
         // First of all: peers that do not know the address of the node do not answer it.
-        if let Some(node) = changed(&router, said.number, &said.me) {
-            let me =
-                Founder { weight: node.weight, address: node.address.clone(), ..said.me.clone() };
-            match meta::once(&router, "join", &Join { node }).await {
-                Ok(_) => {}
-                Err(MetaError::Refused(JoinError::TooOld)) => {
-                    return JoinError::TooOld.problem().detail;
-                }
-                Err(error) => {
-                    tracing::warn!(%error, "announcing this node's address failed; retrying");
-                    let addresses = peer_addresses(&router, said.number);
-                    join_through_peers(&said.quic, &said.folder.1, me, &addresses).await;
-                }
-            }
+        if let Err(refusal) = register(&router, &mut said).await {
+            return refusal;
         }
         if let Err(error) = resume(&router, &mut said).await {
             return error.to_string();
         }
         context.sleep(PERIOD).await;
     }
+}
+
+/// Updates the cluster's record of this node, if it differs. Fails with the reason if the cluster rejects the node.
+async fn register(router: &Router, said: &mut Announcement) -> Result<(), String> {
+    let Some(node) = changed(router, said.number, &said.me) else { return Ok(()) };
+    let (roster, stamp) = (router.roster(), &said.folder.1);
+    let me = Founder { weight: node.weight, address: node.address.clone(), ..said.me.clone() };
+    let peers = peer_addresses(router, said.number);
+    let has_moved = roster.nodes.get(&said.number).is_some_and(|it| it.address != node.address);
+    // Until its start is accepted this may be an outdated copy, which must not take the address from the node.
+    let is_accepted = roster.starts.get(&said.number).copied() == stamp.starts.newest();
+    if is_accepted || !has_moved || peers.is_empty() {
+        match meta::once(router, "join", &Join { node }).await {
+            Ok(_) => return Ok(()),
+            Err(MetaError::Refused(it @ JoinError::TooOld)) => return Err(it.problem().detail),
+            Err(error) => tracing::warn!(%error, "announcing this node's address failed; retrying"),
+        }
+    }
+    let joined = join_through_peers(&said.quic, stamp, me, &peers).await;
+    joined.map_err(|it| refused(said, it).to_string())
 }
 
 /// Waits until there is a cluster, and founds it if this node is to.
@@ -111,11 +119,16 @@ async fn resume(router: &Router, said: &mut Announcement) -> Result<(), ReturnEr
             refusal_by_peers(&said.quic, stamp, &peer_addresses(router, number)).await
         }
     };
-    let Some(refusal) = refusal else { return Ok(()) };
+    refusal.map_or(Ok(()), |it| Err(refused(said, it)))
+}
+
+/// Removes a refused start from the data folder.
+fn refused(said: &mut Announcement, refusal: ResumeError) -> ReturnError {
+    let (folder, stamp) = &mut said.folder;
     if let Err(error) = stamp.take_start_back(folder) {
         tracing::warn!(%error, "removing a start that did not count failed");
     }
-    Err(ReturnError::Refused(refusal))
+    ReturnError::Refused(refusal)
 }
 
 fn peer_addresses(router: &Router, number: NodeId) -> Vec<String> {

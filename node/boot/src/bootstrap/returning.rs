@@ -88,16 +88,25 @@ pub(super) async fn join_through_peers(
     stamp: &Stamp,
     me: Founder,
     addresses: &[String],
-) {
+) -> Result<(), ResumeError> {
     let resume = encode(&Question::Resume(stamp.starts.clone()));
     let join = encode(&Question::Join(me));
     for address in addresses {
         // The start comes first, so that an outdated copy does not take the address from the node.
-        if let Ok((_, answer)) = quic.ask(address, resume.clone(), LATE_ANSWER_MAX).await
-            && let Ok(Answer::Resume(Ok(()))) = decode(&answer)
-            && quic.ask(address, join.clone(), LATE_ANSWER_MAX).await.is_ok()
-        {
-            return;
+        for question in [&resume, &join] {
+            let Ok((_, answer)) = quic.ask(address, question.clone(), LATE_ANSWER_MAX).await else {
+                break;
+            };
+            match decode(&answer) {
+                Ok(Answer::Resume(Ok(()))) => {}
+                Ok(Answer::Resume(Err(ReturnError::Refused(refusal)))) => return Err(refusal),
+                Ok(Answer::Joined(_)) => return Ok(()),
+                answer => {
+                    tracing::warn!(address, ?answer, "the peer did not register this node");
+                    break;
+                }
+            }
         }
     }
+    Ok(())
 }
