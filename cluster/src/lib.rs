@@ -11,6 +11,7 @@
 //! | [`memory`]      | in-memory ledger with scripted outcomes                                     |
 //! | [`conformance`] | conformance suite for ledgers                                               |
 //! | [`operator`]    | operator interface of a shard: dead letters, quarantine                     |
+//! | [`credentials`] | resealing of credentials, and the list of locked ones                       |
 //! | [`events`]      | event log of a shard, for consumers outside handlers                        |
 //! | [`stream`]      | stream interface of a shard, for subscribed nodes                           |
 //! | [`meta`]        | cluster metadata: nodes and shard assignments                               |
@@ -22,11 +23,13 @@
 //! | [`envelope`]    | messages between shards                                                     |
 //! | [`trace`]       | trace context and spans                                                     |
 //! | [`backup`]      | consistent cut of all shards                                                |
+//! | [`recovery`]    | one state of replicas of different moments, after a lost quorum             |
 //! | [`transport`]   | port to the other nodes                                                     |
 //! | [`limits`]      | every limit of a shard, with unit and reason                                |
 
 pub mod backup;
 pub mod conformance;
+pub mod credentials;
 pub mod envelope;
 pub mod events;
 pub mod executor;
@@ -37,6 +40,7 @@ pub mod meta;
 pub mod operator;
 pub mod placement;
 pub mod record;
+pub mod recovery;
 pub mod reply;
 pub mod request;
 pub mod sender;

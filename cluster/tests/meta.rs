@@ -386,6 +386,8 @@ fn a_node_goes_on_with_the_folder_that_it_had() {
     assert_eq!(meta.roster().starts, [(NodeId(2), starts.newest().unwrap())].into());
     let nobody = Resume { node: NodeId(9), starts: starts.clone() };
     assert_eq!(meta.call(&nobody), Err(ResumeError::Unknown));
+    let foreign = Resume { starts: Starts { heard: 1, ..starts.clone() }, ..nobody };
+    assert_eq!(meta.call(&foreign), Err(ResumeError::Ahead), "it has served in another cluster");
     let long = Starts { count: 100, heard: 0, marks: vec![30; 65] };
     assert_eq!(meta.call(&resume(&long)), Err(ResumeError::Starts));
     meta.caller = Caller::Account(Id(1));

@@ -37,10 +37,10 @@ impl Fdb {
                 // It reads nothing, or it would conflict with every commit of a busy shard.
                 let set = Mutation::Set(keys.hold(target), Hold { read, until }.encode());
                 self.begin()?.commit(vec![set], keys.hold(target)).await?;
-                read_head(&*self.begin()?, &keys, Isolation::Snapshot).await
+                self.position(shard).await
             };
             match attempt.await {
-                Ok((head, _)) => return Ok(head.position),
+                Ok(position) => return Ok(position),
                 Err(error) => retry.pause(error).await?,
             }
         }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use cluster::backup::Position;
 use cluster::slots::ShardId;
 use entity::transaction::{Order, Range};
 use tasks::Shared;
@@ -138,6 +139,15 @@ impl Fdb {
     pub async fn rows_from(&self, shard: ShardId, from: Vec<u8>) -> Result<Vec<Row>, Error> {
         self.rows(shard, &Range { from, to: END.to_vec(), order: Order::Up, limit: usize::MAX })
             .await
+    }
+
+    /// The position of the last record of a shard.
+    ///
+    /// # Errors
+    ///
+    /// The database has not answered.
+    pub async fn position(&self, shard: ShardId) -> Result<Position, Error> {
+        Ok(read_head(&*self.begin()?, &self.keys(shard), Isolation::Snapshot).await?.0.position)
     }
 
     pub(crate) fn begin(&self) -> Result<Box<dyn Transaction>, Error> {

@@ -167,6 +167,18 @@ named! {
         CutTrustsAcknowledgements,
         /// A backup is cut at a time before its snapshots were taken.
         CutBeforeSnapshots,
+        /// A recovered shard keeps the positions of its links, and takes new envelopes for repeats.
+        RecoveryKeepsLinks,
+        /// A recovery sends envelopes again that their receivers have handled.
+        RecoveryRepeatsMessages,
+        /// A recovery loses envelopes that only the log of their sender still has.
+        RecoveryIgnoresLog,
+        /// A recovery completes a split without the rows that were on their way to the child.
+        RecoveryDropsCopy,
+        /// A recovery lets messages overtake those that a parent has forwarded.
+        RecoveryReorders,
+        /// A recovered cluster goes on at the time of its last surviving record.
+        RecoveryKeepsTime,
         /// A report about a job counts, whatever lease it comes under.
         LeaseUnchecked,
         /// An attempt at a job does not count if its worker vanishes.
@@ -243,6 +255,10 @@ named! {
         PreparedKeyUnlocked,
         /// The secret of a deleted API key still works.
         DeletedApiKeyWorks,
+        /// The deletion of a scoped key does not reach the copies of the nodes.
+        RevocationUnannounced,
+        /// The beginning of a change that arrives late replaces its result in the audit log.
+        AuditResultReplaced,
         /// A report about the order of a certificate counts although the order has ended.
         LateOrderReportCounts,
         /// A change of an existing feature flag is acknowledged, but not stored.
@@ -265,6 +281,8 @@ named! {
         SplitMissesWrites,
         /// A split does not copy the stored replies.
         SplitLeavesReplies,
+        /// A leader keeps the mark that all credentials are sealed under another key than its own.
+        SealingMarkKept,
         /// Messages to a new shard do not wait for those that its parent forwards.
         ForwardedOvertaken,
         /// Messages of a new shard do not wait for those that its entities have sent from the parent.

@@ -165,7 +165,7 @@ fn plain(error: &ConnectionError) -> String {
     let ConnectionError::TransportError(reason) = error else { return error.to_string() };
     let what = match reason.code {
         code if is_alert(code, &[48, 51]) => {
-            "the peer has another secret, or belongs to another cluster"
+            "the peer has another secret, or belongs to another cluster; after a recovery see docs/disasters.md"
         }
         code if is_alert(code, &[42]) => "another node answers at this address",
         code if is_alert(code, &[45]) => {

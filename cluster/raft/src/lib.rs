@@ -12,6 +12,7 @@
 //! | [`machine`]      | state machine: checks the fence, applies rows to the engine        |
 //! | [`storage`]      | log storage: one group's part of the node's log                    |
 //! | `export`         | rows and records of a group, for backups                           |
+//! | [`stopped`]      | rows and records of a stopped node, for a recovery                 |
 //! | `status`         | status of a member: term, leader, log positions, lag               |
 //! | `reads`          | read index: proof by a quorum that a member led when a read began  |
 //! | `acks`           | what the members have acknowledged to their leader                 |
@@ -46,6 +47,7 @@ mod returning;
 pub mod scheduler;
 pub mod snapshot;
 mod status;
+pub mod stopped;
 pub mod storage;
 pub mod timing;
 mod wire;

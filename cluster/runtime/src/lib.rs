@@ -26,6 +26,7 @@
 //! | [`meta`]                | client for the meta group                                                        |
 //! | `health`                | node health: what the next three know                                            |
 //! | `detector`              | failure detector: heartbeats                                                     |
+//! | `quorum`                | diagnosis of a lost quorum, for messages                                         |
 //! | `progress`              | health checks: stalled replicas, nodes that do not answer                        |
 //! | `skew`                  | clock skew detection                                                             |
 //! | `elections`             | leader elections after the failure of a node                                     |
@@ -72,6 +73,7 @@ mod open;
 mod pause;
 mod progress;
 mod quiescence;
+mod quorum;
 pub mod reads;
 mod replica;
 pub mod report;

@@ -79,7 +79,9 @@ where
         Some(Answer::Outcome(Outcome::Refusal(bytes))) => {
             Err(C::Error::decode(&bytes).map_or_else(|error| failed(&error), MetaError::Refused))
         }
-        Some(Answer::Failure(failure)) => Err(failed(&failure)),
+        Some(Answer::Failure(failure)) => {
+            Err(router.lost_quorum(META..).map_or_else(|| failed(&failure), MetaError::Failed))
+        }
         None => Err(failed(&"no answer")),
     }
 }

@@ -95,6 +95,11 @@ impl Router {
         self.roster().drains.contains_key(&self.peers().me())
     }
 
+    /// Whether the failure detector counts a node as down.
+    pub(crate) fn is_down(&self, node: NodeId) -> bool {
+        self.0.health.detector.is_down(node)
+    }
+
     /// The tracer of this node.
     pub fn tracer(&self) -> &Arc<Tracer> {
         &self.0.tracer

@@ -18,7 +18,7 @@ use crate::slots::ShardId;
 
 /// A message from a shard to a shard.
 #[data]
-pub(super) enum Control {
+pub(crate) enum Control {
     /// To a new shard: a copy begins, so the rows of an earlier attempt have to go.
     Clear,
     /// To a new shard: rows, and keys without one.

@@ -24,6 +24,7 @@
 //! - `outbox`, `inbox`: the two ends of links between shards
 //! - `loading`: loading of a shard at takeover
 //! - `split`: splits of shards; `control`: their messages; `walk`: their scan of the rows
+//! - `resealing`: sealing of stored credentials under the current key
 //! - `spans`: spans of sampled work
 //! - `load`: request rate and hot entities
 //! - `replica`: queries to the rows of a replica, without an executor
@@ -49,6 +50,7 @@ mod overlay;
 mod queue;
 mod replica;
 mod replies;
+mod resealing;
 mod run;
 mod shard;
 mod spans;
@@ -59,9 +61,12 @@ mod view;
 mod waiting;
 mod walk;
 
+pub(crate) use control::Control;
+pub use events::EventGap;
 pub use interface::{Admission, Input, Output, Setup, Status};
 pub use knobs::Knobs;
 pub use load::{HotEntity, Load};
 pub use replica::Replica;
 pub use shard::Executor;
+pub(crate) use split::Routing;
 pub(crate) use stored::LinkIn;

@@ -41,13 +41,13 @@ const PRESSURE_PAUSE: Duration = Duration::from_millis(200);
 /// What a shard stores of splits.
 #[data]
 #[derive(Default)]
-pub(super) struct Routing {
+pub(crate) struct Routing {
     /// The splits that it routes messages by: [`Directory::parents`].
-    pub(super) parents: Vec<ShardId>,
+    pub(crate) parents: Vec<ShardId>,
     /// Senders whose [`Control::Release`] has come before their [`Control::Hold`].
-    pub(super) released: Vec<ShardId>,
+    pub(crate) released: Vec<ShardId>,
     /// Whether it still has rows of slots that it has handed over.
-    pub(super) has_leftovers: bool,
+    pub(crate) has_leftovers: bool,
 }
 
 /// What an activation knows of splits.

@@ -13,6 +13,7 @@ use super::api::{
 use super::backups::{Backups, Restores};
 use super::leaders::{Leaders, Regions};
 use super::moves::{Drains, Pins, Stores, forget, holds_shards, is_finalized};
+use super::pause::Pauses;
 use super::refusals::{
     AssignError, FinalizeError, FoundError, JoinError, LifeError, MetaError, ResumeError,
     RetireError,
@@ -49,6 +50,7 @@ impl Entity for Meta {
         Rows<Splits>,
         Rows<Leaders>,
         Rows<Regions>,
+        Rows<Pauses>,
     );
 }
 
@@ -277,6 +279,10 @@ impl Handle<Resume> for Meta {
             return Err(ResumeError::Forbidden);
         }
         let Resume { node: NodeId(node), starts } = resume;
+        // This cluster has never given that number out, so another one has heard of the folder.
+        if self.cluster.incarnation > 0 && node > self.last_node && starts.heard > 0 {
+            return Err(ResumeError::Ahead);
+        }
         if cx.get::<Nodes>(&node).is_none() {
             let is_removed = node <= self.last_node && is_finalized(&self.cluster);
             return Err(if is_removed { ResumeError::Removed } else { ResumeError::Unknown });

@@ -42,7 +42,7 @@ refusals! {
         Forbidden => 403 "forbidden" "Only nodes of the cluster may do this.",
         Unknown => 404 "node_unknown" "There is no such node.",
         Starts => 422 "starts_malformed" "Name 1 to {STARTS_KEPT} starts.",
-        Ahead => 409 "data_folder_ahead" "The data folder is newer than the cluster, whose other folders were put back. Start with an empty folder, or put this one back too.",
+        Ahead => 409 "data_folder_ahead" "The data folder is newer than the cluster, whose other folders were put back, or is of an earlier cluster of this name. Start with an empty folder, or put this one back too.",
         Outlived => 409 "data_folder_outlived" "The data folder is older than what the cluster has seen of this node, or a copy of it. Start with an empty folder: the others send what is to be in it.",
         Removed => 409 "node_removed" "This node was removed from the cluster. Start it with an empty folder to join again.",
     }

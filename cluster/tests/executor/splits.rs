@@ -57,7 +57,7 @@ fn messages_to_and_from_a_moved_entity_stay_in_order() {
 }
 
 /// An entity that the split moves to the child.
-fn moved() -> Name {
+pub(crate) fn moved() -> Name {
     let directory = Directory::after(2, &[PARENT]).unwrap();
     let mut names = (0..1_000).map(|it| name(&it.to_string()));
     names.find(|it| directory.shard_of(&it.to_bytes()) == CHILD).unwrap()

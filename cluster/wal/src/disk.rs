@@ -16,6 +16,7 @@ const RESERVE: &str = "reserve";
 #[derive(Debug)]
 pub struct DiskFolder {
     path: PathBuf,
+    is_writable: bool,
 }
 
 impl DiskFolder {
@@ -26,7 +27,7 @@ impl DiskFolder {
     /// The operating system's error. Without space for the reserve, the folder opens without one.
     pub fn open(path: &Path, reserve_bytes: u64) -> io::Result<Self> {
         fs::create_dir_all(path)?;
-        let folder = Self { path: path.to_owned() };
+        let folder = Self { path: path.to_owned(), is_writable: true };
         if reserve_bytes > 0 && !path.join(RESERVE).exists() {
             match folder.reserve(reserve_bytes) {
                 Err(error) if error.kind() == io::ErrorKind::StorageFull => {
@@ -36,6 +37,11 @@ impl DiskFolder {
             }
         }
         Ok(folder)
+    }
+
+    /// A folder whose files are opened for reading only.
+    pub fn read_only(path: &Path) -> Self {
+        Self { path: path.to_owned(), is_writable: false }
     }
 
     fn reserve(&self, bytes: u64) -> io::Result<()> {
@@ -69,7 +75,7 @@ impl Folder for DiskFolder {
 
     fn open(&self, name: &str) -> io::Result<Box<dyn File>> {
         let mut options = OpenOptions::new();
-        options.read(true).write(true).create(true).truncate(false);
+        options.read(true).write(self.is_writable).create(self.is_writable).truncate(false);
         Ok(Box::new(DiskFile(options.open(self.path.join(name))?)))
     }
 

@@ -36,3 +36,4 @@ pub mod thread;
 pub use appender::{Appender, Writer, open};
 pub use face::{Damage, Done, ENTRY_BYTES_MAX, GroupId, LOST, LogError, Options, Recovered, Write};
 pub use group::GroupLog;
+pub use recover::salvage;

@@ -68,6 +68,39 @@ pub(crate) type Opened = (Files, BTreeMap<GroupId, GroupLog>, Arc<Tails>, Recove
 /// Opens the log of a folder.
 pub(crate) fn open(folder: &Arc<dyn Folder>, options: &Options) -> Result<Opened, LogError> {
     let segments = Arc::new(Segments::new(Arc::clone(folder)));
+    let (recovery, end) = read(&segments)?;
+    if let Some(end) = end.as_ref().filter(|_| recovery.unbegun.is_none()) {
+        // What is here may not be durable yet, and counts as such from now on.
+        end.file.sync()?;
+    }
+    recovery.finish(segments, end, options)
+}
+
+/// Reads the log of a folder without changing it. A damaged group has the entries before its damage.
+///
+/// # Errors
+///
+/// [`LogError`]
+pub fn salvage(
+    folder: Arc<dyn Folder>,
+) -> Result<(BTreeMap<GroupId, GroupLog>, Recovered), LogError> {
+    let segments = Arc::new(Segments::new(folder));
+    let (Recovery { groups, mut recovered, .. }, _) = read(&segments)?;
+    let (tails, mut logs) = (Arc::new(Tails { used: 0.into(), max: 0 }), BTreeMap::new());
+    for (group, mut reading) in groups.into_iter().filter(|it| it.0 != LOST) {
+        reading.conclude();
+        recovered.damaged.extend(reading.damage.map(|it| (group, it)));
+        // The first entries may be in segments that are gone.
+        let (count, small) = (reading.state.places.len() as u64, &mut reading.state.small);
+        (small.first, small.count) = (small.end().saturating_sub(count), count);
+        let (state, segments) = (Arc::new(Shared::new(reading.state)), Arc::clone(&segments));
+        logs.insert(group, GroupLog { group, state, segments, tails: Arc::clone(&tails) });
+    }
+    Ok((logs, recovered))
+}
+
+/// Reads all segments, and finds where the log ends.
+fn read(segments: &Segments) -> Result<(Recovery, Option<End>), LogError> {
     let mut recovery = Recovery {
         groups: BTreeMap::new(),
         batch: None,
@@ -75,19 +108,19 @@ pub(crate) fn open(folder: &Arc<dyn Folder>, options: &Options) -> Result<Opened
         is_first_segment: true,
         unbegun: None,
     };
-    let ids: Vec<_> = folder.names()?.iter().filter_map(|it| segments::id(it)).collect();
+    let ids: Vec<_> = segments.folder.names()?.iter().filter_map(|it| segments::id(it)).collect();
     let mut end = None;
     for (place, id) in ids.iter().enumerate() {
         if place > 0 && id.checked_sub(1) != Some(ids[place - 1]) {
             recovery.suspect_all(*id, 0, "a segment before this one is missing");
         }
         let is_last = place + 1 == ids.len();
-        if let Some(read) = recovery.segment(&segments, *id, is_last)? {
+        if let Some(read) = recovery.segment(segments, *id, is_last)? {
             end = Some(read);
         }
         recovery.is_first_segment = false;
     }
-    recovery.finish(segments, end, options)
+    Ok((recovery, end))
 }
 
 impl Recovery {
@@ -123,10 +156,6 @@ impl Recovery {
         if is_last && !is_damaged && at <= SEGMENT_HEADER_BYTES {
             self.unbegun = Some(id);
             return Ok(None);
-        }
-        if is_last {
-            // What is here may not be durable yet, and counts as such from now on.
-            file.sync()?;
         }
         segments.add(id, Arc::clone(&file), at as u64);
         self.recovered.segments += 1;

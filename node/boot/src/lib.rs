@@ -5,8 +5,10 @@
 //! | module         | is                                                |
 //! |----------------|---------------------------------------------------|
 //! | [`secret`]     | cluster secret, and keys that are derived from it |
+//! | [`sealing_keys`] | current and former keys of stored credentials   |
 //! | [`bootstrap`]  | founding or joining a cluster                     |
 //! | [`assembly`]   | data folder, threads and shards of a node         |
+//! | [`stopped`]    | data folder of a stopped node, for a recovery     |
 //! | [`open_files`] | budget of open files                              |
 //! | [`world`]      | clock and random numbers of this machine          |
 //! | [`trust`]      | authorities that outgoing TLS connections trust   |
@@ -16,6 +18,8 @@ pub mod assembly;
 pub mod bootstrap;
 pub mod open_files;
 pub mod probe;
+pub mod sealing_keys;
 pub mod secret;
+pub mod stopped;
 pub mod trust;
 pub mod world;

@@ -8,7 +8,7 @@ use cluster::meta::api::{Drain, MoveError, PinShard, RemoveNode, SetDrain, SetWe
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::Method::{Delete, Get, Put};
-use entity::{Problem, ProblemClass, Refusal, data};
+use entity::{Permission, Problem, ProblemClass, Refusal, data};
 use gateway::action::{Action, Nothing, change_meta};
 use gateway::part::Mount;
 use runtime::client::Client;
@@ -41,6 +41,9 @@ pub(crate) fn add(node: &mut Mount<'_>) {
     let client = &Arc::new(node.gateway.client.clone());
     let problems = &[MoveError::PROBLEMS, &[DISK_FULL, QUORUM_LOST, RUNNING]].concat();
     let action = |name, method, path, summary| Action { name, method, path, summary, problems };
+    let cluster = Permission::of("cluster").metrics().essential().naming(&["node", "weight"]);
+    node.permit(cluster, &["DrainNode", "ReadNode", "RemoveNode", "UndrainNode", "WeighNode"]);
+    node.permit(cluster, &["ExplainShard", "PinShard", "UnpinShard"]);
 
     let summary = "Shows what a node holds, and how far its drain and other moves have come.";
     node.action(
@@ -105,6 +108,14 @@ pub(crate) fn find_shard(client: &Client, text: &str) -> Result<ShardId, Problem
         .ok_or_else(|| MoveError::Shard.problem())
 }
 
+/// The placement, unless the meta group has no quorum to change it.
+async fn before_change(client: &Client) -> Result<Placement, Problem> {
+    match client.router().lost_quorum(META..) {
+        Some(why) => Err(QUORUM_LOST.because(why)),
+        None => Ok(Placement::take(client).await),
+    }
+}
+
 async fn set_drain(client: &Client, node: NodeId, drain: Option<Drain>) -> Result<(), Problem> {
     change_meta(client, &SetDrain { node, drain }, |it| it.drains.get(&node) == drain.as_ref())
         .await
@@ -112,7 +123,7 @@ async fn set_drain(client: &Client, node: NodeId, drain: Option<Drain>) -> Resul
 
 /// Begins a drain. A repeat records that it is complete, once it is: the node need not answer for its removal then.
 async fn drain(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
-    let (node, now) = (find(&client, &name)?, Placement::take(&client).await);
+    let (node, now) = (find(&client, &name)?, before_change(&client).await?);
     now.check(|it| it.drains.extend([(node, Drain::default())]))?;
     let was_complete = now.roster.drains.get(&node).is_some_and(|it| it.is_complete);
     let is_complete = was_complete || now.of_node(node).is_empty;
@@ -122,16 +133,17 @@ async fn drain(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlac
 
 async fn undrain(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
     let node = find(&client, &name)?;
-    Placement::take(&client).await.check(|it| it.drains.retain(|it, _| *it != node))?;
+    before_change(&client).await?.check(|it| it.drains.retain(|it, _| *it != node))?;
     set_drain(&client, node, None).await?;
     Ok(Placement::take(&client).await.of_node(node))
 }
 
 async fn remove(client: Arc<Client>, name: String, _: Nothing) -> Result<NodePlacement, Problem> {
-    let (node, now) = (find(&client, &name)?, Placement::take(&client).await);
+    let (node, now) = (find(&client, &name)?, before_change(&client).await?);
     let last = now.of_node(node);
     if !last.is_empty {
-        return Err(MoveError::NotEmpty.problem());
+        let Problem { class, detail } = MoveError::NotEmpty.problem();
+        return Err(class.because(client.router().lost_quorum(..).unwrap_or(detail)));
     }
     if now.report(node).is_some() || client.node().silence(node).is_none() {
         return Err(
@@ -152,7 +164,7 @@ async fn weigh(
     let change = |it: &mut Roster| {
         it.nodes.get_mut(&node).into_iter().for_each(|it| it.weight = weight.min(WEIGHT_MAX));
     };
-    Placement::take(&client).await.check(change)?;
+    before_change(&client).await?.check(change)?;
     let is_done = |it: &Roster| it.nodes.get(&node).is_none_or(|it| it.weight == weight);
     change_meta(&client, &SetWeight { node, weight }, is_done).await?;
     Ok(Placement::take(&client).await.of_node(node))
@@ -163,7 +175,7 @@ async fn pin(
     shard: ShardId,
     node: Option<NodeId>,
 ) -> Result<ShardPlacement, Problem> {
-    Placement::take(client).await.check(|roster| {
+    before_change(client).await?.check(|roster| {
         roster.pins.remove(&shard);
         roster.pins.extend(node.map(|it| (shard, it)));
     })?;

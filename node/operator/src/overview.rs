@@ -145,6 +145,8 @@ pub(crate) struct Readiness {
     pub(crate) full_disk: Option<u64>,
     /// Supervised tasks that keep failing.
     pub(crate) failing: Vec<String>,
+    /// What to do, if a group has lost its quorum.
+    pub(crate) lost_quorum: Option<String>,
 }
 
 /// Finds out whether this node is of use.
@@ -154,7 +156,8 @@ pub(crate) async fn readiness(client: &Client) -> Readiness {
     let full_disk = report.is_storage_full.then_some(report.free_bytes);
     let is_known = known.cluster.incarnation > 0;
     let unready = is_known.then(|| unready(&known, me, &report.copies));
-    Readiness { unready, full_disk, failing: client.supervisor().failing() }
+    let lost_quorum = client.router().lost_quorum(..);
+    Readiness { unready, full_disk, failing: client.supervisor().failing(), lost_quorum }
 }
 
 fn unready(known: &Roster, me: NodeId, held: &[CopyReport]) -> BTreeMap<Unready, Vec<u32>> {

@@ -6,8 +6,10 @@ use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
 use client::status::{ConsumerStatus, NodeStatus, ShardStatus};
+use cluster::slots::META;
+use entity::permission::{METRICS, READ_ONLY};
 use entity::route::Access;
-use entity::{Problem, ProblemClass};
+use entity::{Permission, Problem, ProblemClass};
 use futures::future::{self, Ready};
 use gateway::adapter::AdapterRequest;
 use gateway::page::Page;
@@ -32,8 +34,8 @@ roost: the back end of a social platform in one program.
 /openapi.json   the same for programs: fields, replies and problems
 /livez          whether the process runs
 /readyz         whether requests can be served
-/console        the cluster as it is now, in a browser, with the operator token
-/metrics        figures of this node for Prometheus, with the operator token
+/console        the cluster as it is now, in a browser, with a key
+/metrics        figures of this node for Prometheus, with a key of the scope metrics
 
 /connection/websocket   channels, and the same routes, over Centrifugo's protocol
 ";
@@ -109,6 +111,11 @@ pub(crate) fn add_private(node: &mut Mount<'_>) {
     let schema = list("shards", &node.description.schema::<ShardStatus>());
     let summary = "Lists the status of each shard of the cluster and of its replicas.";
     let all = page("Shards", "/v1/operator/shards", summary, schema);
+    node.permit(Permission::of("cluster").metrics(), &["Metrics", "Nodes"]);
+    // Consumers of events have to find the shards.
+    let readers = &["events", METRICS, READ_ONLY];
+    node.permit(Permission { readers, ..Permission::of("cluster") }, &["Shards"]);
+    node.permit(Permission::of("events").metrics(), &["Consumers"]);
     node.page(&Page { list: Some("shards"), ..all }, shards);
 }
 
@@ -149,7 +156,8 @@ fn list(name: &str, items: &Value) -> Value {
 }
 
 /// Whether this node is of use for all of its shards.
-fn ready(Readiness { unready, full_disk, failing }: &Readiness) -> Result<Bytes, Problem> {
+fn ready(readiness: &Readiness) -> Result<Bytes, Problem> {
+    let Readiness { unready, full_disk, failing, lost_quorum } = readiness;
     let unready = match unready {
         Some(unready) if unready.is_empty() && failing.is_empty() => {
             return Ok(Bytes::from_static(b"{\"status\":\"ready\"}"));
@@ -163,7 +171,7 @@ fn ready(Readiness { unready, full_disk, failing }: &Readiness) -> Result<Bytes,
         None => "This node is not part of a cluster yet.".to_owned(),
     };
     Err(NOT_READY.because(match full_disk {
-        None => format!("{unready} Try again later."),
+        None => format!("{unready} {}", lost_quorum.as_deref().unwrap_or("Try again later.")),
         Some(free) => format!(
             "The disk of this node is nearly full: {} MiB are free, fewer than `disk_free_min_mib`. Free space \
              on it, and the node goes on by itself. {unready}",
@@ -175,7 +183,8 @@ fn ready(Readiness { unready, full_disk, failing }: &Readiness) -> Result<Bytes,
 /// Reasons, each with its shards.
 fn listed(unready: &BTreeMap<Unready, Vec<u32>>) -> String {
     let listed = unready.iter().map(|(why, shards)| {
-        let shards = shards.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
+        let name = |it: &u32| if *it == META.0 { "meta".to_owned() } else { it.to_string() };
+        let shards = shards.iter().map(name).collect::<Vec<_>>().join(", ");
         format!("{}: {shards}", why.why())
     });
     listed.collect::<Vec<_>>().join("; ")
@@ -186,18 +195,20 @@ mod tests {
 
     #[test]
     fn one_shard_is_enough() {
-        let shards =
-            BTreeMap::from([(Unready::NoLeader, vec![1, 2]), (Unready::ApplyStalled, vec![3])]);
+        let shards = BTreeMap::from([
+            (Unready::NoLeader, vec![1, META.0]),
+            (Unready::ApplyStalled, vec![3]),
+        ]);
         let cases = [
             (Some(BTreeMap::new()), None, None),
             (Some(BTreeMap::new()), Some(7 << 20), None),
             (None, None, Some("not part of a cluster yet.")),
             (None, Some(7 << 20), Some("disk of this node is nearly full: 7 MiB are free")),
-            (Some(shards.clone()), None, Some("no known leader: 1, 2; apply stalled: 3.")),
+            (Some(shards.clone()), None, Some("no known leader: 1, meta; apply stalled: 3.")),
             (Some(shards), Some(0), Some("nearly full: 0 MiB are free")),
         ];
         for (unready, full_disk, expected) in cases {
-            let readiness = Readiness { unready, full_disk, failing: Vec::new() };
+            let readiness = Readiness { unready, full_disk, ..Readiness::default() };
             let problem = ready(&readiness).err();
             assert_eq!(problem.is_some(), expected.is_some(), "{readiness:?}");
             let detail = problem.map(|it| it.detail).unwrap_or_default();

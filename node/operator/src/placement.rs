@@ -6,6 +6,7 @@ use std::sync::Arc;
 use client::placement::{NodePlacement, ShardCandidate, ShardPlacement, ShardRole};
 use cluster::meta::Roster;
 use cluster::placement::{Candidate, rank};
+use cluster::recovery::ADVICE;
 use cluster::slots::{META, ShardId};
 use cluster::transport::NodeId;
 use entity::{Problem, ProblemClass};
@@ -79,7 +80,7 @@ impl Placement {
                     .filter(|it| self.report(**it).is_none() && roster.weight(**it) > 0);
                 let down = down.map(|it| self.name(*it)).collect::<Vec<_>>().join(", ");
                 return Err(QUORUM_LOST.because(format!(
-                    "{} would have no quorum without {down}. Start that first, or add a node.",
+                    "{} would have no quorum without {down}. Start that first, or add a node. {ADVICE}",
                     title(shard)
                 )));
             }

@@ -14,7 +14,7 @@ use crate::cluster::Cluster;
 const EXAMPLES: &str = "docs/http-api.md";
 
 /// A block with one of these texts is not run, and why.
-const NOT_RUN: [(&str, &str); 10] = [
+const NOT_RUN: [(&str, &str); 11] = [
     ("./dev ", "builds the program and runs the tests"),
     ("cargo ", "builds the program or the simulator"),
     ("npm ", "builds the web app"),
@@ -23,6 +23,7 @@ const NOT_RUN: [(&str, &str); 10] = [
     ("kubectl ", "needs Kubernetes; `operate` drains and removes a node"),
     ("roost node ", "needs other machines; `operate` has them"),
     ("/mnt/backup/", "writes to a folder of the machine; `operate` runs it on machines of its own"),
+    ("roost recover ", "needs a stopped node; `operate` runs it on machines of its own"),
     ("aws ", "needs the AWS command line; `objects` runs other clients of S3"),
     ("redis-cli ", "needs the default port; `stores` runs it on others"),
 ];
@@ -37,7 +38,7 @@ set -euo pipefail
 curl() { command curl -sS --noproxy '*' --connect-to "::$NODE" -w '%{stderr}status %{http_code}\n' "$@"; }
 roost() {
     case " $* " in
-        " token "* | *" --to "*) "$PROGRAM" "$@" ;;
+        " token "* | " login "* | " logout "* | *" --to "*) "$PROGRAM" "$@" ;;
         *) "$PROGRAM" "$@" --to "http://$NODE" ;;
     esac
 }
@@ -120,9 +121,10 @@ fn blocks(page: &str) -> Vec<String> {
 fn run(page: &str, script: &str, node: &str, folder: &Path) -> Result<(), String> {
     let script = script.replace("127.0.0.1:8080", node).replace("sudo roost ", "roost ");
     let script = script.replace("/etc/roost/", "");
+    let script = script.replace("login https://roost.example.org", &format!("login http://{node}"));
     let mut bash = Command::new("bash");
     bash.args(["-c", &format!("{SHELL}{script}")]).current_dir(folder);
-    bash.env("NODE", node).env("PROGRAM", program("roost"));
+    bash.env("NODE", node).env("PROGRAM", program("roost")).env("XDG_CONFIG_HOME", folder);
     let output = bash.output().expect("there is a shell");
     let (said, errors) =
         (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));

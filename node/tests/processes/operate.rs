@@ -1,5 +1,5 @@
 //! The operator's manual, word for word, on machines that share nothing: install, upload, kill, lose a disk, grow, drain,
-//! back up, restore.
+//! back up, restore, recover.
 //!
 //! A machine is a network namespace with a host name and a root folder of its own. Commands and settings are read from the
 //! manual. Only `sudo` and `systemctl` are stand-ins; the latter runs the command of the packaged unit.
@@ -12,10 +12,12 @@ use testkit::{ROOT, program, wait_until};
 
 use crate::faults::in_namespaces;
 use crate::load::Load;
-use crate::machines::{Machines, host, is_ready, number, url};
+use crate::machines::{Machines, curl, host, is_ready, number, url};
 
 const OPERATE: &str = "docs/operate.md";
+const DISASTERS: &str = "docs/disasters.md";
 const BACKUP: &str = "docs/backup.md";
+const RESTORE: &str = "docs/restore.md";
 
 /// Sizes of objects: one message between nodes, several, and several parts.
 const SIZES: [usize; 3] = [20_000, 1_500_000, 9_000_000];
@@ -32,7 +34,7 @@ const ENTER: &str = r#"set -e
 const SHELL: &str = r#"set -euo pipefail
     sudo() { if [ "$1" = -u ]; then shift 2; fi; "$@"; }
     roost() {
-        if [ "$1" = node ]; then echo $$ >/roost.pid && exec /roost "$@"; fi
+        if [[ $1 = node || $* = *--start* ]]; then echo $$ >/roost.pid && exec /roost "$@"; fi
         timeout 180 /roost "$@"
     }
     systemctl() {
@@ -58,6 +60,93 @@ fn follow_the_manual() {
     lose_a_disk(&mut machines);
     grow_and_drain(&mut machines);
     back_up_and_restore(&mut machines);
+}
+
+#[test]
+fn the_page_on_disasters_brings_one_machine_of_three_back() {
+    in_namespaces("operate::the_page_on_disasters", || {
+        let mut machines = Machines::without_nodes("disaster");
+        machines.settings = vec![("ROOST_SHARDS", "2")];
+        install(&mut machines);
+        lose_the_quorum(&mut machines);
+        recover(&mut machines);
+        refuse_and_replace(&mut machines);
+    });
+}
+
+/// All that an operator may try then leads to the page.
+fn lose_the_quorum(machines: &mut Machines) {
+    machines.put('b', SIZES[0]);
+    machines.wait_for_copies(3, 0);
+    machines.kill('c');
+    // From here on, `a` has all that is acknowledged. It need not know that it is.
+    machines.put('b', SIZES[1]);
+    machines.kill('b');
+    wipe(machines, 'c');
+    wait_until("/readyz explains it", || {
+        let said = String::from_utf8(curl(&[&(url('a') + "/readyz")]).stdout).expect("it is UTF-8");
+        ["meta", "b, c", DISASTERS].iter().all(|it| said.contains(it)).then_some(()).ok_or(said)
+    });
+    machines.launch('c', shell('c', &quote(OPERATE, "systemctl enable")));
+    for line in ["drain b", "remove b", "backup /mnt/backup/roost"] {
+        machines.refuses(line, DISASTERS);
+    }
+    let status = run(machines, 'a', &quote(OPERATE, "sudo roost status"));
+    assert!(status.contains(DISASTERS), "{status}");
+    wait_until("an empty node is told why it cannot join", || {
+        machines.log('c').contains(DISASTERS)
+    });
+    machines.kill('c');
+}
+
+fn recover(machines: &mut Machines) {
+    run(machines, 'a', &quote(DISASTERS, "systemctl stop"));
+    machines.stop('a');
+    for words in ["sudo mv", "sudo cp", "sudo install"] {
+        run(machines, 'a', &quote(DISASTERS, words));
+    }
+    let read_only = "mount --bind -o ro /var/lib/roost-old /var/lib/roost-old\n";
+    let report =
+        run(machines, 'a', &format!("{read_only}{}", quote(DISASTERS, "roost roost recover")));
+    assert!(report.starts_with(&quote(DISASTERS, "Cluster home")), "{report}");
+    assert!(report.contains("Blobs: 2 found") && !report.contains("MISSING"), "{report}");
+
+    rename_cluster(machines, 'a', "peers = ");
+    start(machines, "a", &format!("{read_only}{}", quote(DISASTERS, "--start --config")));
+    machines.check(&SIZES[..2]);
+    run(machines, 'a', "kill -s INT $(cat /roost.pid)");
+    machines.stop('a');
+    start(machines, "a", &quote(DISASTERS, "systemctl start"));
+}
+
+fn refuse_and_replace(machines: &mut Machines) {
+    let enable = quote(OPERATE, "systemctl enable");
+    machines.launch('b', shell('b', &enable));
+    let refusal = quote(DISASTERS, "another secret");
+    wait_until("the old node is refused", || machines.log('b').contains(&refusal));
+    assert!(!is_ready('b') && is_ready('a'));
+    machines.kill('b');
+    for name in ['b', 'c'] {
+        rename_cluster(machines, name, "b:7400");
+    }
+    machines.launch('b', shell('b', &enable));
+    assert!(machines.failure('b').contains("data_folder_foreign"));
+
+    for name in ['b', 'c'] {
+        wipe(machines, name);
+    }
+    start(machines, "bc", &enable);
+    machines.wait_for_copies(6, 0);
+    machines.check(&SIZES[..2]);
+}
+
+/// Gives a machine the settings of the recovered cluster, with the line of peers that has these words.
+fn rename_cluster(machines: &Machines, name: char, peers: &str) {
+    let settings = settings()
+        .replace(&quote(OPERATE, "cluster = "), &quote(DISASTERS, "cluster = "))
+        .replace(&quote(OPERATE, "peers = "), &quote(DISASTERS, peers));
+    fs::write(machines.folder.join(format!("{name}/etc/roost/roost.toml")), settings)
+        .expect("it is ours");
 }
 
 fn install(machines: &mut Machines) {
@@ -127,11 +216,11 @@ fn back_up_and_restore(machines: &mut Machines) {
     for name in "abcd".chars() {
         wipe(machines, name);
         let settings =
-            settings().replace(&quote(OPERATE, "cluster = "), &quote(BACKUP, "cluster = "));
+            settings().replace(&quote(OPERATE, "cluster = "), &quote(RESTORE, "cluster = "));
         fs::write(machines.folder.join(format!("{name}/etc/roost/roost.toml")), settings)
             .expect("it is ours");
     }
-    start(machines, "abc", &quote(BACKUP, "--restore"));
+    start(machines, "abc", &quote(RESTORE, "roost.toml --restore"));
     for name in ['a', 'b', 'c'] {
         run(machines, name, "kill -s INT $(cat /roost.pid)");
         machines.stop(name);

@@ -72,7 +72,7 @@ spec:
               value: $(ROOST_NAME).roost-peers:7400
             - name: ROOST_PEERS
               value: roost-0.roost-peers:7400,roost-1.roost-peers:7400,roost-2.roost-peers:7400
-            # A new volume has lost+found, and a node takes only an empty folder.
+            # Below the mount, so that a recovery can make a new folder beside it.
             - name: ROOST_DATA
               value: /var/lib/roost/data
             - name: ROOST_SECRET_FILE

@@ -12,7 +12,7 @@ const RUNTIME: &str = "cluster config entity probe runtime tasks";
 
 /// Folders of crates, and which of our crates those are built with: names, or folders. `a/*` stands for the crates
 /// directly in `a`. The first row that fits counts. A new edge is a decision; what tests use is free.
-const LAYERS: [(&str, &[&str]); 39] = [
+const LAYERS: [(&str, &[&str]); 40] = [
     ("cluster/entity", &["entity-derive"]),
     ("cluster", &["entity probe"]),
     ("cluster/wal", &["probe"]),
@@ -37,6 +37,10 @@ const LAYERS: [(&str, &[&str]); 39] = [
     ("node/gateway", &[RUNTIME, "base boot pool"]),
     ("node/operator", &[RUNTIME, "base boot client fdb files gateway pool social web"]),
     ("node/workers/monitoring", &[RUNTIME, "gateway operator outbound senders telemetry"]),
+    (
+        "node/workers/backup",
+        &[RUNTIME, "actors/* boot engine engine-fjall fdb gateway node/libs/* pool"],
+    ),
     ("node/workers/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool"]),
     // Protocols do not use each other, but for the cache and for responses with the bytes of a file.
     ("node/protocols/drive", &[RUNTIME, "drive files gateway node/libs/* uploads"]),
@@ -44,7 +48,7 @@ const LAYERS: [(&str, &[&str]); 39] = [
     ("node/protocols/*", &[RUNTIME, "actors/* boot gateway node/libs/* pool proxy resp"]),
     // FFmpeg stays in this process.
     ("node/media-worker", &["confine transcode"]),
-    ("node/tools/sync", &["base boot drive entity"]),
+    ("node/tools/sync", &["base boot client drive entity"]),
     (
         "node/tools/*",
         &[
@@ -79,7 +83,7 @@ const PURE: [&str; 5] =
     ["actors", "actors/*", "actors/keys/*", "cluster/entity", "simulations/workload"];
 
 /// What the crates of [`PURE`] are built with, besides ours. It is complete.
-const PURE_DEPENDENCIES: [&str; 20] = [
+const PURE_DEPENDENCIES: [&str; 21] = [
     "blake3",
     "bytes",
     "crc32c",
@@ -92,6 +96,7 @@ const PURE_DEPENDENCIES: [&str; 20] = [
     "jiff",
     "mlua",
     "qrcodegen",
+    "ring",
     "rkyv",
     "schemars",
     "serde",

@@ -286,6 +286,16 @@ impl Stream for Events {
 }
 
 impl Partition {
+    /// After a restore: continues leases and sequence numbers above those that the backup does not know. No partition gives
+    /// out one in every microsecond.
+    pub fn raise_counters(&mut self, now: Time) {
+        self.fence = self.fence.max(now.0);
+        // The first job of a partition is known by this 0.
+        if self.sequence > 0 {
+            self.sequence = self.sequence.max(now.0);
+        }
+    }
+
     /// Whether the queue exists.
     pub(super) fn is_open(&self, cx: &Cx<'_>) -> bool {
         self.is_created || cx.key().queue().account().is_none()

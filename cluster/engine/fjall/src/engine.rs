@@ -68,6 +68,11 @@ impl FjallEngine {
         })
     }
 
+    /// An engine that neither flushes nor merges by itself.
+    pub(crate) fn without_threads(shared: Arc<Shared>) -> Self {
+        Self { shared, threads: None }
+    }
+
     /// Stops without a flush, as a crash would.
     pub fn abandon(mut self) {
         self.stop();

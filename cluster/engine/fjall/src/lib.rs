@@ -10,6 +10,7 @@
 //!
 //! - [`engine`]: the engine.
 //! - `open`: opens a folder; `inspect`, `found`: checks and recovery of its groups.
+//! - `read_only`: opens a folder without changing it.
 //! - `apply`, `recent`, `buffer`: memtables; `flush`: flush to tables.
 //! - `passing`: short-lived rows, most of which are never written to a table.
 //! - `visible`: read views; `merge`: merge iterator; `scan`, `gaps`: range scans that skip runs of tombstones.
@@ -39,6 +40,7 @@ mod open;
 pub mod options;
 mod pace;
 mod passing;
+mod read_only;
 mod recent;
 mod scan;
 mod shared;
@@ -50,3 +52,4 @@ mod writeback;
 pub use engine::FjallEngine;
 pub use inspect::set_aside;
 pub use options::Options;
+pub use read_only::ReadOnlyEngine;

@@ -2,6 +2,7 @@
 //!
 //! The importer claims the shard like an executor, and its fence stops calls that arrive late.
 
+use std::mem::take;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -82,8 +83,10 @@ impl<'a> Import<'a> {
         };
         let fence = Fence { sequence: fence.sequence + 1, ..fence };
         let time = Time(time.max(self.after).0 + 1);
-        self.call(leader, Some(Record { fence, time, writes: self.batch.clone() }.encode()))
-            .await?;
+        let record = Record { fence, time, writes: take(&mut self.batch) };
+        let sealed = record.encode();
+        self.batch = record.writes;
+        self.call(leader, Some(sealed)).await?;
         self.claim = Some((leader, fence, time));
         Some(())
     }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use cluster::executor::{Executor, Input, Knobs, Output, Setup};
 use cluster::ledger::{Completion, Ledger};
 use cluster::memory::MemoryShard;
-use cluster::record::Record;
+use cluster::record::{Fence, Record, Write};
 use cluster::request::{Answer, Failure, Request, RequestId, Trace, Verb};
 use cluster::slots::{Directory, ShardId};
 use cluster::stream::{Mark, Publication};
@@ -37,9 +37,12 @@ pub(crate) struct World {
     pub(crate) is_cut: bool,
     /// The sender and the receiver whose envelopes are lost.
     pub(crate) broken_link: Option<(ShardId, ShardId)>,
-    directory: Arc<Directory>,
-    registry: Arc<Registry>,
+    /// The shards as the meta group has them.
+    pub(crate) directory: Arc<Directory>,
+    /// What the next executors run.
+    pub(crate) registry: Arc<Registry>,
     knobs: Knobs,
+    keeps_history: bool,
     tickets: u64,
     numbers: u64,
 }
@@ -88,15 +91,40 @@ impl World {
             directory: Arc::new(Directory::even(count)),
             registry: Arc::new(registry),
             knobs,
+            keeps_history: false,
             tickets: 0,
             numbers: 0,
         };
-        for shard in 0..count {
-            let executor = world.executor(ShardId(shard));
-            world.shards.push(Shard { memory: MemoryShard::new(), executor, seat: 0, ended: 0 });
+        for _ in 0..count {
+            world.add_shard(MemoryShard::new());
         }
         world.settle();
         world
+    }
+
+    /// Shards that begin with rows at a time, and keep their records from then on.
+    pub(crate) fn restored(directory: Directory, time: Time, rows: Vec<Vec<Write>>) -> Self {
+        let directory = Arc::new(directory);
+        let mut world =
+            Self { shards: Vec::new(), now: time, directory, keeps_history: true, ..Self::new(1) };
+        for writes in rows {
+            let mut memory = MemoryShard::new();
+            let mut importer = memory.seat(u32::MAX);
+            importer.claim();
+            importer.commit(Record { fence: Fence { activation: 1, sequence: 1 }, time, writes });
+            world.add_shard(memory);
+        }
+        world.settle();
+        world.announce_splits(None);
+        world
+    }
+
+    fn add_shard(&mut self, mut memory: MemoryShard) {
+        if self.keeps_history {
+            memory.keep_history();
+        }
+        let executor = self.executor(ShardId(self.shards.len().try_into().unwrap()));
+        self.shards.push(Shard { memory, executor, seat: 0, ended: 0 });
     }
 
     fn executor(&self, shard: ShardId) -> Executor {
@@ -137,8 +165,7 @@ impl World {
 
     /// Adds a shard, to which `parent` copies half of its slots.
     pub(crate) fn begin_split(&mut self, parent: ShardId) {
-        let executor = self.executor(ShardId(self.directory.count()));
-        self.shards.push(Shard { memory: MemoryShard::new(), executor, seat: 0, ended: 0 });
+        self.add_shard(MemoryShard::new());
         self.announce_splits(Some(parent));
     }
 

@@ -18,6 +18,9 @@ const FILE: &str = "stamp.json";
 
 const UNFINISHED: &str = "stamp.json.new";
 
+/// A new file system has this folder, and is empty all the same.
+const LOST_AND_FOUND: &str = "lost+found";
+
 /// Identity of a data folder: its cluster, node and disk.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -73,6 +76,9 @@ pub struct Restoring {
     pub at: Time,
     /// The incarnation of the new cluster.
     pub incarnation: u64,
+    /// Whether the new cluster begins paused.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_paused: bool,
 }
 
 /// A founder of a cluster.
@@ -101,7 +107,7 @@ pub enum StampError {
     /// The stamp file is damaged.
     #[error(
         "data_folder_damaged: {FILE} in {0} cannot be read. Put the file back, or start with \
-         an empty folder: the others still have the data."
+         an empty folder if the other nodes still have the data. If not, see docs/disasters.md."
     )]
     Damaged(PathBuf),
     /// A later release has written the folder.
@@ -130,7 +136,8 @@ pub enum StampError {
     #[error(
         "data_folder_foreign: {folder} belongs to {what} {found}, not to {expected}. If {cause} has \
          changed, keep the old one: --{setting} {found}, or {setting} = \"{found}\" in the \
-         configuration file. Otherwise name the folder of {what} {expected}.",
+         configuration file. Otherwise name the folder of {what} {expected}. After a recovery see \
+         docs/disasters.md.",
         cause = if *what == "node" { "the host name" } else { "its name" },
         setting = if *what == "node" { "name" } else { "cluster" }
     )]
@@ -160,18 +167,9 @@ impl Stamp {
     ///
     /// [`StampError`]
     pub fn check(folder: &Path, cluster: &str, node: &str, disk: u128) -> Result<Self, StampError> {
-        let io = |error| StampError::Io(folder.to_owned(), error);
-        let text = match fs::read_to_string(folder.join(FILE)) {
-            Ok(text) => text,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                return Self::begin(folder, cluster, node, disk);
-            }
-            Err(error) if error.kind() == io::ErrorKind::InvalidData => {
-                return Err(StampError::Damaged(folder.to_owned()));
-            }
-            Err(error) => return Err(io(error)),
+        let Some(stamp) = Self::load(folder)? else {
+            return Self::begin(folder, cluster, node, disk);
         };
-        let stamp = Self::read(folder, &text)?;
         for (what, found, expected) in
             [("cluster", &stamp.cluster, cluster), ("node", &stamp.node, node)]
         {
@@ -182,6 +180,22 @@ impl Stamp {
             }
         }
         Ok(stamp)
+    }
+
+    /// The stamp of a folder, if it has one.
+    ///
+    /// # Errors
+    ///
+    /// [`StampError`]
+    pub fn load(folder: &Path) -> Result<Option<Self>, StampError> {
+        match fs::read_to_string(folder.join(FILE)) {
+            Ok(text) => Self::read(folder, &text).map(Some),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                Err(StampError::Damaged(folder.to_owned()))
+            }
+            Err(error) => Err(StampError::Io(folder.to_owned(), error)),
+        }
     }
 
     fn read(folder: &Path, text: &str) -> Result<Self, StampError> {
@@ -207,7 +221,7 @@ impl Stamp {
         fs::create_dir_all(folder).map_err(io)?;
         let names = fs::read_dir(folder).map_err(io)?.map(|it| it.map(|it| it.file_name()));
         let names: Vec<_> = names.collect::<io::Result<_>>().map_err(io)?;
-        if names.iter().any(|name| name != UNFINISHED) {
+        if names.iter().any(|name| name != UNFINISHED && name != LOST_AND_FOUND) {
             return Err(StampError::Unstamped(folder.to_owned()));
         }
         let (cluster, node) = (cluster.to_owned(), node.to_owned());
@@ -329,6 +343,7 @@ mod tests {
         let folder =
             std::env::temp_dir().join(format!("roost-stamp-{}-{name}", std::process::id()));
         fs::remove_dir_all(&folder).ok();
+        fs::create_dir_all(folder.join(LOST_AND_FOUND)).unwrap();
         Stamp::check(&folder, "home", "n1", 7).unwrap();
         Temporary(folder)
     }
@@ -411,6 +426,14 @@ mod tests {
                 assert_eq!(Stamp::read(&folder.0, &text).unwrap(), stamp);
             }
         });
+    }
+
+    /// The checksum of a stamp is that of its JSON as this release writes it.
+    #[test]
+    fn a_restore_of_release_3_is_written_as_it_was() {
+        let old =
+            serde_json::json!({ "target": "/a", "until": null, "at": Time(7), "incarnation": 2 });
+        assert_eq!(serde_json::json!(Restoring::deserialize(&old).unwrap()), old);
     }
 
     #[test]

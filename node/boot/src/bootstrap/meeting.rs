@@ -84,7 +84,8 @@ pub enum MeetingError {
     /// A restore would meet a cluster that exists, or is founded without one.
     #[error(
         "restore_cluster_exists: {0}. A restore founds a new cluster: stop all nodes, and start all with empty data \
-         folders and --restore. To go on with this cluster, leave --restore out."
+         folders and --restore. To go on with this cluster, leave --restore out. Before you empty the last \
+         folders of a cluster, read docs/disasters.md."
     )]
     ClusterExists(String),
     /// The node was started for a restore, and then without one: it would found an empty cluster.

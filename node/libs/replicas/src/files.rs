@@ -33,7 +33,7 @@ const STAGING: &str = "staging";
 
 /// The folder with the copies of a node.
 #[derive(Debug)]
-pub(crate) struct Files(PathBuf);
+pub(crate) struct Files(pub(crate) PathBuf);
 
 /// A copy that is open, and whose size is sound.
 pub(crate) struct Opened<'a> {

@@ -14,6 +14,7 @@
 //! | `download`  | reads, from the nearest sound copy                                       |
 //! | `store`     | `ObjectStore` on these                                                   |
 //! | `repair`    | anti-entropy: makes missing and damaged copies, and hands over misplaced |
+//! | `stopped`   | reads the copies of a stopped node, for a recovery                       |
 
 pub mod cluster;
 mod download;
@@ -22,8 +23,10 @@ mod holder;
 mod name;
 mod node;
 mod repair;
+mod stopped;
 mod store;
 mod upload;
 mod wire;
 
 pub use node::{Replicas, Setup};
+pub use stopped::read_copy;

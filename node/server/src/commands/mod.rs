@@ -2,6 +2,9 @@
 //!
 //! - [`node`]: `roost node`: one node of a cluster
 //! - [`dev`]: `roost dev`: a cluster on this machine, each node a process of its own
+//! - [`recover`]: `roost recover`: a backup or a new cluster from the data folders that are left
+//! - `progress`: the progress bar of recoveries and restores
+//! - [`backups`]: `roost backups`: lists and verifies a backup target, which takes the settings of a node
 //! - `children`: the processes of `roost dev`
 //! - `lag`: the clocks of those processes while the demo is written
 //! - `places`: where those processes are found, the same whenever they start
@@ -11,6 +14,7 @@
 //! - `tls`: the certificate of `roost dev`
 //! - `error`: why a command fails
 
+pub mod backups;
 mod children;
 pub mod dev;
 mod error;
@@ -20,6 +24,8 @@ mod log_filter;
 pub mod node;
 mod places;
 mod process;
+mod progress;
+pub mod recover;
 mod redis_ports;
 mod tls;
 

@@ -50,6 +50,26 @@ impl OpenSearch {
         until("the index is made", is_whole).await;
         rig
     }
+
+    /// An index of the previous release is adopted, and then refused to another cluster.
+    async fn check_owner(&self) {
+        let _owner = self.rig("owned").await;
+        let unowned = ask("PUT /owned/_mapping").json(r#"{"_meta": {}}"#);
+        assert_eq!(unowned.send(self.address).await.status, 200);
+        until("the index is adopted", async || {
+            let index = ask("GET /owned").send(self.address).await.json();
+            index["owned-v1"]["mappings"]["_meta"]["cluster"].is_string()
+        })
+        .await;
+        let mut config = quick().with("search", "engine", format!("http://{}", self.address));
+        "another".clone_into(&mut config.cluster);
+        let other = Rig::start(&config.with("search", "index", "owned")).await;
+        until("the index is refused", async || {
+            let status = other.send(ask("GET /v1/operator/search").token(&other.operator)).await;
+            status.text().contains("search_index_foreign")
+        })
+        .await;
+    }
 }
 
 impl Drop for OpenSearch {
@@ -67,6 +87,7 @@ async fn opensearch_takes_over_and_catches_up() {
     let folder = env::temp_dir().join(format!("roost-opensearch-{}", process::id()));
     let mut engine = OpenSearch { prefix, folder, address, process: None };
     engine.start().await;
+    engine.check_owner().await;
     queries::words_are_found(&engine.rig("words").await).await;
     queries::all_kinds_are_found_and_follow_changes(&engine.rig("kinds").await).await;
     // Its scores cannot be held still.

@@ -12,6 +12,7 @@ use crate::author::Author;
 use crate::cluster::Cluster;
 use crate::load::Load;
 use crate::machines::{Machines, host};
+use crate::recover::recovery;
 use crate::restore::{back_up_under_load, client, lose};
 
 type Settings = Vec<(&'static str, &'static str)>;
@@ -77,6 +78,26 @@ fn a_backup_leads_over_and_another_one_back() {
     runtime.block_on(first.check(1));
     let posts: usize = authors.iter().map(|it| runtime.block_on(it.posts()).len()).sum();
     assert!(posts >= acknowledged, "{posts} of {acknowledged}");
+}
+
+#[test]
+fn a_recovery_reads_the_rows_from_the_database() {
+    let Some(settings) = settings() else { return };
+    let mut machines = Machines::without_nodes("fdb-recovered");
+    (machines.peers, machines.settings) = ("a", settings.clone());
+    machines.start("a");
+    machines.open_account();
+    machines.put('a', 20_000);
+    machines.kill('a');
+    let mut recover = recovery(&machines, "a --to target");
+    assert!(String::from_utf8_lossy(&recover.output().unwrap().stderr).contains("ledger_changed"));
+    assert!(recover.envs(settings).status().unwrap().success());
+
+    machines.start("a");
+    machines.settings.clear();
+    lose(&mut machines, "a", "--restore target");
+    machines.start("a");
+    machines.check(&[20_000]);
 }
 
 #[test]

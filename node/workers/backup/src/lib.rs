@@ -4,25 +4,54 @@
 //!
 //! | module      | is                                                                   |
 //! |-------------|----------------------------------------------------------------------|
-//! | `part`      | routes, schedule and metric                                          |
+//! | `part`      | routes, schedules and metrics                                        |
 //! | `settings`  | section `[backup]` of the configuration                              |
 //! | `job`       | one backup from lease to report                                      |
 //! | `capture`   | copies snapshots, log and blobs up to a cut                          |
-//! | `archive`   | layout of a target; every object in it has a checksum                |
+//! | `chunker`   | splits snapshots into chunks by their content                        |
+//! | `object`    | layout of a target; every object in it has a checksum                |
+//! | `manifest`  | the description of one backup                                        |
+//! | `archive`   | reads and writes a target                                            |
+//! | `encryption` | keys and streams of age                                              |
+//! | `chain`     | checks by listings that a chain is there as it was written           |
 //! | `rows`      | what backups know of the keys of rows                                |
-//! | `upkeep`    | retention, and verification of a whole target                        |
+//! | `retention` | removes old chains                                                   |
+//! | `verification` | reads a whole target                                                 |
+//! | `offline`   | lists and verifies a target without a cluster                        |
+//! | `warnings`  | warnings for `roost status` and the console                          |
+//! | `extras`    | alerting, and other state that is in no shard                        |
+//! | `moment`    | the chunks that lead to a moment                                     |
 //! | `restore`   | founds a cluster from a target                                       |
+//! | `partial`   | restores one store or bucket into the running cluster                |
+//! | `thread`    | threads of low priority for all of this                              |
+//! | [`recover`] | makes a backup of stopped data folders, after a lost quorum          |
 //! | `problems`  | error codes                                                          |
 
 mod archive;
 mod capture;
+mod extras;
 mod job;
 mod part;
+mod partial;
 mod problems;
+pub mod recover;
 mod restore;
 mod rows;
 mod settings;
-mod upkeep;
+mod chain;
+mod chunker;
+mod encryption;
+mod manifest;
+mod moment;
+mod object;
+mod offline;
+mod retention;
+mod thread;
+mod verification;
+mod warnings;
 
+pub use encryption::KeyPair;
+pub use offline::{ChainSummary, OfflineTarget, TargetContents};
 pub use part::Backup;
+pub use partial::PartialRestore;
 pub use restore::{RestoreRequest, Restorer};

@@ -34,8 +34,52 @@ pub(crate) const NOT_FOUND: ProblemClass = ProblemClass { status: 404, code: "ba
 pub(crate) const NAME_IN_USE: ProblemClass =
     ProblemClass { status: 409, code: "restore_name_in_use" };
 
+/// The peers of a restore were not started alike.
+pub(crate) const PEERS_DIFFER: ProblemClass =
+    ProblemClass { status: 409, code: "restore_peers_differ" };
+
+/// The data folder does not take what a restore writes there.
+pub(crate) const FOLDER_FAILED: ProblemClass =
+    ProblemClass { status: 507, code: "restore_folder_failed" };
+
+/// The backup does not have the store or bucket that is asked for.
+pub(crate) const SOURCE_UNKNOWN: ProblemClass =
+    ProblemClass { status: 404, code: "restore_source_unknown" };
+
 /// A later release has written the backup.
 pub(crate) const NEWER: ProblemClass = ProblemClass { status: 409, code: "backup_newer" };
+
+/// The backup is complete, but expired ones could not be removed.
+pub(crate) const RETENTION_FAILED: ProblemClass =
+    ProblemClass { status: 503, code: "backup_retention_failed" };
+
+/// The target has encrypted backups, and this node would write a plain one.
+pub(crate) const RECIPIENTS_MISSING: ProblemClass =
+    ProblemClass { status: 409, code: "backup_recipients_missing" };
+
+/// The backup is encrypted, and no identity was given.
+pub(crate) const IDENTITY_MISSING: ProblemClass =
+    ProblemClass { status: 422, code: "backup_identity_missing" };
+
+/// The backup is encrypted to other keys than those that were given.
+pub(crate) const IDENTITY_WRONG: ProblemClass =
+    ProblemClass { status: 422, code: "backup_identity_wrong" };
+
+/// What was given as an identity is none.
+pub(crate) const IDENTITY_INVALID: ProblemClass =
+    ProblemClass { status: 422, code: "backup_identity_invalid" };
+
+/// The folders of a recovery are not those of one cluster.
+pub(crate) const CLUSTERS_DIFFER: ProblemClass =
+    ProblemClass { status: 409, code: "recover_clusters_differ" };
+
+/// A recovery would write into a folder that it reads.
+pub(crate) const SOURCE_AS_TARGET: ProblemClass =
+    ProblemClass { status: 409, code: "recover_source_as_target" };
+
+/// The folders of a recovery are damaged, or lack shards or blobs.
+pub(crate) const DATA_MISSING: ProblemClass =
+    ProblemClass { status: 409, code: "recover_data_missing" };
 
 /// For how long a step is tried while the cluster does not answer: longer than an election or a restart.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(30);

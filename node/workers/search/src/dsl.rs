@@ -24,13 +24,14 @@ pub(crate) fn fields(is_private: bool) -> (&'static str, &'static str) {
 }
 
 /// The body that creates the index. Shards and replicas are left to the engine's templates.
-pub(crate) fn index(alias: &str) -> Value {
+pub(crate) fn index(alias: &str, cluster: &str) -> Value {
     let tokens = json!({ "type": "text", "analyzer": "whitespace" });
     let (keywords, number) =
         (json!({ "type": "keyword", "doc_values": false }), json!({ "type": "long" }));
     json!({
         "aliases": { alias: {} },
         "mappings": {
+            "_meta": { "cluster": cluster },
             "dynamic": false,
             "_source": { "includes": ["key", "checkpoint"] },
             "properties": {

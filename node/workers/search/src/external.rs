@@ -9,6 +9,7 @@ use entity::Time;
 use entity::digest::{hex, sha256};
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE};
 use reqwest::{Certificate, Client, Method};
+use runtime::router::Router;
 use rustls::crypto::ring::default_provider;
 use search::search::index::{Entry, Hits, IndexQuery, SearchSort, hit_id};
 use search_view::port::{Batch, Change, Checkpoints, Edit, Index, ShardFilter, slot_of};
@@ -38,15 +39,19 @@ const ERROR_CHARS_MAX: usize = 300;
 /// More checkpoints than there can be shards.
 const CHECKPOINTS_MAX: usize = 2_000;
 
+/// The first release that notes in an index which cluster it belongs to.
+const OWNED_SINCE: u16 = 4;
+
 pub(crate) struct ExternalIndex {
     client: Client,
     settings: External,
+    router: Router,
     /// Tells the index that was opened from one that was made in its place.
     uuid: Shared<Option<String>>,
 }
 
 impl ExternalIndex {
-    pub(crate) fn new(settings: External) -> io::Result<Self> {
+    pub(crate) fn new(settings: External, router: Router) -> io::Result<Self> {
         // An error says that the process has one already.
         default_provider().install_default().ok();
         let mut client = Client::builder().no_proxy().connect_timeout(READ_TIMEOUT);
@@ -58,6 +63,7 @@ impl ExternalIndex {
         Ok(Self {
             client: client.build().map_err(io::Error::other)?,
             settings,
+            router,
             uuid: Shared::default(),
         })
     }
@@ -89,14 +95,35 @@ impl ExternalIndex {
         Err(io::Error::new(kind, refusal(status.as_u16(), &answer.unwrap_or_default())))
     }
 
+    /// The identity of this cluster, and whether an index that names none can be its own.
+    async fn identity(&self) -> io::Result<(String, bool)> {
+        let mut rosters = self.router.rosters();
+        let roster = rosters.wait_for(|it| it.cluster.incarnation > 0).await;
+        let cluster = roster.map_err(io::Error::other)?.cluster.clone();
+        let may_adopt = cluster.incarnation == 1 || cluster.release < OWNED_SINCE;
+        Ok((format!("{}/{:x}", cluster.name, cluster.incarnation), may_adopt))
+    }
+
+    /// Reads the id of the index, and refuses the index of another cluster.
     async fn read_uuid(&self) -> io::Result<String> {
-        let answer =
-            self.send(Method::GET, "/_settings/index.uuid", String::new(), READ_TIMEOUT).await?;
+        let (identity, may_adopt) = self.identity().await?;
+        let path = "?filter_path=**.index.uuid,**.mappings._meta";
+        let answer = self.send(Method::GET, path, String::new(), READ_TIMEOUT).await?;
         let name = format!("{}-{FORMAT}", self.settings.index);
-        let uuid = answer[&name]["settings"]["index"]["uuid"].as_str().map(str::to_owned);
-        uuid.ok_or_else(|| {
+        let uuid = answer[&name]["settings"]["index"]["uuid"].as_str().ok_or_else(|| {
             io::Error::other(format!("`index` is not the alias of {name}; name another one"))
-        })
+        })?;
+        let owner = &answer[&name]["mappings"]["_meta"]["cluster"];
+        if owner.is_null() && may_adopt {
+            let body = json!({ "_meta": { "cluster": identity } }).to_string();
+            self.send(Method::PUT, "/_mapping", body, READ_TIMEOUT).await?;
+        } else if *owner != identity {
+            return Err(io::Error::other(format!(
+                "search_index_foreign: {name} belongs to another cluster. Set another `index` in [search], or delete \
+                 it if that cluster is gone: see docs/disasters.md"
+            )));
+        }
+        Ok(uuid.to_owned())
     }
 
     /// Writes documents. A version conflict says that a later leader was first.
@@ -131,8 +158,8 @@ impl Index for ExternalIndex {
                 if self.uuid.with(|it| it.is_some()) {
                     sleep(RECREATION_PAUSE).await;
                 }
-                let (name, body) =
-                    (format!("-{FORMAT}"), dsl::index(&self.settings.index).to_string());
+                let (name, (identity, _)) = (format!("-{FORMAT}"), self.identity().await?);
+                let body = dsl::index(&self.settings.index, &identity).to_string();
                 let created = self.send(Method::PUT, &name, body, WRITE_TIMEOUT).await;
                 // Another node may have been first.
                 self.read_uuid().await.map_err(|error| created.err().unwrap_or(error))?

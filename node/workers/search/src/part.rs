@@ -7,7 +7,7 @@ use std::{fs, io};
 
 use cluster::transport::NodeId;
 use config::{Config, Section, SettingError};
-use entity::{Method, Problem, ProblemClass, data};
+use entity::{Method, Permission, Problem, ProblemClass, data};
 use gateway::action::{Action, Nothing};
 use gateway::metrics::{add as register, as_float};
 use gateway::part::{Mount, OpenError, Part};
@@ -86,8 +86,8 @@ impl Part for Search {
                 (SearchEngine::Embedded, Some(Arc::new(EmbeddedIndex::new(folder))))
             }
             Engine::External(settings) => {
-                let index =
-                    ExternalIndex::new(*settings).map_err(|it| failed("[search] ca_file", it))?;
+                let index = ExternalIndex::new(*settings, client.router().clone())
+                    .map_err(|it| failed("[search] ca_file", it))?;
                 (SearchEngine::External, Some(Arc::new(index)))
             }
         };
@@ -101,6 +101,7 @@ impl Part for Search {
             ("/v1/operator/search", "Shows how far the search index of each node is.");
         let show =
             Action { name: "ReadSearchStatus", method: Method::Get, path, summary, problems: &[] };
+        node.permit(Permission::of("search").metrics(), &["ReadSearchStatus", "RebuildSearch"]);
         node.action(&show, &running, |it, _, Nothing {}| async move {
             let Some(view) = &it.view else { return Ok(it.status(BTreeMap::new())) };
             Ok(it.status(view.statuses().await))

@@ -1,0 +1,118 @@
+//! Replica of a stopped node, read without a group: its rows, and all that its log has behind them.
+//!
+//! Entries count whether or not they are known to be committed. A member learns of a commit later than the client does,
+//! and a new leader would commit them too.
+
+use std::io;
+
+use cluster::record::{Record, Write};
+use engine::{Engine, EngineError, GroupId, State};
+use openraft::EntryPayload;
+use wal::GroupLog;
+
+use crate::codec::entry;
+use crate::machine::Head;
+use crate::proposal::{Entry, LogId, Proposal};
+
+/// Rows that are read at once, in bytes.
+const ROWS_BYTES: usize = 1 << 20;
+
+/// A replica on the disk of a node that does not run.
+pub struct StoppedReplica<'a> {
+    group: GroupId,
+    /// None if the log is replayed from its beginning.
+    engine: Option<&'a dyn Engine>,
+    log: Option<&'a GroupLog>,
+    /// The state of the rows.
+    head: Head,
+}
+
+/// How far a replica is. As in an election, the greater one has all committed entries of the other.
+#[derive(Clone, Copy, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+pub struct Recency(Option<LogId>);
+
+impl<'a> StoppedReplica<'a> {
+    /// The rows of a group with its log, if they are sound. Without an engine it is the log alone, if that is complete.
+    pub fn open(
+        group: GroupId,
+        engine: Option<&'a dyn Engine>,
+        log: Option<&'a GroupLog>,
+    ) -> Option<Self> {
+        let head = match engine.map(|it| it.state(group)) {
+            Some(Some(State::Sound(mark))) => Head::decode(mark.detail).ok()?,
+            None if log?.first_index() == Some(0) => Head::default(),
+            Some(_) | None => return None,
+        };
+        Some(Self { group, engine, log, head })
+    }
+
+    /// Whether entries behind its rows were purged, so that the rest of the log is of no use.
+    pub fn has_gap(&self) -> bool {
+        self.log.and_then(GroupLog::purged).is_some_and(|(upto, _)| upto > self.head.index())
+    }
+
+    /// How far it is. An entry that cannot be read does not count.
+    pub fn recency(&self) -> Recency {
+        let last = self.tail().next().and(self.log).and_then(GroupLog::last_index);
+        let last = last.and_then(|it| self.entries(it).next()?.ok());
+        Recency(self.head.applied.max(last.map(|it| it.log_id)))
+    }
+
+    /// Its rows in the order of their keys, as records.
+    pub fn rows(&self) -> impl Iterator<Item = io::Result<Record>> + use<> {
+        let Head { fence, time, .. } = self.head;
+        let mut view = self.engine.map(|it| it.snapshot(self.group));
+        std::iter::from_fn(move || {
+            let view = view.as_mut()?.as_mut().map_err(|it| it.clone());
+            let rows = view.and_then(|it| it.next_chunk(ROWS_BYTES)).transpose()?;
+            Some(rows.map_err(unread).map(|rows| {
+                let writes = rows.into_iter().map(|(key, row)| Write { key, value: Some(row) });
+                Record { fence, time, writes: writes.collect() }
+            }))
+        })
+    }
+
+    /// The records that take effect behind those rows.
+    pub fn records(&self) -> impl Iterator<Item = io::Result<Record>> + use<'a> {
+        let mut head = self.head.clone();
+        self.tail().filter_map(move |it| it.and_then(|it| Ok(head.take(it)?.1)).transpose())
+    }
+
+    /// All records that its log still has, but for those of deposed activations.
+    pub fn history(&self) -> impl Iterator<Item = io::Result<Record>> + use<'a> {
+        let mut activation = 0;
+        let mut take = move |entry: Entry| {
+            let EntryPayload::Normal(proposal) = entry.payload else { return Ok(None) };
+            let Proposal::Record(bytes) = proposal else {
+                activation = entry.log_id.index();
+                return Ok(None);
+            };
+            let record = Record::decode(&bytes).or(Err(io::ErrorKind::InvalidData))?;
+            activation = record.fence.activation.max(activation);
+            io::Result::Ok((record.fence.activation == activation).then_some(record))
+        };
+        let entries = self.entries(self.log.and_then(GroupLog::first_index).unwrap_or(0));
+        entries.filter_map(move |it| it.and_then(&mut take).transpose())
+    }
+
+    /// The entries behind the rows. Those of an earlier term were overruled by an installed snapshot.
+    fn tail(&self) -> impl Iterator<Item = io::Result<Entry>> + use<'a> {
+        let applied = self.head.applied;
+        let entries = self.entries(applied.map_or(0, |it| it.index() + 1));
+        entries.take_while(move |it| !it.as_ref().is_ok_and(|it| Some(it.log_id) < applied))
+    }
+
+    fn entries(&self, first: u64) -> impl Iterator<Item = io::Result<Entry>> + use<'a> {
+        let log = self.log;
+        (first..u64::MAX).map_while(move |index| {
+            let read = log?.read(index..index + 1, 1).map(|mut it| it.pop()).transpose()?;
+            Some(read.and_then(|(_, bytes)| Ok(entry(index, bytes)?)))
+        })
+    }
+}
+
+/// The cause alone: the advice of the engine is for a node that runs.
+fn unread(error: EngineError) -> io::Error {
+    let EngineError::Damaged { what, .. } = error else { return io::Error::other(error) };
+    io::Error::new(io::ErrorKind::InvalidData, format!("its rows are damaged ({what})"))
+}

@@ -1,0 +1,288 @@
+//! Simulated recoveries. Each seed sends numbered messages while links break, executors crash and shards split. Then every
+//! shard falls back to a moment of its own, and a new cluster goes on from what the recovery and a restore make of that.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use chance::Chance;
+use cluster::backup::Cut;
+use cluster::envelope::Envelope;
+use cluster::record::{Fence, Record, Write};
+use cluster::recovery::{Recovery, Survivor, Survivors};
+use cluster::slots::Directory;
+use cluster::storage::{self, Class};
+use entity::transaction::Part;
+use entity::{Data, Table};
+use testkit::by_day_or_night;
+
+use super::rig::kinds::Added;
+use super::*;
+
+const FOUNDED: u32 = 2;
+const ENTITIES: u64 = 8;
+
+/// Commands before the disaster.
+const STEPS: u64 = 24;
+
+/// Most steps that a replica is behind.
+const LAG_MAX: usize = 8;
+
+/// The key of a receiver, and the number that it adds. Numbers rise, and name their sender.
+type Message = (Vec<u8>, u64);
+
+/// What is left of a cluster.
+struct Remains {
+    /// The records of each shard that has a replica.
+    logs: BTreeMap<ShardId, Vec<Record>>,
+    /// The directory of the meta group.
+    known: Directory,
+    /// The time of the last record, which may be lost.
+    ended_at: Time,
+}
+
+#[test]
+fn recoveries_lose_and_repeat_no_message_unreported() {
+    (0..by_day_or_night(300, 20_000)).for_each(simulate);
+}
+
+#[test]
+fn the_simulation_kills_its_mutants() {
+    for mutant in [
+        Mutant::RecoveryKeepsLinks,
+        Mutant::RecoveryRepeatsMessages,
+        Mutant::RecoveryIgnoresLog,
+        Mutant::RecoveryDropsCopy,
+        Mutant::RecoveryKeepsTime,
+    ] {
+        assert_kills(mutant, || (0..60).for_each(simulate));
+    }
+}
+
+#[test]
+fn a_forwarded_message_stays_ahead_of_later_ones() {
+    assert_kills(Mutant::RecoveryReorders, || {
+        let [parent, other, child] = [0, 1, 2].map(ShardId);
+        let mut world = founded();
+        let (from, to) = (name(&world.name_in(other.0, 0)), splits::moved());
+        world.broken_link = Some((other, parent));
+        for n in [2, 4] {
+            world.call(&from, &forward(vec![to.clone()], n)).unwrap().unwrap();
+        }
+        world.begin_split(parent);
+        world.end_split(parent);
+        // Only the first one reaches the parent, and stays in its outbox.
+        let first = world.shards[1].memory.rows().find(|it| *it.0 == storage::outbox(parent, 1));
+        world.wire.push_back((parent, Input::Envelope(first.unwrap().1.clone())));
+        world.broken_link = Some((parent, child));
+        world.settle();
+
+        let remains = Remains::of(&mut world);
+        let mut world = remains.restore(&remains.recover(&remains.logs));
+        assert_eq!(world.ask(&to, &LogOf).unwrap().unwrap().0, [(1, 2), (2, 4)]);
+    });
+}
+
+fn simulate(seed: u64) {
+    let mut chance = Chance::of(seed, "recovery");
+    let mut remains = disaster(&mut chance);
+    let (has_logs, has_all_shards) = (chance.below(5) > 0, chance.below(8) > 0);
+    if !has_all_shards {
+        remains.logs.remove(&ShardId(chance.index(remains.logs.len()).try_into().unwrap()));
+    }
+    let purged = BTreeMap::new();
+    let recovery = remains.recover(if has_logs { &remains.logs } else { &purged });
+    assert!(recovery.at > remains.ended_at, "seed {seed}: times and ids are given out again");
+    let mut world = remains.restore(&recovery);
+    for sender in 0..ENTITIES {
+        let to_all = forward((0..ENTITIES).map(entity).collect(), number(STEPS, sender));
+        world.call(&entity(sender), &to_all).unwrap().unwrap();
+    }
+    world.pass(Duration::from_secs(1));
+
+    let counts = counts(&world, &recovery.directory);
+    let context =
+        format!("seed {seed}, {:?}, {:?}", recovery.directory.parents(), recovery.mismatches);
+    let new = counts.iter().filter(|it| it.0.1 >= number(STEPS, 0) && *it.1 == 1);
+    assert_eq!(new.count() as u64, ENTITIES * ENTITIES, "new messages arrive once: {context}");
+    let reports_loss = recovery.mismatches.iter().any(|it| it.lost > 0)
+        || recovery.shards().any(|it| recovery.is_lost(it));
+    if has_all_shards && (has_logs || !reports_loss) {
+        let lost: Vec<_> =
+            remains.sent().into_iter().filter(|it| !counts.contains_key(it)).collect();
+        assert!(lost.is_empty() && !reports_loss, "lost {lost:?}: {context}");
+    }
+    // A child that is ahead of its parent has the effects of messages that the parent is still waiting for.
+    let is_child_ahead =
+        (FOUNDED..).map(ShardId).zip(recovery.directory.parents()).any(|(child, parent)| {
+            recovery
+                .mismatches
+                .iter()
+                .any(|it| (it.from, it.to) == (*parent, child) && it.orphaned > 0)
+        });
+    if has_all_shards && !is_child_ahead {
+        assert_eq!(counts.iter().find(|it| *it.1 > 1), None, "repeated: {context}");
+        check_order(&mut world, &context);
+    }
+}
+
+/// Runs a cluster, and cuts the log of each shard and the meta group somewhere in the last steps.
+fn disaster(chance: &mut Chance) -> Remains {
+    let (mut world, mut splitting) = (founded(), None);
+    let mut moments = vec![(Time(0), Directory::even(FOUNDED))];
+    for step in 0..STEPS {
+        let count = world.shards.len();
+        let [one, other] = [(); 2].map(|()| ShardId(chance.index(count).try_into().unwrap()));
+        match (chance.below(10), splitting) {
+            (0..=3, Some(parent)) => {
+                world.broken_link = None;
+                world.end_split(parent);
+                splitting = None;
+            }
+            (0, None) => {
+                // The child does not answer, so the parent keeps its slots for now.
+                world.broken_link = Some((one, ShardId(count.try_into().unwrap())));
+                world.begin_split(one);
+                splitting = Some(one);
+            }
+            (1, None) => {
+                world.begin_split(one);
+                world.end_split(one);
+            }
+            (2..=4, None) => world.broken_link = Some((one, other)),
+            (5, None) => world.crash(one.0),
+            _ => {}
+        }
+        world.pass(Duration::from_millis(10));
+        let (sender, receivers) =
+            (chance.below(ENTITIES), (0..ENTITIES).filter(|_| chance.flips()));
+        world.start(
+            &entity(sender),
+            &forward(receivers.map(entity).collect(), number(step, sender)),
+        );
+        world.settle();
+        moments.push((world.now, (*world.directory).clone()));
+    }
+    let mut remains = Remains::of(&mut world);
+    let lag = 1 + chance.index(LAG_MAX);
+    let recent = &moments[moments.len() - 1 - lag..];
+    for log in remains.logs.values_mut() {
+        let safe = log.partition_point(|it| it.time < recent[0].0);
+        if chance.below(3) > 0 {
+            log.truncate(safe + chance.index(log.len() - safe + 1));
+        }
+    }
+    Remains { known: chance.pick(recent).1.clone(), ..remains }
+}
+
+impl Remains {
+    fn of(world: &mut World) -> Self {
+        let ended_at = world.shards.iter().map(|it| it.memory.time()).max().unwrap();
+        let logs = world.shards.iter_mut().map(|it| it.memory.take_history());
+        Self {
+            logs: (0..).map(ShardId).zip(logs).collect(),
+            known: (*world.directory).clone(),
+            ended_at,
+        }
+    }
+
+    /// Recovers on a machine whose clock is a second behind. `histories` are the records that were not purged.
+    fn recover(&self, histories: &BTreeMap<ShardId, Vec<Record>>) -> Recovery {
+        let mut survivors = Survivors::default();
+        for (shard, log) in &self.logs {
+            let mut survivor = Survivor::default();
+            for record in log {
+                survivor.note(record);
+            }
+            survivors.0.insert(*shard, survivor);
+        }
+        for (shard, log) in histories {
+            if survivors.lacks_envelopes(*shard) {
+                for record in log {
+                    survivors.rescue(*shard, record);
+                }
+            }
+        }
+        survivors.recover(&self.known, self.ended_at - Duration::from_secs(1)).unwrap()
+    }
+
+    fn restore(&self, recovery: &Recovery) -> World {
+        let (mut cut, mut backup) = (Cut::new(recovery.at), Vec::new());
+        for shard in recovery.shards() {
+            let (source, takes) = (recovery.source(shard), recovery.filter(shard));
+            let writes = source.iter().flat_map(|it| &self.logs[it]).flat_map(|it| &it.writes);
+            let writes =
+                writes.filter(|it| takes(&it.key)).cloned().chain(recovery.additions(shard));
+            let record =
+                Record { fence: Fence::default(), time: Time(0), writes: writes.collect() };
+            cut.note(shard, &record);
+            backup.push((shard, record));
+        }
+        cut.check().unwrap();
+        let rows = backup.into_iter().map(|(shard, record)| cut.writes(shard, record, 1));
+        World::restored(recovery.directory.clone(), recovery.at, rows.collect())
+    }
+
+    /// The messages that a surviving record has sent.
+    fn sent(&self) -> BTreeSet<Message> {
+        let writes = self.logs.values().flatten().flat_map(|it| &it.writes);
+        let is_envelope = |it: &&Write| storage::class_of(&it.key) == Some(Class::Outbox as u8);
+        let sealed = writes.filter(is_envelope).filter_map(|it| it.value.as_ref());
+        let parcels = sealed.flat_map(|it| Envelope::open(it).unwrap().parcels);
+        let messages = parcels.filter(|it| it.kind == Tallies::TAG).flat_map(|parcel| {
+            let Add { n } = Add::decode(&parcel.body).unwrap();
+            parcel.targets.into_iter().map(move |it| (it, n))
+        });
+        messages.collect()
+    }
+}
+
+/// How often each message has taken effect. No shard may have the rows of another one.
+fn counts(world: &World, directory: &Directory) -> BTreeMap<Message, u64> {
+    let mut counts = BTreeMap::new();
+    for (shard, it) in (0..).map(ShardId).zip(&world.shards) {
+        for (key, row) in it.memory.rows() {
+            let Some((slot, _, receiver, rest)) = storage::entity_of(key) else { continue };
+            assert_eq!(directory.shard(slot), shard);
+            if let Some(n) = rest.strip_prefix(&[Part::Row as u8, Added::TAG]) {
+                let count = <u64 as Data>::decode(row).unwrap();
+                counts.insert((receiver.to_vec(), u64::from_bytes(n).unwrap()), count);
+            }
+        }
+    }
+    counts
+}
+
+/// Checks that the new cluster has handled the messages of each sender in order.
+fn check_order(world: &mut World, context: &str) {
+    let mut last = BTreeMap::new();
+    let records = world.shards.iter_mut().flat_map(|it| it.memory.take_history());
+    for Write { key, value } in records.flat_map(|it| it.writes) {
+        if let (Some((_, _, receiver, [part, ..])), Some(item)) = (storage::entity_of(&key), value)
+            && *part == Part::Item as u8
+        {
+            let n = <u64 as Data>::decode(&item).unwrap();
+            let before = last.insert((receiver.to_vec(), n / 2 % ENTITIES), n);
+            assert!(before < Some(n), "{n} comes behind {before:?}: {context}");
+        }
+    }
+}
+
+fn founded() -> World {
+    World::restored(
+        Directory::even(FOUNDED),
+        Time(1_000_000_000),
+        vec![Vec::new(); FOUNDED as usize],
+    )
+}
+
+fn entity(number: u64) -> Name {
+    name(&format!("entity {}", number * 37))
+}
+
+/// Tallies refuse large odd numbers.
+fn number(step: u64, sender: u64) -> u64 {
+    2 * (step * ENTITIES + sender)
+}
+
+fn forward(others: Vec<Name>, n: u64) -> Forward {
+    Forward { others, n, wants_refusal: false }
+}

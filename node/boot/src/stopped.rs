@@ -1,0 +1,169 @@
+//! Data folder of a stopped node, opened for a recovery. Nothing in it is written, so it may be mounted read-only.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::fs::{self, File, TryLockError};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::{env, io};
+
+use cluster::meta::Roster;
+use cluster::record::Write;
+use cluster::slots::{META, ShardId};
+use engine::{EngineError, State};
+use engine_fjall::ReadOnlyEngine;
+use entity::{Problem, ProblemClass, Release};
+pub use raft::stopped::{Recency, StoppedReplica};
+use wal::disk::DiskFolder;
+use wal::{GroupId, GroupLog, LOST, LogError};
+
+use crate::assembly::{Stamp, StampError};
+use crate::world;
+
+/// The folder is not there, may not be read, or has no data of a cluster.
+pub const UNREADABLE: ProblemClass =
+    ProblemClass { status: 422, code: "recover_folder_unreadable" };
+
+const IN_USE: ProblemClass = ProblemClass { status: 409, code: "data_folder_in_use" };
+
+/// The data folder of a node that does not run, and cannot start while this lives.
+pub struct StoppedFolder {
+    /// Where it is.
+    pub path: PathBuf,
+    /// None if that is damaged.
+    pub stamp: Option<Stamp>,
+    /// The cluster as the node knew it; empty if its replica of the meta group is damaged.
+    pub roster: Roster,
+    /// How new that is.
+    pub recency: Recency,
+    /// The damage that opening has found, in sentences.
+    pub damage: Vec<String>,
+    /// Its rows, and those that the node has set aside: damage in one shard makes it give up all of them.
+    rows: Vec<ReadOnlyEngine>,
+    logs: BTreeMap<GroupId, GroupLog>,
+    _lock: File,
+}
+
+impl StoppedFolder {
+    /// Opens as much of a folder as is sound.
+    ///
+    /// # Errors
+    ///
+    /// A node runs on it, or [`UNREADABLE`].
+    pub fn open(path: &Path) -> Result<Self, Problem> {
+        let (shown, mut damage) = (path.display(), Vec::new());
+        let refuse =
+            |why: &dyn Display| UNREADABLE.because(format!("{shown} cannot be read: {why}."));
+        let lock = File::open(path).map_err(|it| refuse(&it))?;
+        lock.try_lock_shared().map_err(|error| match error {
+            TryLockError::WouldBlock => {
+                IN_USE.because(format!("A node runs on {shown}. Stop it first."))
+            }
+            TryLockError::Error(error) => refuse(&error),
+        })?;
+        if !path.join("log").is_dir() && !path.join("rows/keyspaces").is_dir() {
+            return Err(refuse(&"it is not the data folder of a node, which has `log` and `rows`"));
+        }
+        let stamp = match Stamp::load(path) {
+            Ok(Some(stamp)) => Some(stamp),
+            Ok(None) | Err(StampError::Damaged(_)) => {
+                damage.push(format!("The stamp of {shown} is damaged or missing."));
+                None
+            }
+            Err(error) => return Err(refuse(&error)),
+        };
+        let rows = open_rows(path, &mut damage).map_err(|it| refuse(&it))?;
+        let logs = read_log(path, &mut damage).map_err(|it| refuse(&it))?;
+        let (roster, recency) = Default::default();
+        let mut folder =
+            Self { path: path.to_owned(), stamp, roster, recency, damage, rows, logs, _lock: lock };
+        let rosters =
+            folder.replicas(META).filter_map(|it| Some((roster_of(&it).ok()?, it.recency())));
+        let newest = rosters.max_by_key(|it| it.1);
+        match newest {
+            Some(read) => (folder.roster, folder.recency) = read,
+            None => folder.damage.push(format!("The meta group in {shown} cannot be read.")),
+        }
+        if folder.roster.release() > Release::NEWEST {
+            return Err(refuse(&"a later release has written it; use that program"));
+        }
+        Ok(folder)
+    }
+
+    /// The shards that it has traces of, without the meta group.
+    pub fn shards(&self) -> impl Iterator<Item = ShardId> {
+        let of_rows = self.rows.iter().flat_map(|it| it.engine().groups()).map(|it| it.0);
+        of_rows.chain(self.logs.keys().copied()).filter(|it| *it < LOST).map(ShardId)
+    }
+
+    /// The ways to read a shard, the cheapest first: from each folder of rows, and from the log alone.
+    pub fn replicas(&self, shard: ShardId) -> impl Iterator<Item = StoppedReplica<'_>> {
+        let engines = self.rows.iter().map(|it| Some(it.engine())).chain([None]);
+        engines.filter_map(move |it| StoppedReplica::open(shard.0, it, self.logs.get(&shard.0)))
+    }
+
+    /// The disks of all nodes that it knows of. They are random, so no two clusters share one.
+    pub fn disks(&self) -> BTreeSet<u128> {
+        let founders = self.stamp.iter().flat_map(|it| &it.founding).flat_map(|it| &it.founders);
+        let stamped = founders.map(|it| &it.disk).chain(self.stamp.iter().map(|it| &it.disk));
+        let stamped = stamped.filter_map(|it| u128::from_str_radix(it, 16).ok());
+        stamped.chain(self.roster.nodes.values().map(|it| it.disk)).collect()
+    }
+}
+
+fn roster_of(replica: &StoppedReplica<'_>) -> io::Result<Roster> {
+    let mut rows = BTreeMap::new();
+    for record in replica.rows().chain(replica.records()) {
+        rows.extend(record?.writes.into_iter().map(|Write { key, value }| (key, value)));
+    }
+    Ok(Roster::read(rows.into_iter().filter_map(|(key, row)| Some((key, row?)))))
+}
+
+fn open_rows(folder: &Path, damage: &mut Vec<String>) -> io::Result<Vec<ReadOnlyEngine>> {
+    let names = fs::read_dir(folder)?.map(|it| it.map(|it| it.file_name()));
+    let (mut names, mut engines) = (names.collect::<io::Result<BTreeSet<_>>>()?, Vec::new());
+    names.retain(|it| it.to_string_lossy().starts_with("rows.damaged-"));
+    names.insert("rows".into());
+    for path in names.iter().map(|it| folder.join(it)) {
+        let mirror = env::temp_dir().join(format!("roost-recover-{:016x}", world::chance()));
+        let mut note = |what| damage.push(format!("{} is damaged: {what}.", path.display()));
+        match ReadOnlyEngine::open(&path, mirror) {
+            Ok(rows) => {
+                for (group, state) in rows.engine().groups() {
+                    if let State::Damaged(what) = state {
+                        note(format!("{}: {what}", title(group)));
+                    }
+                }
+                engines.push(rows);
+            }
+            Err(EngineError::Unreadable { what }) => note(what),
+            Err(EngineError::Failed { what }) => return Err(io::Error::other(what)),
+            Err(error) => return Err(io::Error::other(error)),
+        }
+    }
+    Ok(engines)
+}
+
+fn read_log(
+    folder: &Path,
+    damage: &mut Vec<String>,
+) -> Result<BTreeMap<GroupId, GroupLog>, LogError> {
+    let (path, shown) = (folder.join("log"), folder.display());
+    let read = path.is_dir().then(|| wal::salvage(Arc::new(DiskFolder::read_only(&path))));
+    let (logs, recovered) = read.transpose()?.unwrap_or_default();
+    if recovered.segments == 0 {
+        damage.push(format!("The log of {shown} is missing, and the newest writes with it."));
+    }
+    // Damage may leave no trace of the groups that it has hit.
+    damage
+        .extend(recovered.damage.first().map(|it| format!("The log of {shown} is damaged: {it}.")));
+    for (group, found) in recovered.damaged {
+        let group = title(group);
+        damage.push(format!("The log of {group} in {shown} ends at damage: {found}."));
+    }
+    Ok(logs)
+}
+
+fn title(group: GroupId) -> String {
+    if group == META.0 { "the meta group".to_owned() } else { format!("shard {group}") }
+}

@@ -1,0 +1,215 @@
+//! `roost recover`: a backup or a new cluster from the data folders that are left.
+
+use std::cell::Cell;
+use std::error::Error;
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use backup::recover::{Losses, Sources, Survey, SurveyReport};
+use boot::assembly::Stamp;
+use boot::secret::Secret;
+use boot::{sealing_keys, world};
+use clap::{Args, Command, FromArgMatches};
+use client::operate::backup::absolute;
+use client::operate::table::{Table, bytes, escaped, or_dash};
+use config::Config;
+use entity::Problem;
+use fdb::Fdb;
+use tokio::time::Instant;
+
+use super::node::Node;
+use super::progress::Progress;
+use crate::parts::sections;
+use crate::{launch, ledger};
+
+/// Interval of lines about the progress, where there is no terminal for a bar.
+const LINE_PERIOD: Duration = Duration::from_secs(2);
+
+/// Makes a backup or a new cluster from the data folders of stopped nodes, after the quorum is lost for good.
+///
+/// It first reports which shards and blobs the folders have, how recent they are, and what may be missing. Without --to
+/// that is all. It never changes the folders.
+#[derive(Args, Clone, Debug)]
+#[command(after_help = EXAMPLES)]
+pub struct Recover {
+    /// Data folders of stopped nodes of one cluster. Name all that are left.
+    #[arg(value_name = "FOLDER", required = true)]
+    folders: Vec<PathBuf>,
+    /// Settings of the old cluster: its shared blob store, its ledger, and the S3 service and recipients of backups.
+    #[arg(long, value_name = "FILE")]
+    config: Option<PathBuf>,
+    /// Prints the report as JSON.
+    #[arg(long)]
+    json: bool,
+    /// Writes a backup there: an empty folder, or `s3://bucket/prefix`.
+    #[arg(long, value_name = "TARGET")]
+    to: Option<String>,
+    /// Goes on despite damage, and without the shards and blobs that no folder has.
+    #[arg(long, requires = "to")]
+    accept_loss: bool,
+    /// Then founds the new cluster from that backup, and serves. All flags behind it are those of `roost node`.
+    #[arg(long, value_name = "FLAG", requires = "to", num_args = 0.., allow_hyphen_values = true)]
+    start: Option<Vec<String>>,
+}
+
+const EXAMPLES: &str = "\
+Examples:
+  roost recover /var/lib/roost
+  roost recover /mnt/a /mnt/b --config old.toml --to s3://backups/recovered
+  roost recover old-data --to recovered --start --cluster home-2 --data new-data --secret-file secret
+
+docs/disasters.md has the whole procedure; the package installs it in /usr/share/doc/roost.";
+
+impl Recover {
+    /// Reports, writes the backup, and runs the node, as far as the flags ask for it.
+    ///
+    /// # Errors
+    ///
+    /// A code and what to do. The folders are as they were.
+    pub async fn run(mut self) -> Result<(), Box<dyn Error>> {
+        self.to = self.to.map(absolute);
+        let node = self.node();
+        let config = config::load(self.config.as_deref(), &sections())?;
+        world::raise_files();
+        let mut sources = Sources::open(&self.folders).map_err(refusal)?;
+        if let Some(folder) = self.to.as_ref().map(Path::new).filter(|it| it.is_absolute()) {
+            sources.check_outside(folder).map_err(refusal)?;
+        }
+        if let Some(node) = &node {
+            check_new(&node.config()?, &sources)?;
+        }
+        sources.ledger = open_ledger(&config, &sources).await?;
+        self.back_up(&config, &sources).await?;
+        drop(sources);
+        if let Some(node) = node {
+            inherit_keys(&self.folders, &node.config()?)?;
+            node.run().await?;
+        }
+        Ok(())
+    }
+
+    /// The node that `--start` asks for. Wrong flags end the process, as they do in `roost node`.
+    fn node(&self) -> Option<Node> {
+        let mut line = vec!["roost node", "--restore", self.to.as_deref()?];
+        line.extend(self.accept_loss.then_some("--skip-lost-blobs"));
+        line.extend(self.start.as_ref()?.iter().map(String::as_str));
+        let matches = Node::augment_args(Command::new("roost node")).get_matches_from(line);
+        Some(Node::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()))
+    }
+
+    async fn back_up(&self, config: &Config, sources: &Sources) -> Result<(), Box<dyn Error>> {
+        let (bar, shown_at) = (Progress::default(), Cell::new(Instant::now()));
+        // A closed output is no reason to end a recovery.
+        let say = |text: &str| drop(bar.suspend(|| writeln!(io::stderr(), "{text}")));
+        let progress = |what: &str| {
+            if !bar.show(what) && shown_at.get().elapsed() >= LINE_PERIOD {
+                shown_at.set(Instant::now());
+                say(what);
+            }
+        };
+        let mut survey = Survey::take(sources, config, &progress).await.map_err(refusal)?;
+        let report = &survey.report;
+        let text = if self.json { serde_json::to_string(report)? } else { describe(report) };
+        bar.suspend(|| writeln!(io::stdout(), "{text}")).ok();
+        let Some(target) = &self.to else {
+            say("Nothing was written. --to TARGET makes a backup of this: see docs/disasters.md.");
+            return Ok(());
+        };
+
+        let file = Some(&config.secret_file).filter(|it| it.is_file());
+        let secret = file.map(|it| Secret::read(it)).transpose()?;
+        let losses = if self.accept_loss { Losses::Accepted } else { Losses::Refused };
+        survey.write(target, secret.as_ref(), losses).await.map_err(refusal)?;
+        let missing = &survey.report.missing_blobs;
+        for blob in missing {
+            say(&format!("The backup lacks {blob}."));
+        }
+        say(&format!("The backup is in {target}."));
+        if self.start.is_none() {
+            let skip = if missing.is_empty() { "" } else { " --skip-lost-blobs" };
+            say(&format!(
+                "`roost node --restore {target}{skip}` founds a cluster from it, with another `cluster` and an empty \
+                 data folder: see docs/disasters.md."
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Refuses settings of the new cluster before the work, rather than after it.
+fn check_new(new: &Config, sources: &Sources) -> Result<(), String> {
+    if new.cluster == sources.cluster {
+        return Err(format!(
+            "restore_name_in_use: The old cluster is called {} too. Set another `cluster` for the new one, so that \
+             old nodes are refused. See docs/disasters.md.",
+            new.cluster
+        ));
+    }
+    sources.check_outside(&new.data).map_err(refusal)?;
+    // It would go on with the backup of an earlier attempt, whatever this one finds.
+    if Stamp::load(&new.data).map_err(|it| it.to_string())?.is_some_and(|it| it.number.is_some()) {
+        return Err(format!(
+            "restore_cluster_exists: {} has a cluster already. If an earlier recovery has begun it, `roost node \
+             --restore` with that target goes on. To begin again, name an empty folder. See docs/disasters.md.",
+            new.data.display()
+        ));
+    }
+    Ok(())
+}
+
+/// Gives the new node the former sealing keys of the old ones. No backup has them, and rows may still need them.
+fn inherit_keys(folders: &[PathBuf], new: &Config) -> Result<(), Box<dyn Error>> {
+    let files = folders.iter().map(|it| it.join(sealing_keys::FILE)).filter(|it| it.exists());
+    let keys = files.map(fs::read).collect::<io::Result<Vec<_>>>()?;
+    Stamp::check(&new.data, &new.cluster, &launch::name(new)?, world::disk())?;
+    let mut file = File::create(new.data.join(sealing_keys::FILE))?;
+    file.write_all(&keys.join(&b'\n'))?;
+    Ok(file.sync_all()?)
+}
+
+/// Opens `FoundationDB` for reading, if the rows of the cluster are there.
+async fn open_ledger(config: &Config, sources: &Sources) -> Result<Option<Fdb>, Box<dyn Error>> {
+    match (sources.ledger_id(), ledger::database(config)?) {
+        (None, None) => Ok(None),
+        (Some(id), Some(database)) => {
+            let fdb = Fdb::new(database, &config.ledger_prefix, (id, &sources.cluster), 0);
+            fdb.register(false).await?;
+            Ok(Some(fdb))
+        }
+        _ => Err("ledger_changed: The folders name another `ledger`. Give the settings of the old cluster with \
+                  --config. See docs/disasters.md."
+            .into()),
+    }
+}
+
+fn describe(report: &SurveyReport) -> String {
+    let mut table =
+        Table::new(&["shard", "state", "last write", "size", "read from", "replicas not read"]);
+    for it in &report.shards {
+        table.row(vec![
+            it.shard.to_string(),
+            (if it.is_missing { "MISSING" } else { "found" }).to_owned(),
+            or_dash(&it.last_write.map(|it| it.to_string()).unwrap_or_default()),
+            bytes(it.bytes),
+            or_dash(it.source.as_deref().unwrap_or_default()),
+            or_dash(&it.absent_replicas.join(", ")),
+        ]);
+    }
+    let (missing, size) = (report.missing_blobs.len(), bytes(report.blob_bytes));
+    let mut lines =
+        vec![format!("Blobs: {} found ({size}), {missing} missing.", report.blobs - missing)];
+    if report.shards.iter().any(|it| !it.absent_replicas.is_empty()) {
+        let warning = "Writes after the last one of a shard are lost, if the replicas that were not read took any.";
+        lines.push(warning.to_owned());
+    }
+    lines.extend(report.damage.iter().chain(&report.warnings).map(|it| escaped(it)));
+    let absent = Some(report.absent_nodes.join(", ")).filter(|it| !it.is_empty());
+    let absent = absent.map(|it| format!(", without the folders of {it}")).unwrap_or_default();
+    format!("Cluster {}{absent}.\n\n{table}\n{}", escaped(&report.cluster), lines.join("\n"))
+}
+
+fn refusal(Problem { class, detail }: Problem) -> String {
+    format!("{}: {detail} See docs/disasters.md.", class.code)
+}

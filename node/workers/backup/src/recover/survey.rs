@@ -1,0 +1,252 @@
+//! Survey: reads the newest sound replica of each shard to its end, and says what is there and what may be missing.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::io;
+
+use blobs::BlobName;
+use boot::stopped::{StoppedFolder, UNREADABLE};
+use boot::world;
+use cluster::record::Write;
+use cluster::recovery::{AHEAD_MAX, Mismatch, Recovery, Survivor, Survivors};
+use cluster::slots::{META, ShardId};
+use config::Config;
+use entity::{Problem, Time};
+use futures::{StreamExt, TryStreamExt, stream};
+use serde::Serialize;
+
+use super::copies::{COPIES_AT_ONCE, Copies};
+use super::sources::{Replica, Sources};
+use crate::problems::CLUSTERS_DIFFER;
+use crate::rows::blob_of;
+
+/// Sources that were read once.
+pub struct Survey<'a> {
+    /// What was found.
+    pub report: SurveyReport,
+    pub(super) sources: &'a Sources,
+    pub(super) config: &'a Config,
+    pub(super) progress: &'a dyn Fn(&str),
+    pub(super) recovery: Recovery,
+    pub(super) scans: BTreeMap<ShardId, Scan<'a>>,
+    pub(super) copies: Copies,
+    pub(super) blobs: BTreeSet<BlobName>,
+}
+
+/// What the sources have.
+#[derive(Debug, Default, Serialize)]
+pub struct SurveyReport {
+    /// The name of their cluster.
+    pub cluster: String,
+    /// The names of its nodes whose folders are not among them.
+    pub absent_nodes: Vec<String>,
+    /// All of its shards.
+    pub shards: Vec<ShardReport>,
+    /// How many blobs the rows name.
+    pub blobs: usize,
+    /// The size of those that were found.
+    pub blob_bytes: u64,
+    /// The paths of the others.
+    pub missing_blobs: Vec<String>,
+    /// Damage in the folders, in sentences.
+    pub damage: Vec<String>,
+    /// What else an operator has to know, in sentences.
+    pub warnings: Vec<String>,
+}
+
+/// What the sources have of a shard.
+#[derive(Debug, Serialize)]
+pub struct ShardReport {
+    /// Its number.
+    pub shard: u32,
+    /// Whether no folder has a usable replica. It may still have older rows, from the shard that it was split from.
+    pub is_missing: bool,
+    /// Where its rows are read.
+    pub source: Option<String>,
+    /// The time of their last record.
+    pub last_write: Option<Time>,
+    /// The size of these rows, and of the log behind them.
+    pub bytes: u64,
+    /// The nodes with a replica that was not read, and may be newer.
+    pub absent_replicas: Vec<String>,
+}
+
+/// A replica that was read to its end.
+pub(super) struct Scan<'a> {
+    pub(super) replica: Replica<'a>,
+    bytes: u64,
+    /// The keys of its rows that name blobs.
+    blob_keys: BTreeSet<Vec<u8>>,
+}
+
+impl<'a> Survey<'a> {
+    /// Reads all rows, and looks for their blobs. `config` has the settings of the old cluster. It blocks its thread.
+    ///
+    /// # Errors
+    ///
+    /// A source does not answer. Damage is no error, but is reported.
+    pub async fn take(
+        sources: &'a Sources,
+        config: &'a Config,
+        progress: &'a dyn Fn(&str),
+    ) -> Result<Self, Problem> {
+        let copies = Copies::open(sources, config)?;
+        let damage = sources.folders.iter().flat_map(|it| it.damage.clone()).collect();
+        let mut report =
+            SurveyReport { cluster: sources.cluster.clone(), damage, ..SurveyReport::default() };
+        let assigned = sources.roster().assignments.range(..META).map(|it| *it.0);
+        let shards: BTreeSet<_> =
+            sources.folders.iter().flat_map(StoppedFolder::shards).chain(assigned).collect();
+        let (mut survivors, mut scans) = (Survivors::default(), BTreeMap::new());
+        for (done, &shard) in shards.iter().enumerate() {
+            progress(&format!("reading shards: {done} of {}", shards.len()));
+            if let Some((scan, survivor)) = newest(sources, shard, &mut report.damage).await? {
+                scans.insert(shard, scan);
+                survivors.0.insert(shard, survivor);
+            }
+        }
+        for (&shard, scan) in &scans {
+            if let Replica::Folder(_, replica) = &scan.replica
+                && survivors.lacks_envelopes(shard)
+            {
+                // What cannot be read is reported as a mismatch.
+                for record in replica.history().map_while(Result::ok) {
+                    survivors.rescue(shard, &record);
+                }
+            }
+        }
+        let recovery = survivors.recover(&sources.directory, world::now()).ok_or_else(|| {
+            CLUSTERS_DIFFER.because(
+                "The folders disagree about the splits of the cluster. Leave the older ones out.",
+            )
+        })?;
+        let blobs = BTreeSet::new();
+        let mut survey = Self { report, sources, config, progress, recovery, scans, copies, blobs };
+        survey.describe(&survivors);
+        survey.find_blobs().await?;
+        Ok(survey)
+    }
+
+    /// The replica whose rows a shard begins with.
+    pub(super) fn scan(&self, shard: ShardId) -> Option<&Scan<'a>> {
+        self.scans.get(&self.recovery.source(shard)?)
+    }
+
+    fn describe(&mut self, survivors: &Survivors) {
+        let (roster, recovery) = (self.sources.roster(), &self.recovery);
+        let stamps = self.sources.folders.iter().filter_map(|it| it.stamp.as_ref());
+        let present: BTreeSet<_> = stamps.filter_map(|it| it.number).collect();
+        let absent = || roster.nodes.iter().filter(|it| !present.contains(&it.0.0));
+        self.report.absent_nodes = absent().map(|it| it.1.name.clone()).collect();
+        for shard in recovery.shards() {
+            let members = roster.members(shard);
+            let holders = absent().filter(|(node, _)| {
+                self.sources.ledger.is_none() && members.iter().any(|it| it.node == node.0)
+            });
+            let time = recovery.source(shard).map(|it| survivors.0[&it].time());
+            let report = ShardReport {
+                shard: shard.0,
+                is_missing: recovery.is_lost(shard) || !self.scans.contains_key(&shard),
+                source: self.scan(shard).map(|it| it.replica.name()),
+                last_write: time.filter(|it| *it > Time(0)),
+                bytes: self.scan(shard).map_or(0, |it| it.bytes),
+                absent_replicas: holders.map(|it| it.1.name.clone()).collect(),
+            };
+            self.report.shards.push(report);
+        }
+        self.report.warnings = recovery.mismatches.iter().map(explain).collect();
+        if recovery.at > world::now() + 2 * AHEAD_MAX {
+            let warning = "The clock of this machine is behind the last write. Set it first, or the new cluster may \
+                           give out ids and fencing tokens that the lost nodes have used.";
+            self.report.warnings.push(warning.to_owned());
+        }
+    }
+
+    async fn find_blobs(&mut self) -> Result<(), Problem> {
+        for shard in self.recovery.shards() {
+            let mut keys = self.scan(shard).map(|it| it.blob_keys.clone()).unwrap_or_default();
+            note_blobs(&mut keys, &self.recovery.additions(shard));
+            let takes = self.recovery.filter(shard);
+            self.blobs.extend(keys.iter().filter(|it| takes(it)).filter_map(|it| blob_of(it)));
+        }
+        self.report.blobs = self.blobs.len();
+        let sizes = stream::iter(&self.blobs).map(|it| self.copies.size(*it));
+        let mut sizes = sizes.buffered(COPIES_AT_ONCE);
+        for (done, name) in self.blobs.iter().enumerate() {
+            (self.progress)(&format!("looking for blobs: {done} of {}", self.blobs.len()));
+            match sizes.try_next().await?.flatten() {
+                Some(size) => self.report.blob_bytes += size,
+                None => self.report.missing_blobs.push(name.path().to_string()),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Reads the newest replica of a shard, or the next one if that is damaged.
+async fn newest<'a>(
+    sources: &'a Sources,
+    shard: ShardId,
+    damage: &mut Vec<String>,
+) -> Result<Option<(Scan<'a>, Survivor)>, Problem> {
+    if let Some(fdb) = &sources.ledger {
+        let at = fdb.position(shard).await.map_err(|it| unread(shard, it))?;
+        return scan(Replica::Ledger(fdb, shard, at))
+            .await
+            .map(Some)
+            .map_err(|it| unread(shard, it));
+    }
+    let of_folder = |folder: &'a StoppedFolder| folder.replicas(shard).map(move |it| (folder, it));
+    let mut replicas: Vec<_> = sources.folders.iter().flat_map(of_folder).collect();
+    replicas.sort_by_cached_key(|it| Reverse(it.1.recency()));
+    for (folder, replica) in replicas {
+        let place = format!("Shard {} in {}", shard.0, folder.path.display());
+        if replica.has_gap() {
+            damage.push(format!(
+                "{place} has rows that are older than its log, so newer writes are lost."
+            ));
+        }
+        match scan(Replica::Folder(folder, Box::new(replica))).await {
+            Ok(read) => return Ok(Some(read)),
+            Err(error) => damage.push(format!("{place} cannot be read: {error}.")),
+        }
+    }
+    Ok(None)
+}
+
+async fn scan(replica: Replica<'_>) -> io::Result<(Scan<'_>, Survivor)> {
+    let (rows, log) = replica.read();
+    let (mut records, mut survivor) = (rows.chain(log), Survivor::default());
+    let mut scan = Scan { replica, bytes: 0, blob_keys: BTreeSet::new() };
+    while let Some(record) = records.try_next().await? {
+        survivor.note(&record);
+        note_blobs(&mut scan.blob_keys, &record.writes);
+        scan.bytes += record.bytes() as u64;
+    }
+    Ok((scan, survivor))
+}
+
+fn note_blobs(keys: &mut BTreeSet<Vec<u8>>, writes: &[Write]) {
+    for Write { key, value } in writes.iter().filter(|it| blob_of(&it.key).is_some()) {
+        _ = if value.is_some() { keys.insert(key.to_vec()) } else { keys.remove(&key[..]) };
+    }
+}
+
+fn explain(mismatch: &Mismatch) -> String {
+    let Mismatch { from: ShardId(from), to: ShardId(to), lost, orphaned } = *mismatch;
+    if lost > 0 {
+        format!(
+            "Shard {to} is behind shard {from}. Batches of messages that it will never get: {lost}."
+        )
+    } else {
+        format!(
+            "Shard {from} has lost writes whose messages shard {to} has handled. Batches whose effects stay, and may \
+             be repeated: {orphaned}."
+        )
+    }
+}
+
+pub(super) fn unread(shard: ShardId, error: impl Display) -> Problem {
+    UNREADABLE.because(format!("Shard {} cannot be read: {error}.", shard.0))
+}
